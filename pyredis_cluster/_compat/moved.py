@@ -22,7 +22,7 @@ MOVED: dict[str, str] = {
     "cli.cluster_admin": "cli.cluster_subcommands",
     "cli.cluster_command": "cli.cluster_runner",
     "cli.finding": "cli.node_lookup",
-    "cli.free_ports": "cli.up.request.free_ports",
+    "cli.free_ports": "cli.up.request.free_ports first_free=reserve_free_ports",
     "cli.pauses": "cli.garbage_collection",
     "cli.printable": "printable",
     "cli.up": "cli.up.run cli.up.nodes.fleet",
@@ -44,17 +44,23 @@ MOVED: dict[str, str] = {
     "cli.up.resetting": "deployment.shapes.single",
     "cli.up.sentinels": "cli.up.config.sentinels",
     "cli.up_data": "cli.up.nodes.up_server",
-    "cli.up_group": "cli.up.config.sentinels",
+    "cli.up_group": "cli.up.config.sentinels found_group=write_group_files",
     "cli.up_launch": "cli.up.nodes.launch deployment.processes.node",
-    "cli.up_local": "cli.up.nodes.local cli.up.nodes.logs cli.up.nodes.up_node",
-    "cli.up_login": "cli.up.config.login",
+    "cli.up_local": "cli.up.nodes.local cli.up.nodes.logs cli.up.nodes.up_node Lines=LogBuffer "
+    "start_failure=start_failure_message",
+    "cli.up_login": "cli.up.config.login login_for=choose_login password_of=default_user_password "
+    "is_open=needs_no_password",
     "cli.up_member": "cli.up.nodes.up_node LocalNode=UpNode",
     "cli.up_node": "cli.up.nodes.process_main",
     "cli.up_options": "cli.up.options cli.up.config.layers cli.up.directory.node_directories "
-    "cli.up.request.checks cli.up.request.directives cli.up.request.merging",
+    "cli.up.request.checks cli.up.request.directives cli.up.request.merging "
+    "ignored_names=ignored_directives plan=create_node_directories directives_of=parse_directives "
+    "with_options_of=merge_last_start with_bind_of_file=apply_bind_from_file this_start=options_to_remember",
     "cli.up_processes": "cli.up.nodes.processes",
-    "cli.up_report": "cli.up.report cli.up.request.notes",
-    "cli.up_shape": "cli.up.shape cli.up.directory.last_start cli.up.private_file",
+    "cli.up_report": "cli.up.report cli.up.request.notes report_of=make_node_report "
+    "cannot_save=cannot_save_message json_line=format_json table=format_table notes_of=option_notes",
+    "cli.up_shape": "cli.up.shape cli.up.directory.last_start cli.up.private_file "
+    "remembered=read_last_start remember=save_last_start as_before=require_same_shape",
     "cli.web.show": "cli.web.page_state Show=PageState",
     "cli.web.site": "cli.web.watched_nodes Site=WatchedNodes",
     "cli.web.visit": "cli.web.browser_tab Visit=BrowserTab",

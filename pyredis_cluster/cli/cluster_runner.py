@@ -127,7 +127,7 @@ def tls_options(function: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(function)
     def run(**options: Any) -> Any:
         given = {name: options.pop(name) for name, _, _ in _TLS}
-        return function(tls=_tls_of(given), **options)
+        return function(tls=_read_tls_options(given), **options)
 
     for name, metavar, help_text in reversed(_TLS):
         option = f"--{name.replace('_', '-')}"
@@ -150,8 +150,8 @@ _TLS: Final = (
 """The name, the kind of value (None for a flag) and the help text of each option."""
 
 
-def _tls_of(given: dict[str, Any]) -> TlsOptions | None:
-    """The TLS options, or None without `--tls`: as in redis-cli, the others have no effect without it."""
+def _read_tls_options(given: dict[str, Any]) -> TlsOptions | None:
+    """Return the TLS options, or None without `--tls`. As in redis-cli, the others then have no effect."""
     if not given["tls"]:
         return None
     from pyredis_cluster.admin.tls import TlsOptions

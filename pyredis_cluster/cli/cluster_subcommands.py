@@ -130,7 +130,7 @@ def fix_command(
     from pyredis_cluster.admin.address import address_of
     from pyredis_cluster.admin.inspecting import fix
 
-    options = _move_options(moving, fixes=True)
+    options = _read_move_options(moving, fixes=True)
     return run_work(
         common,
         lambda environment: fix(
@@ -173,7 +173,7 @@ def reshard_command(
         sources=None if cluster_from is None else tuple(cluster_from.split(",")),
         assumes_yes=cluster_yes,
     )
-    options = _move_options(moving)
+    options = _read_move_options(moving)
     return run_work(common, lambda environment: reshard(environment, address_of(address), request, options))
 
 
@@ -246,7 +246,7 @@ def rebalance_command(
         simulates=cluster_simulate,
         is_verbose=verbose,
     )
-    options = _move_options(moving)
+    options = _read_move_options(moving)
     return run_work(common, lambda environment: rebalance(environment, address_of(address), request, options))
 
 
@@ -396,7 +396,7 @@ def backup_command(common: Common, address: str, directory: str) -> int:
     return run_work(common, lambda environment: backup(environment, address_of([address]), directory))
 
 
-def _move_options(words: dict[str, Any], *, fixes: bool = False) -> MoveOptions:
+def _read_move_options(words: dict[str, Any], *, fixes: bool = False) -> MoveOptions:
     from pyredis_cluster.admin.moving import MoveOptions
 
     return MoveOptions(

@@ -17,15 +17,15 @@ from pyredis_cluster.cli.cluster_runner import (
     user_option,
 )
 from pyredis_cluster.cli.help_groups import GroupedCommand, Heading, grouped_option
-from pyredis_cluster.cli.run.tool_options import chosen_tool, parse_short_flags, tool_options
+from pyredis_cluster.cli.run.tool_options import choose_tool, parse_short_flags, tool_options
 from pyredis_cluster.cli.up.request.arguments import AUTO, FIRST_PORT, WITH_DIRECTIVES, node_options
-from pyredis_cluster.cli.up.request.reading import check_options, tell_version, wanted_nodes
+from pyredis_cluster.cli.up.request.reading import check_options, print_version_note, read_request
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.printable import printable
 
 if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
-    from pyredis_cluster.cli.up.background.home import Choice
+    from pyredis_cluster.cli.up.background.home import ClusterSelector
 
 _NEWER_OPTIONS = (
     *("endpoint", "hosted", "load", "load_db", "load_fresh_ttls", "load_skip_errors"),
@@ -39,7 +39,7 @@ def program() -> None:
     """A Redis server and cluster. Without a subcommand this program takes the options of redis-server."""
 
 
-class _KeepsWords(GroupedCommand):
+class _UpCommand(GroupedCommand):
     """A subcommand whose function gets all its arguments, as they were given, in its argument `words`.
 
     It also parses `-d`. Click would find that flag inside the value of a directive, such as `-password`.
@@ -58,7 +58,7 @@ class _KeepsWords(GroupedCommand):
 
 
 @program.command(
-    cls=_KeepsWords, context_settings=WITH_DIRECTIVES, options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...]"
+    cls=_UpCommand, context_settings=WITH_DIRECTIVES, options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...]"
 )
 @node_options(default_port=str(FIRST_PORT))
 @grouped_option(
@@ -119,7 +119,7 @@ def up(
         raise click.UsageError("--name needs --detach.")
     parent_pid = _parent_pid(detach=detach) if end_with_parent else None
     if not in_background:
-        tell_version(context)
+        print_version_note(context)
     if detach and not in_background:
         from pyredis_cluster.cli.up.background import detaching
 
@@ -132,14 +132,14 @@ def up(
         return detaching.detach(words, summary, name, as_json=is_json, files=context.params["load"])
     from pyredis_cluster.cli.up.run import bring_up_detached, bring_up_here
 
-    with wanted_nodes(context) as wanted:
+    with read_request(context) as request:
         if in_background:
-            return bring_up_detached(wanted, name)
-        return bring_up_here(wanted, as_json=is_json, parent_pid=parent_pid)
+            return bring_up_detached(request, name)
+        return bring_up_here(request, as_json=is_json, parent_pid=parent_pid)
 
 
 def _parent_pid(*, detach: bool) -> int:
-    """The process id for --end-with-parent. Raises click.UsageError if that option cannot work."""
+    """Return the process id for --end-with-parent. Raises click.UsageError if that option cannot work."""
     from pyredis_cluster.cli.parent import is_input_a_pipe
 
     if detach:
@@ -156,25 +156,25 @@ _directory_option = click.option(
 )
 
 
-def _choice_options(function: Callable[..., int]) -> Callable[..., int]:
-    """Add the ways to choose a detached cluster to a command. `_choice` reads them."""
+def _selector_options(function: Callable[..., int]) -> Callable[..., int]:
+    """Add the ways to choose a detached cluster to a command. `_read_selector` reads them."""
     function = _name_option(_directory_option(function))
     return click.argument("argument", required=False, metavar="[NAME]")(function)
 
 
-def _choice(argument: str | None, name: str | None, directory: str | None) -> Choice:
-    """The detached cluster that the command line means. Raises click.UsageError."""
-    from pyredis_cluster.cli.up.background.home import Choice
+def _read_selector(argument: str | None, name: str | None, directory: str | None) -> ClusterSelector:
+    """Return the selector for NAME, --name or --dir. Raises click.UsageError."""
+    from pyredis_cluster.cli.up.background.home import ClusterSelector
 
     if sum(each is not None for each in (argument, name, directory)) > 1:
         raise click.UsageError("Give only one of NAME, --name and --dir.")
     if "" in (name, directory):  # An unset variable in a script must not choose another cluster.
         raise click.UsageError("--name and --dir need a value that is not empty.")
-    return Choice(argument or name or "", directory or "")
+    return ClusterSelector(argument or name or "", directory or "")
 
 
 @program.command()
-@_choice_options
+@_selector_options
 def down(argument: str | None, name: str | None, directory: str | None) -> int:
     """Stop a cluster that was started with `up --detach`.
 
@@ -184,11 +184,11 @@ def down(argument: str | None, name: str | None, directory: str | None) -> int:
     """
     from pyredis_cluster.cli.up.background import detaching
 
-    return detaching.down(_choice(argument, name, directory))
+    return detaching.down(_read_selector(argument, name, directory))
 
 
 @program.command()
-@_choice_options
+@_selector_options
 @click.option("-f", "--follow", is_flag=True, help="Keep printing new lines until the cluster stops.")
 def logs(argument: str | None, name: str | None, directory: str | None, follow: bool) -> int:
     """Show the events and logs of a cluster that was started with `up --detach`.
@@ -197,11 +197,11 @@ def logs(argument: str | None, name: str | None, directory: str | None, follow: 
     """
     from pyredis_cluster.cli.up.background.logs import show_logs
 
-    show_logs(_choice(argument, name, directory), follow=follow)
+    show_logs(_read_selector(argument, name, directory), follow=follow)
     return 0
 
 
-class _WithCommand(GroupedCommand):
+class _RunCommand(GroupedCommand):
     """A subcommand whose function gets the words after `--` as its argument `command`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -216,7 +216,7 @@ class _WithCommand(GroupedCommand):
 
 
 @program.command(
-    cls=_WithCommand,
+    cls=_RunCommand,
     context_settings=WITH_DIRECTIVES,
     options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...] -- COMMAND [ARGUMENT ...]",
 )
@@ -247,21 +247,23 @@ def run(context: click.Context, /, command: list[str], variables: tuple[str, ...
         templates = parse_templates(variables)
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--env") from None
-    tool = chosen_tool(context.params)
-    tell_version(context)
-    with wanted_nodes(context, for_tests=True) as wanted:
-        return run_suite(wanted, command, templates, tool)
+    tool = choose_tool(context.params)
+    print_version_note(context)
+    with read_request(context, for_tests=True) as request:
+        return run_suite(request, command, templates, tool)
 
 
-def _take_address(context: click.Context, _: click.Parameter, words: tuple[str, ...]) -> tuple[str, ...]:
-    """A rediss:// URL implies `--tls`, without which `--cacert` and the like have no effect."""
+def _enable_tls_for_rediss_url(
+    context: click.Context, _: click.Parameter, words: tuple[str, ...]
+) -> tuple[str, ...]:
+    """Turn on `--tls` for a rediss:// URL, since `--cacert` and the like have no effect without it."""
     if words and words[0].lower().startswith("rediss://"):
         context.default_map = {"tls": True}
     return words
 
 
 @program.command()
-@click.argument("address", nargs=-1, metavar="[HOST:PORT | URL | NAME]", callback=_take_address)
+@click.argument("address", nargs=-1, metavar="[HOST:PORT | URL | NAME]", callback=_enable_tls_for_rediss_url)
 @_name_option
 @_directory_option
 @click.option("--watch", is_flag=True, help="Keep refreshing until you press q or Ctrl-C.")
@@ -311,12 +313,12 @@ def status(
 
     if watch and web:
         raise click.UsageError("--watch cannot be used with --web.")
-    choice = None
+    selector = None
     if name is not None or directory is not None:
-        choice = _choice(address[0] if address else None, name, directory)
+        selector = _read_selector(address[0] if address else None, name, directory)
     given = Credentials(user, ask_password() if askpass else password, tls)
     try:
-        asked, credentials = find_detached_node(choice, given) if choice else find_node(address, given)
+        asked, credentials = find_detached_node(selector, given) if selector else find_node(address, given)
     except UpError as error:
         if is_json:
             click.echo(json.dumps({"ok": False, "error": str(error)}))

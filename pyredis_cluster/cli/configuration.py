@@ -45,7 +45,7 @@ def load_config(
 
 
 def enter_directory(current: str, wanted: str) -> str:
-    """The absolute path of `wanted`, which may be relative to `current`, with links resolved.
+    """Return the absolute path of `wanted`, which may be relative to `current`, with links resolved.
 
     Raises OSError if it is not a directory or cannot be entered.
     """

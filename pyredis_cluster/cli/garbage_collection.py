@@ -69,7 +69,7 @@ class ShortCollections:
         """Start to watch Python's garbage collections, and let full ones run more often."""
         if CAN_FREEZE:
             gc.set_threshold(gc.get_threshold()[0], *_SURVIVALS)
-            gc.callbacks.append(self._reported)
+            gc.callbacks.append(self._on_collection)
 
     def attend(self, server: Server) -> None:
         """Set up `server` so that memory management delays its clients only briefly.
@@ -88,6 +88,7 @@ class ShortCollections:
         server.cron.every(0, _ChangeWatch(server, self._collect_new).check)
 
     def _collect_new(self) -> None:
+        """Collect the young generations, or all if the earlier calls have taken long."""
         # Garbage collection is disabled while a server loads its data.
         if not gc.isenabled():
             return
@@ -99,17 +100,19 @@ class ShortCollections:
         gc.collect(1)
         self._timed_ns += time.perf_counter_ns() - started_ns
 
-    def _reported(self, phase: str, info: dict[str, Any]) -> None:
+    def _on_collection(self, phase: str, info: dict[str, Any]) -> None:
+        """Time each full collection, and exempt all objects after a slow one. Called by the collector."""
         if info["generation"] < 2:
             return
         if self._loop.is_closed():
-            gc.callbacks.remove(self._reported)
+            gc.callbacks.remove(self._on_collection)
         elif phase == "start":
             self._started_ns = time.perf_counter_ns()
         elif time.perf_counter_ns() - self._started_ns > _LONG_NS:
             self._exempt_all()
 
     def _exempt_all(self) -> None:
+        """Exempt all objects from collections. Schedule a full one if too many of them are garbage."""
         gc.freeze()
         connected = 0
         for server in self._servers:
@@ -140,11 +143,12 @@ class _ChangeWatch:
     def check(self, now_ms: int) -> None:
         """Start frequent garbage collections if many keys have changed. Called `hz` times a second."""
         if self._keyspace.dirty != self._seen_dirty and not self._is_busy:
-            self._look()
+            self._collect_while_busy()
 
-    def _look(self) -> None:
+    def _collect_while_busy(self) -> None:
+        """Run a collection and schedule the next one, as long as many keys keep changing."""
         self._is_busy = abs(self._keyspace.dirty - self._seen_dirty) >= _MANY_CHANGES
         if self._is_busy:
             self._seen_dirty = self._keyspace.dirty
-            self._server.call_later(_BUSY_INTERVAL_MS, self._look)
+            self._server.call_later(_BUSY_INTERVAL_MS, self._collect_while_busy)
             self._collect()

@@ -21,7 +21,7 @@ import hiredis
 from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.tls import TlsOptions
 from pyredis_cluster.cli.taken_ports import listening_sockets, open_targets
-from pyredis_cluster.cli.up.config.login import Login, login_for
+from pyredis_cluster.cli.up.config.login import Login, choose_login
 from pyredis_cluster.protocol.command_stream import encode_requests
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
@@ -49,10 +49,10 @@ def check(processes: Mapping[int, Sequence[str]]) -> int:
     # Use the command line of the oldest process: the other processes of `up --processes` are its children,
     # and get their options from it.
     oldest = min(processes)
-    access = _access(oldest, processes[oldest])
+    access = _find_access(oldest, processes[oldest])
     if not access.has_sentinels:
         ports = [port for port in ports if port - access.bus_offset not in ports]
-    problems = [f"port {port}: {problem}" for port in ports if (problem := _problem(port, access))]
+    problems = [f"port {port}: {problem}" for port in ports if (problem := _check_node(port, access))]
     print("\n".join(problems) or f"ports that serve: {', '.join(map(str, ports))}")
     return 1 if problems else 0
 
@@ -70,7 +70,7 @@ def running_servers() -> Iterator[tuple[int, list[str]]]:
 
 
 def _listening_ports(process_ids: Iterable[int]) -> list[int]:
-    """The ports on which these processes listen."""
+    """Return the ports on which these processes listen."""
     sockets: set[str] = set()
     for process_id in process_ids:
         with contextlib.suppress(OSError):
@@ -94,16 +94,16 @@ class _Access(NamedTuple):
     bus_offset: int = BUS_PORT_OFFSET
 
 
-def _access(process_id: int, arguments: Sequence[str]) -> _Access:
-    """How to connect to the nodes of a process that was started with these arguments."""
+def _find_access(process_id: int, arguments: Sequence[str]) -> _Access:
+    """Work out how to connect to the nodes of a process that was started with these arguments."""
     # Imported here, because the check does not need these modules while no server listens yet.
     from pyredis_cluster.cli.commands import up
     from pyredis_cluster.cli.configuration import load_config
     from pyredis_cluster.cli.up.config.layers import shared_config
-    from pyredis_cluster.cli.up.directory.last_start import remembered
+    from pyredis_cluster.cli.up.directory.last_start import read_last_start
     from pyredis_cluster.cli.up.options import UpOptions
-    from pyredis_cluster.cli.up.request.directives import directives_of
-    from pyredis_cluster.cli.up.request.merging import with_bind_of_file, with_options_of
+    from pyredis_cluster.cli.up.request.directives import parse_directives
+    from pyredis_cluster.cli.up.request.merging import apply_bind_from_file, merge_last_start
     from pyredis_cluster.cli.up.shape import Shape, UpError
     from pyredis_cluster.config.bind import client_host
     from pyredis_cluster.config.command_line import parse_command_line
@@ -113,39 +113,44 @@ def _access(process_id: int, arguments: Sequence[str]) -> _Access:
         if arguments[:1] != ["up"]:
             config = load_config(parse_command_line(list(arguments)))
             host = client_host(config.words("bind"))
-            return _Access(host, login_for(config, _COMMANDS), _tls_of(config), config.integer("tls-port"))
+            return _Access(
+                host, choose_login(config, _COMMANDS), _client_tls_options(config), config.integer("tls-port")
+            )
         context = up.make_context("up", list(arguments[1:]))
         given = context.params
-        last = remembered(given["directory"])
+        last = read_last_start(given["directory"])
         options = UpOptions(
             last.shape if last is not None else Shape(1, 0, 0, 1),
             bind=given["bind"],
             directory=given["directory"],
             config_file=given["config_file"],
-            directives=directives_of(context.args),
+            directives=parse_directives(context.args),
             tls=given["tls"],
         )
         if last is not None:
             chosen = [name for name in ("bind", "config_file") if given[name]]
-            options = with_options_of(last, options, chosen)
+            options = merge_last_start(last, options, chosen)
         if options.tls:
-            options = replace(options, certificates=_certificates(process_id, options.directory))
+            options = replace(options, certificates=_find_certificates(process_id, options.directory))
         config = shared_config(options)
-        host = with_bind_of_file(options).host
-        tls = _tls_of(config) if options.tls else None
+        host = apply_bind_from_file(options).host
+        tls = _client_tls_options(config) if options.tls else None
         has_sentinels = bool(given["sentinels"] or options.shape.sentinels)
         shape = options.shape
         if last is None and given["port"]:
             shape = replace(
                 shape, port=given["port"], endpoint=given["endpoint"], cluster_port=given["cluster_port"]
             )
-        login = login_for(config, _COMMANDS)
+        login = choose_login(config, _COMMANDS)
         return _Access(host, login, tls, has_sentinels=has_sentinels, bus_offset=shape.bus_offset)
     return _Access()
 
 
-def _certificates(process_id: int, directory: str | None) -> str:
-    """The directory in which a process of `up --tls` has its certificates. `directory` is its --dir."""
+def _find_certificates(process_id: int, directory: str | None) -> str:
+    """Return the directory in which a process of `up --tls` has its certificates.
+
+    `directory` is its --dir.
+    """
     if directory is not None:
         return os.path.join(directory, "tls")
     # The process locks a file beside its scratch directory, unless it had to use a temporary one.
@@ -158,7 +163,7 @@ def _certificates(process_id: int, directory: str | None) -> str:
     return str(max(found, key=lambda path: path.stat().st_mtime, default=""))
 
 
-def _tls_of(config: Config) -> TlsOptions | None:
+def _client_tls_options(config: Config) -> TlsOptions | None:
     """Client TLS options that use the server's own certificate; None if the server has no certificate.
 
     The server also accepts its own certificate from clients.
@@ -173,15 +178,19 @@ def _tls_of(config: Config) -> TlsOptions | None:
     )
 
 
-def _problem(port: int, access: _Access) -> str:
-    """Why the node at a port does not serve clients; empty if it does."""
+def _check_node(port: int, access: _Access) -> str:
+    """Return why the node on `port` does not serve clients, or an empty text if it does."""
     user, password = access.login
-    sign_in = [["AUTH", user, password]] if user else [["AUTH", password]] if password else []
+    sign_in = []
+    if user:
+        sign_in = [["AUTH", user, password]]
+    elif password:
+        sign_in = [["AUTH", password]]
     tls = access.tls if access.tls_port in (0, port) else None
     try:
         with socket.create_connection((access.host, port), LIMIT_S) as plain:
             link = plain if tls is None else tls.wrap(plain)
-            replies = _replies(link, sign_in, *[command.split() for command in _COMMANDS])
+            replies = _send_requests(link, sign_in, *[command.split() for command in _COMMANDS])
             link.close()
     except (OSError, UsageError) as error:
         return getattr(error, "strerror", None) or str(error)
@@ -195,7 +204,7 @@ def _problem(port: int, access: _Access) -> str:
     return ""
 
 
-def _replies(link: socket.socket, sign_in: list[list[str]], *requests: list[str]) -> list[Any]:
+def _send_requests(link: socket.socket, sign_in: list[list[str]], *requests: list[str]) -> list[Any]:
     """Send `sign_in` (an AUTH request, or nothing) and then `requests`, and return the replies to all.
 
     Error replies are returned as `hiredis.ReplyError` values. Raises OSError.

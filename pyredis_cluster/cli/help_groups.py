@@ -55,7 +55,7 @@ class GroupedCommand(click.Command):
     """A command whose help has a section for each heading."""
 
     def sections(self, context: click.Context) -> dict[str, list[HelpRow]]:
-        """The visible options under each heading. `--help` itself is among the common ones."""
+        """Return the visible options under each heading. `--help` itself is among the common ones."""
         sections: dict[str, list[HelpRow]] = {heading.value: [] for heading in _ORDER}
         for parameter in self.get_params(context):
             heading = parameter.heading if isinstance(parameter, _GroupedOption) else Heading.COMMON

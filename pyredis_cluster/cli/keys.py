@@ -22,7 +22,7 @@ def pressed_keys() -> Iterator[WaitForKey]:
     Ctrl-C still interrupts the program.
     """
     if sys.stdin is None or not sys.stdin.isatty():
-        yield _nobody
+        yield _wait_without_terminal
         return
     try:
         import termios
@@ -39,7 +39,7 @@ def pressed_keys() -> Iterator[WaitForKey]:
         termios.tcsetattr(fd, termios.TCSADRAIN, before)
 
 
-def _nobody(limit_s: float) -> str:
+def _wait_without_terminal(limit_s: float) -> str:
     time.sleep(limit_s)
     return ""
 

@@ -25,8 +25,8 @@ _WRITE_ERRORS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO, errno.EPIPE
 _P = ParamSpec("_P")
 
 
-def _reports_write_errors(run: Callable[_P, int]) -> Callable[_P, int]:
-    """End a program with one line and the exit code 1 if its output cannot be written."""
+def _report_write_errors(run: Callable[_P, int]) -> Callable[_P, int]:
+    """Decorate a program so that it exits with code 1 and one line if its output cannot be written."""
 
     @functools.wraps(run)
     def guarded(*arguments: _P.args, **options: _P.kwargs) -> int:
@@ -48,7 +48,7 @@ def _reports_write_errors(run: Callable[_P, int]) -> Callable[_P, int]:
     return guarded
 
 
-@_reports_write_errors
+@_report_write_errors
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the program with `arguments`, or with those of `sys.argv`. Returns the exit code."""
     _open_standard_streams()
@@ -98,7 +98,7 @@ def _keep_exit_codes() -> None:
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
 
 
-@_reports_write_errors
+@_report_write_errors
 def sentinel_main() -> int:
     """Run `pyredis-sentinel`, which is the same as `pyredis-cluster --sentinel`. Returns the exit code."""
     _open_standard_streams()
@@ -108,7 +108,7 @@ def sentinel_main() -> int:
     return run_redis_server(sys.argv[1:], "pyredis-sentinel")
 
 
-@_reports_write_errors
+@_report_write_errors
 def client_main(arguments: Sequence[str] | None = None, program: str = "pyredis-cli") -> int:
     """Run `pyredis-cli`, which is the same as `pyredis-cluster cli`. Returns the exit code."""
     _open_standard_streams()

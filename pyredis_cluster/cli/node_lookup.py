@@ -13,7 +13,7 @@ from pyredis_cluster.admin.address import Address, address_of
 from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.tls import TlsOptions
-from pyredis_cluster.cli.up.background.home import Choice, Home, is_valid_name
+from pyredis_cluster.cli.up.background.home import ClusterSelector, Home, is_valid_name
 from pyredis_cluster.cli.up.request.arguments import FIRST_PORT
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.cli.urls import split_url
@@ -26,44 +26,47 @@ _HOST_OR_PORT = re.compile(r"localhost|[\d.]+")
 
 
 def find_node(words: Sequence[str], given: Credentials) -> tuple[Address, Credentials]:
-    """The node that these arguments mean, and the credentials for it. Raises UsageError and UpError.
+    """Return the node that these arguments mean, and the credentials for it. Raises UsageError and UpError.
 
-    Without arguments it is a node of this directory's detached cluster, or else the first node of `up`.
-    The password and the certificates in `given` override those of a URL or a detached cluster.
+    Without arguments it is a node of this directory's detached cluster, or else the first node of `up`. The
+    password and the certificates in `given` override those of a URL or a detached cluster.
     """
     if len(words) == 1 and "://" in words[0]:
-        return _of_url(words[0], given)
+        return _parse_node_url(words[0], given)
     if len(words) == 1 and is_valid_name(words[0]) and not _HOST_OR_PORT.fullmatch(words[0]):
-        return find_detached_node(Choice(words[0]), given)
+        return find_detached_node(ClusterSelector(words[0]), given)
     # No name of a cluster has a colon. The directory of detached clusters need not exist or be readable.
     with contextlib.suppress(UpError, OSError):
-        if len(words) <= 1 and (cluster := Home.of("".join(words)).find()) is not None:
-            return _of_detached(cluster.told, given)
+        if len(words) <= 1 and (cluster := Home.for_name("".join(words)).find()) is not None:
+            return _first_listening_node(cluster.details, given)
     return address_of(words or [f"127.0.0.1:{FIRST_PORT}"]), given
 
 
-def find_detached_node(choice: Choice, given: Credentials) -> tuple[Address, Credentials]:
+def find_detached_node(selector: ClusterSelector, given: Credentials) -> tuple[Address, Credentials]:
     """Return a node of the chosen detached cluster, and its credentials. Raises UpError if it is not up."""
-    from pyredis_cluster.cli.up.background.detaching import explaining, not_running
+    from pyredis_cluster.cli.up.background.detaching import explain_os_errors, not_running_message
 
-    with explaining():
-        home = choice.home()
+    with explain_os_errors():
+        home = selector.home()
         if home is None or not home.is_occupied():
-            raise UpError(not_running(choice))
+            raise UpError(not_running_message(selector))
         cluster = home.find()
         if cluster is None:
             raise UpError(f"The cluster is starting or stopping. Its output is in {home.log}.")
-    return _of_detached(cluster.told, given)
+    return _first_listening_node(cluster.details, given)
 
 
-def _of_url(url: str, given: Credentials) -> tuple[Address, Credentials]:
+def _parse_node_url(url: str, given: Credentials) -> tuple[Address, Credentials]:
+    """Return the address in a URL, and its credentials unless `given` overrides them."""
     try:
         parts = split_url(url)
     except ValueError:
         parts = None
     if parts is None or not parts.host:
         raise UsageError("A URL is redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss://… for TLS.")
-    (user, password, *_), port = (*parts.login, "", ""), parts.port or _PORT_OF_URLS
+    user = parts.login[0] if parts.login else ""
+    password = parts.login[1] if len(parts.login) == 2 else ""
+    port = parts.port or _PORT_OF_URLS
     if given.password is None and (user or password):
         given = replace(given, user=given.user or user or None, password=password)
     if given.tls is None and parts.is_tls:
@@ -71,16 +74,19 @@ def _of_url(url: str, given: Credentials) -> tuple[Address, Credentials]:
     return Address(parts.host, port, port + BUS_PORT_OFFSET), given
 
 
-def _of_detached(told: dict[str, Any], given: Credentials) -> tuple[Address, Credentials]:
-    """The first node that still listens, of a cluster for which `up --json` has printed `told`."""
-    if given.tls is None and (files := told.get("tls")):
+def _first_listening_node(details: dict[str, Any], given: Credentials) -> tuple[Address, Credentials]:
+    """Return the first node that still listens. `details` is the cluster's output of `up --json`."""
+    if given.tls is None and (files := details.get("tls")):
         given = replace(
             given, tls=TlsOptions(ca_file=files["ca"], certificate=files["cert"], key=files["key"])
         )
-    return _of_url(next(filter(_listens, told["nodes"]), told)["url"], given)
+    for node in details["nodes"]:
+        if _is_listening(node):
+            return _parse_node_url(node["url"], given)
+    return _parse_node_url(details["url"], given)
 
 
-def _listens(node: dict[str, Any]) -> bool:
+def _is_listening(node: dict[str, Any]) -> bool:
     with contextlib.suppress(OSError), socket.create_connection((node["host"], node["port"]), _CONNECT_S):
         return True
     return False

@@ -36,18 +36,18 @@ _FOR_INFO: Final = ("platform", "hashlib")
 
 
 def preload_soon(server: Server) -> None:
-    """Import the modules as a long task of `server`, one in each step. This needs `Keyspace.chores`."""
+    """Import the modules in the background of `server`, one in each step. Needs `Keyspace.chores`."""
     ticks = count(1)
 
     def tick(now_ms: int) -> None:
         # The first tick comes as soon as the server is ready. Leave the time until the next one to clients.
         if next(ticks) == 2 and (chores := server.state.keyspace.chores) is not None:
-            chores.add(_importing())
+            chores.add(_import_in_steps())
 
     server.cron.every(0, tick)
 
 
-def _importing() -> Iterator[None]:
+def _import_in_steps() -> Iterator[None]:
     for module in (*(f"pyredis_cluster.{name}" for name in _OURS), *_FOR_INFO):
         import_module(module)
         yield

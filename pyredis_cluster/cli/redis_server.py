@@ -68,9 +68,13 @@ def run_redis_server(arguments: Sequence[str], program: str) -> int:
 
 
 def _serve(command_line: CommandLine, program: str, start_again: Callable[[float], None]) -> int:
+    """Load the configuration, and run one server until it stops. Return the exit code.
+
+    On DEBUG RESTART, `start_again` is called with the delay in seconds.
+    """
     log = Log(SystemClock(), write_to_stdout, role="X" if command_line.sentinel else "C")
     try:
-        config = _load(command_line, log)
+        config = _load_config_and_open_log(command_line, log)
         if command_line.sentinel:
             _check_sentinel(config, log)
     except StartError:
@@ -85,7 +89,7 @@ def _serve(command_line: CommandLine, program: str, start_again: Callable[[float
             log.warning(hint)
         return 1
     try:
-        pid_file, supervisor = _enter(config, log)
+        pid_file, supervisor = _prepare_process(config, log)
     except StartError:
         return 1
     if command_line.overrides is None and command_line.config_file is None and not command_line.from_stdin:
@@ -104,7 +108,7 @@ def _serve(command_line: CommandLine, program: str, start_again: Callable[[float
     return exit_code
 
 
-def _load(command_line: CommandLine, log: Log) -> Config:
+def _load_config_and_open_log(command_line: CommandLine, log: Log) -> Config:
     config = load_config(command_line, log_warning=log.warning)
     log.set_level(config.text("loglevel"))
     log.follow_format(config)
@@ -129,7 +133,7 @@ def _check_sentinel(config: Config, log: Log) -> None:
         raise StartError from None
 
 
-def _enter(config: Config, log: Log) -> tuple[PidFile | None, Supervisor]:
+def _prepare_process(config: Config, log: Log) -> tuple[PidFile | None, Supervisor]:
     """Log warnings about the configuration, find the system log and supervisor, and daemonize if configured.
 
     Redis does all this before it logs that it is starting. Raises StartError.
@@ -232,7 +236,7 @@ def run_loop(work: Callable[[asyncio.AbstractEventLoop], Coroutine[None, None, i
 
 
 def _loop_factory() -> Callable[[], asyncio.AbstractEventLoop] | None:
-    """Uvloop where it is installed, else None for asyncio's own event loop."""
+    """Return uvloop's loop factory if it is installed, or else None for asyncio's own loop."""
     try:
         import uvloop
     except ImportError:

@@ -11,7 +11,7 @@ ENDING = ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")
 
 
 def handle_ending_signals(received: Callable[[str], object], names: Iterable[str] = ENDING) -> None:
-    """Have the running event loop call `received` with the name of each of these signals that arrives.
+    """Call `received` in the running event loop with the name of each signal in `names` that arrives.
 
     Signals that the platform lacks are left out. SIGPIPE is ignored from now on.
     """

@@ -54,11 +54,11 @@ _STYLES = {
 
 def show(address: Address, credentials: Credentials, *, is_json: bool) -> int:
     """Print the state of the cluster once. Returns the exit code, 0 if there are no problems."""
-    with contextlib.closing(_observer(address, credentials)) as observer:
+    with contextlib.closing(_new_observer(address, credentials)) as observer:
         try:
             status = observer.look_at_any()
         except AdminError as error:
-            return _fail(error, is_json=is_json)
+            return _report_error(error, is_json=is_json)
     if is_json:
         click.echo(json.dumps(_as_json(status)))
     else:
@@ -69,7 +69,7 @@ def show(address: Address, credentials: Credentials, *, is_json: bool) -> int:
 def watch(address: Address, credentials: Credentials, *, interval_s: float, is_json: bool) -> int:
     """Print the state of the cluster again and again until Ctrl-C or q. Returns the exit code."""
     with (
-        contextlib.closing(_observer(address, credentials)) as observer,
+        contextlib.closing(_new_observer(address, credentials)) as observer,
         contextlib.suppress(KeyboardInterrupt),
     ):
         if is_json or not sys.stdout.isatty():
@@ -84,21 +84,21 @@ def show_page(address: Address, credentials: Credentials, *, interval_s: float, 
     # Imported here, because nothing else needs an event loop and a web server.
     import asyncio
 
-    from pyredis_cluster.cli.web.page import live_page
+    from pyredis_cluster.cli.web.page import serve_live_page
     from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 
-    with contextlib.closing(_observer(address, credentials)) as observer:
+    with contextlib.closing(_new_observer(address, credentials)) as observer:
         try:
-            startup_address = _announced(observer, address)
+            startup_address = _find_announced_address(observer, address)
         except AdminError as error:
-            return _fail(error, is_json=is_json)
+            return _report_error(error, is_json=is_json)
     note = f"Read-only: the nodes are polled every {interval_s:g} s, so their messages are not shown."
     watched = WatchedNodes(
         lambda _: credentials, [startup_address], is_read_only=True, note=note, poll_s=interval_s
     )
 
     async def serve() -> None:
-        async with live_page(watched) as web:
+        async with serve_live_page(watched) as web:
             click.echo(json.dumps({"web": web}) if is_json else f"The page is at {web}\nCtrl-C ends it.")
             await asyncio.Future()
 
@@ -107,8 +107,11 @@ def show_page(address: Address, credentials: Credentials, *, interval_s: float, 
     return 0
 
 
-def _announced(observer: Observer, address: Address) -> Address:
-    """The address by which other nodes know this one, if that works from here. Raises AdminError."""
+def _find_announced_address(observer: Observer, address: Address) -> Address:
+    """Return the address that the node announces if it is reachable there, or else `address`.
+
+    Raises AdminError.
+    """
     answers = observer.ask(address)
     if answers.itself is not None and answers.itself.address.host:
         candidate = answers.itself.address
@@ -121,29 +124,29 @@ def _announced(observer: Observer, address: Address) -> Address:
     return candidate if is_same else address
 
 
-def _fail(error: AdminError, *, is_json: bool) -> int:
+def _report_error(error: AdminError, *, is_json: bool) -> int:
     if is_json:
         click.echo(json.dumps({"ok": False, "error": str(error)}))
-    click.echo(printable(_explained(error)), err=True)
+    click.echo(printable(_explain_error(error)), err=True)
     return 1
 
 
-def _observer(address: Address, credentials: Credentials) -> Observer:
+def _new_observer(address: Address, credentials: Credentials) -> Observer:
     def dial(to: Address) -> Link:
         return NodeLink(to, credentials, LIMIT_S)
 
     return Observer(dial, address)
 
 
-def _look(observer: Observer) -> Status | SentinelStatus | str:
-    """The state of the cluster, or a message that says why it is unknown."""
+def _poll_status(observer: Observer) -> Status | SentinelStatus | str:
+    """Return the state of the cluster, or a message that says why it is unknown."""
     try:
         return observer.look_at_any()
     except AdminError as error:
-        return _explained(error)
+        return _explain_error(error)
 
 
-def _explained(error: AdminError) -> str:
+def _explain_error(error: AdminError) -> str:
     if isinstance(error, ReplyError) and error.text.startswith("NOAUTH"):
         return f"{error}\nGive the password with --askpass, -a or {PASSWORD_VARIABLE}."
     if isinstance(error, NotRedisError) and sys.platform == "darwin":
@@ -154,8 +157,9 @@ def _explained(error: AdminError) -> str:
     return str(error)
 
 
-def _follow(story: Story, status: Status | SentinelStatus | str) -> list[Entry]:
-    return story.follow(status.survey, time.time()) if isinstance(status, Status) else []
+def _update_timeline(timeline: Story, status: Status | SentinelStatus | str) -> list[Entry]:
+    """Add the changes since the last poll to the timeline, and return the new entries."""
+    return timeline.follow(status.survey, time.time()) if isinstance(status, Status) else []
 
 
 def _draw(status: Status | SentinelStatus, width: int, moves: Iterable[Move] = ()) -> list[Line]:
@@ -167,53 +171,55 @@ def _as_json(status: Status | SentinelStatus) -> dict[str, object]:
 
 
 def _watch_lines(observer: Observer, interval_s: float, *, is_json: bool) -> None:
-    story = Story()
+    """Print the status at each interval, as text or JSON, until the user presses q."""
+    timeline = Story()
     with pressed_keys() as wait:
         while True:
-            status = _look(observer)
-            news = _follow(story, status)
+            status = _poll_status(observer)
+            news = _update_timeline(timeline, status)
             if is_json:
                 shown = {"ok": False, "error": status} if isinstance(status, str) else _as_json(status)
                 click.echo(json.dumps(shown | {"story": [entry.text for entry in news]}))
             elif isinstance(status, str):
-                click.echo(_for_pipe(f"{status}\n"))
+                click.echo(_format_for_pipe(f"{status}\n"))
             else:
-                lines = [*draw_story(news, _width()), *_draw(status, _width(), story.moves.running)]
-                click.echo(_for_pipe(plain(lines)))
+                lines = [*draw_story(news, _width()), *_draw(status, _width(), timeline.moves.running)]
+                click.echo(_format_for_pipe(plain(lines)))
             if wait(interval_s) in ("q", "Q"):
                 return
 
 
 def _watch_screen(observer: Observer, interval_s: float) -> None:
+    """Redraw the status on the whole screen at each interval, until the user presses q."""
     from rich.live import Live
 
-    console = _console()
+    console = _new_console()
     last: list[Line] = []
-    story = Story()
+    timeline = Story()
     with (
         Live(console=console, screen=True, auto_refresh=False) as live,
         pressed_keys() as wait,
     ):
         while True:
-            status = _look(observer)
-            _follow(story, status)
+            status = _poll_status(observer)
+            _update_timeline(timeline, status)
             if isinstance(status, str):
                 said = [[Span(text, "bad")] for text in textwrap.wrap(status, console.width)]
                 # Show the last known state in grey, so that nobody takes it for the present one.
                 old: list[Line] = [[Span(span.text, "dim") for span in line] for line in last]
                 lines: list[Line] = [*said, [], *([[Span("Last seen:", "dim")], *old] if old else [])]
             else:
-                lines = last = _draw(status, console.width, story.moves.running)
-            # The story gets the lines that the picture and the hint leave free.
+                lines = last = _draw(status, console.width, timeline.moves.running)
+            # The timeline gets the lines that the picture and the hint leave free.
             room = console.height - len(lines) - 3
-            if story.entries and room > 0:
-                lines = [*lines, [], *draw_story(story.entries, console.width)[-room:]]
-            live.update(_as_text(_cut(lines, console.height, interval_s)), refresh=True)
+            if timeline.entries and room > 0:
+                lines = [*lines, [], *draw_story(timeline.entries, console.width)[-room:]]
+            live.update(_to_rich_text(_fit_to_screen(lines, console.height, interval_s)), refresh=True)
             if wait(interval_s) in ("q", "Q"):
                 return
 
 
-def _cut(lines: Sequence[Line], height: int, interval_s: float) -> list[Line]:
+def _fit_to_screen(lines: Sequence[Line], height: int, interval_s: float) -> list[Line]:
     """Shorten the output to the height of the screen, and add a line that says how to end the program."""
     hint: Line = [Span(f"every {interval_s:g} s; q ends", "dim")]
     room = max(height - 2, 1)
@@ -225,18 +231,18 @@ def _cut(lines: Sequence[Line], height: int, interval_s: float) -> list[Line]:
 
 def _print(lines: Sequence[Line]) -> None:
     if not sys.stdout.isatty():
-        click.echo(_for_pipe(plain(lines)), nl=False)
+        click.echo(_format_for_pipe(plain(lines)), nl=False)
         return
-    _console().print(_as_text(lines), end="\n", no_wrap=True, overflow="crop")
+    _new_console().print(_to_rich_text(lines), end="\n", no_wrap=True, overflow="crop")
 
 
-def _for_pipe(text: str) -> str:
-    """The text for a pipe or file. Unless that takes UTF-8, the drawing is made of ASCII characters."""
+def _format_for_pipe(text: str) -> str:
+    """Make the text printable in a pipe or file. Without UTF-8, draw with ASCII characters."""
     is_utf_8 = (sys.stdout.encoding or "utf-8").lower() == "utf-8"
     return printable(text if is_utf_8 else text.translate(str.maketrans("·└–…", ".`-~")))
 
 
-def _as_text(lines: Sequence[Line]) -> Text:
+def _to_rich_text(lines: Sequence[Line]) -> Text:
     from rich.text import Text
 
     text = Text(no_wrap=True, overflow="crop")
@@ -248,7 +254,7 @@ def _as_text(lines: Sequence[Line]) -> Text:
     return text
 
 
-def _console() -> Console:
+def _new_console() -> Console:
     # Imported only when needed, because importing rich takes a tenth of a second.
     from rich.console import Console
 

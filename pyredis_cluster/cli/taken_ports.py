@@ -44,8 +44,8 @@ class Owner(NamedTuple):
 
 
 def taken(address: str, ports: Iterable[int]) -> list[int]:
-    """The ports in `ports` on which a server cannot listen, because they are in use or access is denied."""
-    return [port for port in ports if _error_of(address, port)]
+    """Return those of `ports` that are in use, or to which access is denied."""
+    return [port for port in ports if _try_to_listen(address, port)]
 
 
 def describe_taken(
@@ -61,7 +61,7 @@ def describe_taken(
     lines = []
     for port in ports:
         what = f"Port {port}" + (f" (the bus of node {port - bus_offset})" if port in bus_ports else "")
-        if _error_of(address, port) == errno.EACCES:
+        if _try_to_listen(address, port) == errno.EACCES:
             lines.append(f"{what} cannot be used: access denied.")
             if sys.platform == "win32":
                 lines.append(RESERVED)
@@ -79,8 +79,8 @@ def _is_airplay(owner: Owner | None) -> bool:
     return owner is None or owner.name.startswith("ControlCe")
 
 
-def _error_of(address: str, port: int) -> int:
-    """EADDRINUSE or EACCES if the system lets no server listen on this port, else 0."""
+def _try_to_listen(address: str, port: int) -> int:
+    """Try to listen on a port. Return EADDRINUSE or EACCES if that fails for these reasons, else 0."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
         with socket.socket(family, socket.SOCK_STREAM) as probe:
@@ -95,16 +95,16 @@ def _error_of(address: str, port: int) -> int:
 
 
 def owner_of(port: int) -> Owner | None:
-    """The process that listens on a port; None where the system does not say."""
+    """Return the process that listens on a port; None where the system does not say."""
     try:
         inodes = {inode for inode, listening in listening_sockets() if listening == port}
     except OSError:
         return _ask_lsof(port)
-    return next(_processes_with(inodes), None)
+    return next(_find_socket_owners(inodes), None)
 
 
 def listening_sockets() -> Iterator[tuple[str, int]]:
-    """Inode and port of each listening TCP socket. Raises OSError on systems without /proc/net/tcp."""
+    """Yield the inode and port of each listening TCP socket. Raises OSError without /proc/net/tcp."""
     # Fields of a row: row number, local and remote address, state, queues, timer, retransmits, user, timeout,
     # inode.
     tables = [Path("/proc/net/tcp").read_text()]
@@ -117,7 +117,7 @@ def listening_sockets() -> Iterator[tuple[str, int]]:
                 yield fields[9], int(fields[1].rpartition(":")[2], 16)
 
 
-def _processes_with(inodes: set[str]) -> Iterator[Owner]:
+def _find_socket_owners(inodes: set[str]) -> Iterator[Owner]:
     wanted = {f"socket:[{inode}]" for inode in inodes}
     for process in Path("/proc").iterdir():
         if not process.name.isdecimal():
@@ -125,18 +125,18 @@ def _processes_with(inodes: set[str]) -> Iterator[Owner]:
         # The files of other users' processes cannot be listed, and a process may end meanwhile.
         with contextlib.suppress(OSError):
             if wanted & open_targets(process):
-                yield Owner(int(process.name), _name_of(process))
+                yield Owner(int(process.name), _read_process_name(process))
 
 
 def open_files(process: Path) -> Iterator[str]:
-    """The path `/proc/<id>/fd/<n>` of each open file of a process. Raises OSError if listing them fails."""
+    """Yield the path `/proc/<id>/fd/<n>` of each open file of a process. Raises OSError."""
     with os.scandir(process / "fd") as files:
         for file in files:
             yield file.path
 
 
 def open_targets(process: Path) -> set[str]:
-    """What a process has open: paths, and names like `socket:[inode]`. Raises OSError."""
+    """Return the paths, and names like `socket:[inode]`, that a process has open. Raises OSError."""
     targets = set()
     for path in open_files(process):
         with contextlib.suppress(FileNotFoundError):  # The file was closed after it had been listed.
@@ -144,55 +144,58 @@ def open_targets(process: Path) -> set[str]:
     return targets
 
 
-def _name_of(process: Path) -> str:
+def _read_process_name(process: Path) -> str:
     words = (process / "cmdline").read_bytes().rstrip(b"\0").split(b"\0")
     names = [os.path.basename(word.decode(errors="replace")) for word in words[:2]]
     # For `python`, show the script's name too.
     return " ".join(names if names[0].startswith("python") else names[:1])
 
 
-def own_program(pid: int) -> Owner | None:
-    """This process if it runs `pyredis-cluster`, or else None. For a node of --processes, its parent."""
-    parent_pid, words = _parent_and_words(pid)
-    program, *arguments = _without_python(words) or [""]
+def find_own_program(pid: int) -> Owner | None:
+    """Return the `pyredis-cluster` program to which process `pid` belongs, or None if it is another.
+
+    For a node of --processes, that is its parent.
+    """
+    parent_pid, words = _read_parent_and_command(pid)
+    program, *arguments = _strip_interpreter(words) or [""]
     if program in _NODE_MODULES:
-        return own_program(parent_pid)
+        return find_own_program(parent_pid)
     if program not in _OWN_PROGRAMS:
         return None
-    if _parent_and_words(parent_pid)[1] == words:  # A forked node has the command line of its parent.
+    if _read_parent_and_command(parent_pid)[1] == words:  # A forked node has the command line of its parent.
         pid = parent_pid
     if arguments and arguments[0] in ("up", "run"):
         return Owner(pid, f"`pyredis-cluster {arguments[0]}`")
     return Owner(pid, "`pyredis-cluster`")
 
 
-def _without_python(words: list[str]) -> list[str]:
-    """A command line from the name of its script or module on. All words are reduced to base names."""
+def _strip_interpreter(words: list[str]) -> list[str]:
+    """Drop `python` and its options from a command line, and reduce all words to base names."""
     names = [os.path.basename(word) for word in words]
     if names and names[0].lower().startswith(("python", "pypy")):
         return list(itertools.dropwhile(lambda name: name.startswith("-"), names[1:]))
     return names
 
 
-def _parent_and_words(pid: int) -> tuple[int, list[str]]:
-    """The id of a process's parent, and its own command line; 0 and no words if the system does not say."""
+def _read_parent_and_command(pid: int) -> tuple[int, list[str]]:
+    """Return a process's parent id and its own command line, or 0 and no words if unknown."""
     process = Path("/proc", str(pid))
     try:
         # The fields after the name in parentheses begin with the state and the parent.
         parent_pid = int((process / "stat").read_bytes().rpartition(b")")[2].split()[1])
         return parent_pid, os.fsdecode((process / "cmdline").read_bytes()).split("\0")
     except OSError:
-        fields = _output_of("ps", "-ww", "-o", "ppid=", "-o", "args=", "-p", str(pid)).split()
+        fields = _run_tool("ps", "-ww", "-o", "ppid=", "-o", "args=", "-p", str(pid)).split()
         return (int(fields[0]), fields[1:]) if fields and fields[0].isdecimal() else (0, [])
 
 
 def _ask_lsof(port: int) -> Owner | None:
-    found = _output_of("lsof", "-nP", f"-iTCP:{port}", "-sTCP:LISTEN", "-Fpc")
+    found = _run_tool("lsof", "-nP", f"-iTCP:{port}", "-sTCP:LISTEN", "-Fpc")
     fields = {line[0]: line[1:] for line in reversed(found.splitlines()) if line}
     return Owner(int(fields["p"]), fields.get("c", "")) if fields.get("p", "").isdecimal() else None
 
 
-def _output_of(tool: str, *arguments: str) -> str:
+def _run_tool(tool: str, *arguments: str) -> str:
     """Run a tool of the system and return its output, which is empty if the tool is missing or hangs."""
     path = shutil.which(tool)
     if path is None:

@@ -9,7 +9,7 @@ from pyredis_cluster.version import DEFAULT, RELEASES, Version, __version__, pro
 
 
 def version_line(of: Version) -> str:
-    """The output of `--version` for a server that emulates version `of`."""
+    """Return the output of `--version` for a server that emulates version `of`."""
     return (
         f"{product_of(of)} server v={RELEASES[of]} sha=00000000:0 malloc=libc "
         f"bits={64 if sys.maxsize > 1 << 32 else 32} build=pyredis-cluster-{__version__}"
@@ -17,7 +17,7 @@ def version_line(of: Version) -> str:
 
 
 def unknown_subcommand(word: str, subcommands: Collection[str]) -> str:
-    """The message for a first argument that is neither one of `subcommands` nor a file."""
+    """Return the message for a first argument that is neither one of `subcommands` nor a file."""
     from difflib import get_close_matches
 
     meanings = {name: name for name in subcommands} | {"start": "up", "stop": "down", "help": "--help"}

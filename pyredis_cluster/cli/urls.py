@@ -17,9 +17,10 @@ class Url(NamedTuple):
 
 
 def split_url(text: str) -> Url:
-    """Raises ValueError, whose message quotes nothing, since any part may be that of a password.
+    """Split a redis:// or rediss:// URL into its parts.
 
-    Everything up to the last `@` is the login. So a password may have `/`, `#` and `?`, as in redis-cli.
+    Everything up to the last `@` is the login, so a password may contain `/`, `#` and `?`, as in redis-cli.
+    Raises ValueError, whose message quotes nothing, since any part may belong to a password.
     """
     scheme, separator, rest = text.partition("://")
     if not separator or scheme.lower() not in ("redis", "rediss"):

@@ -129,14 +129,14 @@ def shape(text):
         ("--hotkeys --pattern key:2* --count 100", b"Sampled 11 keys"),
     ],
 )
-def test_key_reports_match(clients, server, words, expected):
+def test_key_reports_match_redis_cli(clients, server, words, expected):
     code, shown = compare(clients, server.port, words)
     assert code == 0
     assert expected in shown
 
 
 @pytest.mark.parametrize("words", [*MODES, "--functions-rdb dump.rdb", "--latency -a wrong", "--scan -n 99"])
-def test_a_missing_password_fails_alike(clients, server, admin, words):
+def test_missing_password_fails_as_in_redis_cli(clients, server, admin, words):
     admin.call("ACL", "SETUSER", "default", ">secret")
     assert compare(clients, server.port, words)[0] == 1
     assert not os.listdir()
@@ -154,7 +154,7 @@ def test_a_missing_password_fails_alike(clients, server, admin, words):
         ("sync", "--rdb dump.rdb", 1),
     ],
 )
-def test_a_missing_permission_is_reported_alike(clients, server, admin, command, words, code):
+def test_missing_permission_is_reported_as_in_redis_cli(clients, server, admin, command, words, code):
     admin.call("ACL", "SETUSER", "default", f"-{command}")
     found, shown = compare(clients, server.port, words)
     assert found == code
@@ -164,7 +164,7 @@ def test_a_missing_permission_is_reported_alike(clients, server, admin, command,
 @pytest.mark.parametrize(
     ("words", "expected"), [("--bigkeys", b"with 0 ?"), ("--memkeys", b"Biggest ReJSON-RL")]
 )
-def test_a_module_type_is_reported_alike(clients, words, expected):
+def test_module_type_is_reported_as_in_redis_cli(clients, words, expected):
     with Server(redis_version="8.6") as server:
         server.client().execute_command("JSON.SET", "document", "$", "[1]")
         assert expected in compare(clients, server.port, words)[1]
@@ -177,7 +177,7 @@ def test_hot_keys_need_an_lfu_policy(clients, server, admin):
     assert b"LFU maxmemory policy is not selected" in shown
 
 
-def test_a_cluster_node_is_reported_alike(clients, program):
+def test_keys_of_a_cluster_node_are_reported_as_in_redis_cli(clients, program):
     with running(program, *OPTIONS, cluster=True) as node, node.connect() as client:
         client.pipeline(DATA)
         for words in MODES[:3]:
@@ -202,7 +202,7 @@ def test_a_cluster_node_is_reported_alike(clients, program):
         ("--rdb dump.rdb", b"MIDDLE"),
     ],
 )
-def test_a_broken_connection_fails_alike(clients, server, words, place):
+def test_broken_connection_fails_as_in_redis_cli(clients, server, words, place):
     results = []
     for client in clients:
         with breaking(server.port, place) as port:
@@ -211,7 +211,7 @@ def test_a_broken_connection_fails_alike(clients, server, words, place):
     assert results[1] == results[0]
 
 
-def test_statistics_have_the_same_columns(clients, server):
+def test_stat_has_the_columns_of_redis_cli(clients, server):
     def layout(line):
         """Each figure with its column. Memory and counters change from run to run."""
         line = line.replace(b"K ", b"M ")
@@ -240,14 +240,14 @@ def test_latency_in_a_pipe_is_one_line(clients, server, option):
         ("--latency-history --raw -i 0.001", rb"range.*?range\r\n"),
     ],
 )
-def test_latency_on_a_terminal_looks_alike(clients, server, words, until):
+def test_latency_on_a_terminal_looks_as_in_redis_cli(clients, server, words, until):
     theirs, ours = (shape(watch(client, server.port, words, until)) for client in clients)
     # The number of samples in a period varies.
     assert set(re.split(rb"(?<=[\n)])", ours)) == set(re.split(rb"(?<=[\n)])", theirs))
 
 
 @pytest.mark.parametrize(("words", "command"), [("--stat -i 0.01", b"INFO"), ("--latency", b"PING")])
-def test_polling_reconnects_alike(clients, server, words, command):
+def test_polling_reconnects_as_in_redis_cli(clients, server, words, command):
     notices = []
     for client in clients:
         with breaking(server.port, command, occurrence=2) as port:
@@ -264,11 +264,11 @@ def test_polling_reconnects_alike(clients, server, words, command):
         ("-X tag -x echo tag", 1),
     ],
 )
-def test_a_tag_is_replaced_alike(clients, server, words, code):
+def test_stdin_tag_is_replaced_as_in_redis_cli(clients, server, words, code):
     assert compare(clients, server.port, words, bytes(range(256)))[0] == code
 
 
-def test_a_tag_is_replaced_in_a_cluster_call(clients, program, monkeypatch):
+def test_stdin_tag_is_replaced_in_a_cluster_call(clients, program, monkeypatch):
     monkeypatch.setenv("TERM", "dumb")
     with running(program, cluster=True) as node:
         words = (
@@ -281,7 +281,7 @@ def test_a_tag_is_replaced_in_a_cluster_call(clients, program, monkeypatch):
 
 @pytest.mark.parametrize("diskless", ["yes", "no"])
 @pytest.mark.parametrize("words", ["--rdb dump.rdb", "--functions-rdb dump.rdb", "--rdb -"])
-def test_downloads_match(clients, server, admin, diskless, words):
+def test_rdb_download_matches_redis_cli(clients, server, admin, diskless, words):
     admin.call("CONFIG", "SET", "repl-diskless-sync", diskless)
     their_code, _, their_messages = run(clients[0], server.port, words)
     Path("dump.rdb").write_bytes(b"longer" * 100_000)
@@ -297,13 +297,13 @@ def test_downloads_match(clients, server, admin, diskless, words):
     assert b"Checksum OK" in subprocess.check_output([checker, "dump.rdb"], timeout=LIMIT_S)
 
 
-def test_a_missing_folder_fails_alike(clients, server):
+def test_download_to_a_missing_folder_fails_as_in_redis_cli(clients, server):
     theirs, ours = (run(client, server.port, "--rdb missing/dump.rdb") for client in clients)
     assert theirs[0] == 1
     assert ours == theirs
 
 
-def test_a_terminal_shows_the_progress(server, admin, monkeypatch):
+def test_download_shows_its_progress_on_a_terminal(server, admin, monkeypatch):
     monkeypatch.setenv("TERM", "xterm")
     admin.call("CONFIG", "SET", "repl-diskless-sync", "no")
     shown = watch(PYREDIS_CLI, server.port, "--rdb dump.rdb", rb"success")

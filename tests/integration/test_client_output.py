@@ -60,7 +60,7 @@ def without_durations(lines):
     [(on_a_terminal, []), (in_a_pipe, []), (in_a_pipe, ["--json"]), (in_a_pipe, ["--csv"])],
     ids=["terminal", "pipe", "json", "csv"],
 )
-def test_replies_and_errors(clients, port, run, options, protocol):
+def test_replies_and_errors_are_printed_as_in_redis_cli(clients, port, run, options, protocol):
     assert len(set(LINES.splitlines())) > 200
     theirs, ours = (run([*client, "-p", str(port), protocol, *options], LINES) for client in clients)
     assert len(theirs[1]) > 200
@@ -110,7 +110,7 @@ def test_replies_and_errors(clients, port, run, options, protocol):
     ],
     ids=lambda value: value if isinstance(value, str) else str(len(value)),
 )
-def test_options(clients, port, words, stdin, tmp_path):
+def test_options_behave_as_in_redis_cli(clients, port, words, stdin, tmp_path):
     script = tmp_path / "script.lua"
     script.write_text("return {KEYS, ARGV}")
     [closed] = free_ports(1)
@@ -124,7 +124,7 @@ def test_options(clients, port, words, stdin, tmp_path):
 
 
 @pytest.mark.parametrize("run", [in_a_pipe, on_a_terminal])
-def test_scan(clients, run):
+def test_scan_lists_the_same_keys_as_redis_cli(clients, run):
     with Server() as server:
         server.client().mset({f"key {number}": "" for number in range(50)} | {"other": ""})
         words = ["-p", str(server.port), "--scan", "--pattern", "key*", "--count", "7"]
@@ -133,7 +133,7 @@ def test_scan(clients, run):
     assert ours == theirs
 
 
-def test_redirections(clients):
+def test_redirections_are_shown_as_in_redis_cli(clients):
     lines = b"set foo 1\nset bar 2\nget foo\nmget foo bar\nget {foo}elsewhere\nget bar\n"
     with Cluster(replicas_per_primary=0) as cluster:
         first, _, last = cluster.primaries
@@ -171,7 +171,9 @@ def node_address():
         "-u redis://nobody:wrong@127.0.0.1:1 --user default --pass secret",
     ],
 )
-def test_general_options_with_cluster(clients, node_address, order, options, monkeypatch):
+def test_general_options_combine_with_cluster_as_in_redis_cli(
+    clients, node_address, order, options, monkeypatch
+):
     monkeypatch.setenv("TERM", "dumb")  # For an xterm, redis-cli writes colors even to a pipe.
     line = order.replace("OPTIONS", options).replace("ARGS", f"{node_address} eval return(ARGV) 0 a b")
     words = ["--no-auth-warning", "-a", "secret", *line.split()]

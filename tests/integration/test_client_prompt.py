@@ -71,7 +71,7 @@ def open_terminal(history):
         terminal.close()
 
 
-def test_hints_and_completion(redis_server, open_terminal):
+def test_prompt_shows_hints_and_completes_with_tab(redis_server, open_terminal):
     terminal = open_terminal(redis_server.port)
     prompt = terminal.prompt
     terminal.type("getran" + TAB)
@@ -109,7 +109,7 @@ def test_the_prompt_follows_redirections(redis_cluster, open_terminal):
     terminal.shows(f"-> Redirected to slot [12182] located at {address}", "OK", f"{address}>")
 
 
-def test_messages_arrive_until_ctrl_c(redis_server, open_terminal):
+def test_subscription_prints_messages_until_ctrl_c(redis_server, open_terminal):
     terminal = open_terminal(redis_server.port)
     terminal.type("subscribe news" + ENTER)
     hint = "Reading messages... (press Ctrl-C to quit or type a command)"
@@ -133,7 +133,7 @@ def test_monitor_runs_until_ctrl_c(redis_server, open_terminal):
     terminal.shows("PONG", terminal.prompt)
 
 
-def test_the_terminal_obeys_nothing_that_a_server_sends(redis_server, open_terminal):
+def test_escape_sequences_from_the_server_are_shown_as_text(redis_server, open_terminal):
     redis_server.client().set("key", "\x1b[2J世界")
     terminal = open_terminal(redis_server.port, "--raw")
     terminal.type("get key" + ENTER)

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from pyredis_cluster.cli.up.request.free_ports import first_free
+from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import Shape
 from tests.support.wire import RawClient
 
@@ -52,7 +52,7 @@ def shell(tmp_path):
 
 def free_row():
     """The first of six free ports, whose bus ports are free, too."""
-    with contextlib.closing(first_free(Shape(6, 0, 0, 0), at_random=True)) as reservation:
+    with contextlib.closing(reserve_free_ports(Shape(6, 0, 0, 0), at_random=True)) as reservation:
         return min(reservation.ports)
 
 

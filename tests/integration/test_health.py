@@ -46,7 +46,7 @@ def port() -> Iterator[int]:
         ["--port"],
     ],
 )
-def test_healthy_when_ready(
+def test_health_check_passes_only_while_the_nodes_serve(
     arguments: list[str],
     port: int,
     tmp_path: Path,
@@ -85,7 +85,7 @@ def test_healthy_when_ready(
         "--requirepass servers --sentinel-password sentinels --tls --dir data",
     ],
 )
-def test_healthy_with_sentinels(
+def test_health_check_passes_for_a_sentinel_group(
     options: str,
     port: int,
     tmp_path: Path,
@@ -113,7 +113,7 @@ def test_a_file_that_is_closed_meanwhile_hides_no_port(
     """A node closes its old nodes.conf whenever it has saved a new one."""
     listed = taken_ports.open_files
     monkeypatch.setattr(taken_ports, "open_files", lambda process: [f"{process}/fd/999999", *listed(process)])
-    monkeypatch.setattr(health, "_problem", lambda port, access: "")
+    monkeypatch.setattr(health, "_check_node", lambda port, access: "")
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
         assert health.check({os.getpid(): []}) == 0

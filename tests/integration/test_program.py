@@ -69,7 +69,7 @@ class TestStartAndEnd:
                 logs.append(normalized(process.text(), tmp_path))
         assert logs[1] == logs[0]
 
-    def test_lines_to_wait_for(self, tmp_path: Path, port: int) -> None:
+    def test_log_has_the_lines_that_scripts_wait_for(self, tmp_path: Path, port: int) -> None:
         with started(OURS, *plain(port), directory=tmp_path) as process:
             process.wait_for("* Ready to accept connections tcp")
             connect(port).close()
@@ -98,7 +98,7 @@ class TestStartAndEnd:
             code, output = run(our_program(version), *plain(taken.getsockname()[1]), directory=tmp_path)
         assert (code, "Failed listening" in output, "Running mode" in output) == (1, True, version == "7.2")
 
-    def test_first_pong_is_early(self, tmp_path: Path) -> None:
+    def test_start_does_not_import_modules_that_the_first_ping_does_not_need(self, tmp_path: Path) -> None:
         # A server starts quickly if it only imports the modules that it needs. Only this is tested here,
         # since test machines are too busy to measure the time. Benchmarks do that.
         script = (
@@ -124,7 +124,7 @@ class TestStartAndEnd:
             spared -= {"tempfile", "shutil"}
         assert not spared & set(output.split())
 
-    def test_logo_where_it_is_asked_for(self, tmp_path: Path, port: int) -> None:
+    def test_always_show_logo_prints_the_logo(self, tmp_path: Path, port: int) -> None:
         with started(OURS, *plain(port, "--always-show-logo"), directory=tmp_path) as process:
             process.wait_for("Ready to accept")
             assert f"Port: {port}\n" in process.text()
@@ -146,7 +146,7 @@ class TestStartAndEnd:
                 assert client.call("PING") == b"+PONG\r\n"
 
     @posix_only
-    def test_debug_segfault_ends_it_as_a_crash(self, tmp_path: Path, port: int) -> None:
+    def test_debug_segfault_crashes_the_process(self, tmp_path: Path, port: int) -> None:
         with started(OURS, *plain(port), directory=tmp_path) as process:
             with connect(port) as client, pytest.raises(ConnectionClosedError):
                 client.call("DEBUG", "SEGFAULT")
@@ -163,7 +163,7 @@ class TestStartAndEnd:
             assert "redis_server.py" in process.text().partition("STACK TRACE")[2]
 
     @posix_only
-    def test_no_crash_report_if_so_wanted(self, tmp_path: Path, port: int) -> None:
+    def test_crash_log_enabled_no_suppresses_the_crash_report(self, tmp_path: Path, port: int) -> None:
         with started(OURS, *plain(port), directory=tmp_path) as process:
             with connect(port) as client:
                 assert client.call("CONFIG", "SET", "crash-log-enabled", "no") == b"+OK\r\n"
@@ -171,7 +171,7 @@ class TestStartAndEnd:
             assert process.wait() == -signal.SIGABRT
             assert "crashed by signal" not in process.text()
 
-    def test_shutdown_command(self, tmp_path: Path, port: int) -> None:
+    def test_shutdown_closes_all_connections_and_exits_with_0(self, tmp_path: Path, port: int) -> None:
         with started(OURS, *plain(port), directory=tmp_path) as process:
             client, other = connect(port), connect(port)
             with client, other:
@@ -183,7 +183,7 @@ class TestStartAndEnd:
             assert process.wait() == 0
             assert process.text().endswith("# Redis is now ready to exit, bye bye...\n")
 
-    def test_no_arguments_at_all(self, tmp_path: Path) -> None:
+    def test_start_without_arguments_warns_of_the_default_config(self, tmp_path: Path) -> None:
         try:
             connect_probe = socket.create_server(("127.0.0.1", 6379))
         except OSError:
@@ -201,7 +201,7 @@ class TestStartAndEnd:
 
 
 class TestCommandLine:
-    def test_version(self, tmp_path: Path) -> None:
+    def test_version_option_prints_the_version_line(self, tmp_path: Path) -> None:
         for option in ("-v", "--version"):
             code, output = run(OURS, option, directory=tmp_path)
             assert code == 0
@@ -209,17 +209,17 @@ class TestCommandLine:
                 f"Redis server v={REDIS_VERSION} sha=00000000:0 malloc=libc bits=64 build="
             )
 
-    def test_help(self, tmp_path: Path) -> None:
+    def test_help_option_prints_the_usage(self, tmp_path: Path) -> None:
         for option in ("-h", "--help"):
             code, output = run(OURS, option, directory=tmp_path)
             assert code == 1
             assert output.startswith("Usage: pyredis-cluster [/path/to/redis.conf] [options] [-]\n")
 
-    def test_what_is_not_supported_says_so(self, tmp_path: Path) -> None:
+    def test_memory_test_fails_and_check_system_passes(self, tmp_path: Path) -> None:
         assert run(OURS, "--test-memory", "4", directory=tmp_path)[0] == 1
         assert run(OURS, "--check-system", directory=tmp_path)[0] == 0
 
-    def test_file_options_and_stdin(self, tmp_path: Path, port: int) -> None:
+    def test_config_file_options_and_stdin_are_combined(self, tmp_path: Path, port: int) -> None:
         (tmp_path / "redis.conf").write_text(f"port 1\nmaxclients 50\ntimeout 7\nport {port}\n")
         options = ("redis.conf", "--timeout", "8", "--cluster-enabled", "no", "-")
         stdin = b'save ""\nmaxclients 60\ntimeout 9\n'
@@ -240,14 +240,14 @@ class TestCommandLine:
             f"(in file {tmp_path.resolve() / 'redis.conf'})\n"
         )
 
-    def test_missing_config_file(self, tmp_path: Path) -> None:
+    def test_missing_config_file_is_a_fatal_error(self, tmp_path: Path) -> None:
         code, output = run(OURS, "absent.conf", directory=tmp_path)
         path = tmp_path.resolve() / "absent.conf"
         assert code == 1
         expected = f"Fatal error, can't open config file '{path}': No such file or directory"
         assert log_lines(output) == [("C", "#", expected)]
 
-    def test_directory_that_is_none(self, tmp_path: Path) -> None:
+    def test_missing_directory_fails_without_a_traceback(self, tmp_path: Path) -> None:
         code, output = run(OURS, "--dir", str(tmp_path / "absent"), directory=tmp_path)
         assert code == 1
         with pytest.raises(FileNotFoundError) as missing:
@@ -255,7 +255,7 @@ class TestCommandLine:
         assert missing.value.strerror in output
         assert "Traceback" not in output
 
-    def test_log_file_that_cannot_be_written(self, tmp_path: Path) -> None:
+    def test_unwritable_log_file_is_a_fatal_error(self, tmp_path: Path) -> None:
         code, output = run(OURS, "--logfile", str(tmp_path / "absent" / "x"), directory=tmp_path)
         assert code == 1
         assert "Can't open the log file: No such file or directory" in output
@@ -269,14 +269,16 @@ class TestCommandLine:
         ("--syslog-enabled", "syslog-enabled: this platform has no system logger"),
     ],
 )
-def test_what_windows_lacks_is_one_clear_line(tmp_path: Path, port: int, option: str, message: str) -> None:
+def test_option_that_windows_lacks_fails_with_one_clear_line(
+    tmp_path: Path, port: int, option: str, message: str
+) -> None:
     code, output = run(OURS, *plain(port, option, "yes"), directory=tmp_path)
     assert code == 1
     assert messages(output)[-1] == message
 
 
 class TestListening:
-    def test_port_in_use(self, tmp_path: Path, port: int) -> None:
+    def test_taken_port_aborts_the_start(self, tmp_path: Path, port: int) -> None:
         with socket.create_server(("127.0.0.1", port)):
             code, output = run(OURS, *plain(port), directory=tmp_path)
         assert code == 1
@@ -290,7 +292,7 @@ class TestListening:
             ("M", "#", f"Failed listening on port {port} (tcp), aborting."),
         ]
 
-    def test_address_of_no_interface(self, tmp_path: Path, port: int) -> None:
+    def test_unavailable_bind_address_fails_unless_it_is_optional(self, tmp_path: Path, port: int) -> None:
         code, output = run(OURS, "--port", str(port), "--bind", "192.0.2.1", directory=tmp_path)
         assert code == 1
         assert f"192.0.2.1:{port}: bind: Cannot assign requested address" in output
@@ -298,7 +300,7 @@ class TestListening:
         with started(OURS, *options, directory=tmp_path), connect(port) as client:
             assert client.call("PING") == b"+PONG\r\n"
 
-    def test_several_addresses_of_both_families(self, tmp_path: Path, port: int) -> None:
+    def test_server_listens_on_ipv4_and_ipv6_addresses(self, tmp_path: Path, port: int) -> None:
         if not socket.has_ipv6:
             pytest.skip("no IPv6")
         options = ("--port", str(port), "--save", "", "--bind", "127.0.0.1", "::1")
@@ -313,13 +315,13 @@ class TestListening:
                 with client:
                     assert client.call("PING") == b"+PONG\r\n"
 
-    def test_listening_nowhere(self, tmp_path: Path) -> None:
+    def test_server_exits_if_it_has_nowhere_to_listen(self, tmp_path: Path) -> None:
         code, output = run(OURS, "--port", "0", directory=tmp_path)
         assert code == 1
         assert messages(output)[-1] == "Configured to not listen anywhere, exiting."
 
     @posix_only
-    def test_unix_socket_alone(self, tmp_path: Path) -> None:
+    def test_server_can_listen_on_only_a_unix_socket(self, tmp_path: Path) -> None:
         path = tmp_path / "r.sock"
         path.write_text("left over")
         options = ("--port", "0", "--save", "", "--unixsocket", str(path), "--unixsocketperm", "700")
@@ -363,7 +365,7 @@ class TestListening:
 
 
 class TestFiles:
-    def test_log_file(self, tmp_path: Path, port: int) -> None:
+    def test_log_goes_to_the_logfile_and_survives_its_rotation(self, tmp_path: Path, port: int) -> None:
         with started(OURS, *plain(port, "--logfile", "r.log"), directory=tmp_path) as process:
             log = tmp_path / "r.log"
             connect(port).close()
@@ -375,7 +377,7 @@ class TestFiles:
             assert process.wait() == 0
             assert messages(log.read_text())[-1] == "Redis is now ready to exit, bye bye..."
 
-    def test_log_level(self, tmp_path: Path, port: int) -> None:
+    def test_loglevel_filters_the_log_and_can_change_at_run_time(self, tmp_path: Path, port: int) -> None:
         with (
             started(OURS, *plain(port, "--loglevel", "warning"), directory=tmp_path) as process,
             connect(port) as client,
@@ -385,7 +387,7 @@ class TestFiles:
             with connect(port) as other:
                 process.wait_for(f" - Accepted {other.local_address}\n")
 
-    def test_pid_file(self, tmp_path: Path, port: int) -> None:
+    def test_pid_file_is_written_and_removed(self, tmp_path: Path, port: int) -> None:
         with started(OURS, *plain(port, "--pidfile", "r.pid"), directory=tmp_path) as process:
             process.wait_for("Ready to accept")
             assert (tmp_path / "r.pid").read_text() == f"{process.process.pid}\n"
@@ -395,7 +397,7 @@ class TestFiles:
         assert not (tmp_path / "r.pid").exists()
 
     @posix_only
-    def test_daemonize(self, tmp_path: Path, port: int) -> None:
+    def test_daemonize_keeps_the_server_running_in_the_background(self, tmp_path: Path, port: int) -> None:
         options = plain(port, "--daemonize", "yes", "--pidfile", "r.pid", "--logfile", "r.log")
         assert run(OURS, *options, directory=tmp_path) == (0, "")
         with connect(port) as client:
@@ -407,7 +409,7 @@ class TestFiles:
         wait_until(lambda: not (tmp_path / "r.pid").exists())
         wait_until(lambda: "bye bye" in (tmp_path / "r.log").read_text())
 
-    def test_config_rewrite(self, tmp_path: Path, port: int) -> None:
+    def test_config_rewrite_keeps_comments_and_permissions(self, tmp_path: Path, port: int) -> None:
         file = tmp_path / "redis.conf"
         file.write_text(f'# mine\nport {port}\nsave ""\nmaxclients 77\n')
         file.chmod(0o640)
@@ -421,7 +423,7 @@ class TestFiles:
         assert sorted(path.name for path in tmp_path.iterdir() if path.suffix == ".conf") == ["redis.conf"]
 
     @posix_only
-    def test_systemd_is_told(self, tmp_path: Path, port: int) -> None:
+    def test_systemd_is_notified_of_readiness_and_shutdown(self, tmp_path: Path, port: int) -> None:
         path = str(tmp_path / "notify")
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
             supervisor.bind(path)
@@ -443,7 +445,7 @@ class TestFiles:
 
 
 class TestSecondSigint:
-    def test_exits_at_once(self, tmp_path: Path, port: int) -> None:
+    def test_second_sigint_exits_at_once(self, tmp_path: Path, port: int) -> None:
         # The first signal does not end this program, which simulates a slow shutdown.
         script = (
             "import sys, asyncio, signal, os\n"
@@ -466,7 +468,7 @@ class TestSecondSigint:
             assert process.wait() == 1
             assert "You insist... exiting now." in process.text()
 
-    def test_interrupts_the_last_snapshot(self, tmp_path: Path, port: int) -> None:
+    def test_second_sigint_interrupts_the_final_snapshot(self, tmp_path: Path, port: int) -> None:
         options = ("--port", str(port), "--save", "900 1", "--rdb-key-save-delay", "20000000")
         with started(OURS, *options, directory=tmp_path) as process:
             with connect(port) as client:
@@ -481,7 +483,7 @@ class TestSecondSigint:
 class TestSignalWhileClosing:
     @posix_only
     @pytest.mark.parametrize("name", ["SIGCONT", "SIGTERM"])
-    def test_prints_nothing(self, name: str, tmp_path: Path) -> None:
+    def test_signal_while_the_loop_closes_prints_nothing(self, name: str, tmp_path: Path) -> None:
         # The signal arrives when asyncio's own event loop has closed its sockets, but not yet removed its
         # signal handlers.
         script = (

@@ -39,7 +39,7 @@ def pair(servers: Twins) -> Twins:
     return servers
 
 
-def test_a_cluster_is_made_looked_at_and_changed(pair: Twins) -> None:
+def test_create_check_and_membership_commands_match_redis_cli(pair: Twins) -> None:
     assert pair.same("create", "@0", "@1", "@2", stdin="no").code == 0
     assert pair.same("create", "@0", "@1", "@2", stdin="yes").code == 0
     assert pair.same("create", "@0", "@3", "@4", "--cluster-yes").code == 1
@@ -55,7 +55,7 @@ def test_a_cluster_is_made_looked_at_and_changed(pair: Twins) -> None:
     assert pair.same("del-node", "@0", "#4").code == 0
 
 
-def test_slots_move(pair: Twins) -> None:
+def test_reshard_and_rebalance_match_redis_cli(pair: Twins) -> None:
     pair.form(3, replicas=[(4, 0)])
     pair.put(0, 0, 25)
     pair.put(0, 3)
@@ -68,7 +68,7 @@ def test_slots_move(pair: Twins) -> None:
     assert pair.same("check", "@0", "--cluster-search-multiple-owners").code == 0
 
 
-def test_what_is_wrong_is_mended(pair: Twins) -> None:
+def test_fix_repairs_slots_as_redis_cli_does(pair: Twins) -> None:
     pair.form(3)
     pair.put(0, 0, 12)
     pair.put(0, 1)
@@ -87,7 +87,7 @@ def test_what_is_wrong_is_mended(pair: Twins) -> None:
     assert pair.same("check", "@0", "--cluster-search-multiple-owners").code == 0
 
 
-def test_nodes_that_are_dead(pair: Twins) -> None:
+def test_check_and_fix_handle_dead_nodes_as_redis_cli_does(pair: Twins) -> None:
     pair.form(3, replicas=[(3, 1)])
     pair.kill(3)
     assert pair.same("check", "@0").code == 0
@@ -99,7 +99,7 @@ def test_nodes_that_are_dead(pair: Twins) -> None:
 
 
 @pytest.mark.parametrize("source", [OURS, REDIS_7_0])
-def test_import_from_a_server_that_wants_a_password(pair: Twins, source: str) -> None:
+def test_import_signs_in_to_a_source_that_requires_a_password(pair: Twins, source: str) -> None:
     pair.form(3)
     with started(source, options=("--requirepass", "secret")) as (node,):
         _fill(node)
@@ -130,7 +130,7 @@ def _import(cluster: Spares, source: Node, *words: str) -> str:
     return "OK"
 
 
-def test_backup(pair: Twins, tmp_path: Path) -> None:
+def test_backup_writes_the_same_files_as_redis_cli(pair: Twins, tmp_path: Path) -> None:
     pair.form(3, replicas=[(3, 1)])
     for slot in (0, 6000, 16000):
         pair.put(slot // 5462, slot, 3)

@@ -51,7 +51,7 @@ def listens(address: str) -> bool:
         return client.connect_ex((host, int(port))) == 0
 
 
-def test_variables_name_the_nodes_and_no_others(tmp_path: Path) -> None:
+def test_environment_describes_the_nodes_and_drops_stale_variables(tmp_path: Path) -> None:
     templates = ("--env", 'STARTUP={"port": {port}}', "--env", "CACHE")
     found = variables(tmp_path, *templates, REDIS_PASSWORD="of production", OTHER="kept")
     port = int(found["REDIS_PORT"])
@@ -62,7 +62,7 @@ def test_variables_name_the_nodes_and_no_others(tmp_path: Path) -> None:
     assert not listens(f"127.0.0.1:{port}")
 
 
-def test_sentinels_with_a_password_and_certificates(tmp_path: Path) -> None:
+def test_environment_connects_to_sentinels_with_a_password_and_tls(tmp_path: Path) -> None:
     program = """
 import os, redis
 from os import environ as e
@@ -78,14 +78,16 @@ print(primary.set("key", 1), len(sentinels), e["REDIS_URL"].partition("@")[0])
     assert (code, text) == (0, "True 3 rediss://:a%2Fb\n")
 
 
-def test_input_arguments_and_exit_code_are_the_commands(tmp_path: Path) -> None:
+def test_stdin_arguments_and_exit_code_are_passed_through(tmp_path: Path) -> None:
     words = (*python("import sys; print(input(), *sys.argv[1:]); sys.exit(42)"), "--", "--port", "--help")
     result = run(OURS, "run", "--standalone", *words, directory=tmp_path, stdin=b"typed\n")
     assert result == (42, "typed -- --port --help\n")
 
 
 @pytest.mark.parametrize("exit_code", [0, 1])
-def test_the_story_follows_only_a_failure_and_outlasts_a_reset(tmp_path: Path, exit_code: int) -> None:
+def test_timeline_is_printed_only_after_a_failure_and_survives_a_reset(
+    tmp_path: Path, exit_code: int
+) -> None:
     program = f"""
 import os, redis, sys
 control = redis.from_url(os.environ["REDIS_URL"])
@@ -109,7 +111,9 @@ sys.exit({exit_code})
         (["--standalone", "--aclfile", "none", *python("print('runs')")], 1, "cannot be started"),
     ],
 )
-def test_errors(tmp_path: Path, words: list[str], exit_code: int, message: str) -> None:
+def test_invalid_command_line_fails_without_running_the_command(
+    tmp_path: Path, words: list[str], exit_code: int, message: str
+) -> None:
     code, text = run(OURS, "run", *words, directory=tmp_path)
     assert (code, message in text, "runs" in text) == (exit_code, True, False), text
 
@@ -127,7 +131,7 @@ def test_the_nodes_serve_until_the_command_has_handled_a_signal(
 
 
 @pytest.mark.skipif(os.name != "nt", reason="only Windows has such programs, npm and mvn among them")
-def test_a_cmd_file_is_found(tmp_path: Path) -> None:
+def test_cmd_file_is_found_on_windows(tmp_path: Path) -> None:
     (tmp_path / "suite.cmd").write_text("@echo %1 %REDIS_HOST%\n@exit /b 5\n")
     assert run(OURS, "run", "--standalone", "--", "suite", "on", directory=tmp_path) == (5, "on 127.0.0.1\n")
 
@@ -143,7 +147,7 @@ def test_the_exit_code_is_kept_if_the_parent_ignores_sigchld(tmp_path: Path, way
 
 
 @posix
-def test_ends_by_the_signal_that_ended_the_command(tmp_path: Path) -> None:
+def test_run_dies_from_the_signal_that_killed_the_command(tmp_path: Path) -> None:
     assert run(OURS, "run", "--standalone", "--", "sh", "-c", "kill $$", directory=tmp_path) == (-15, "")
 
 
@@ -173,7 +177,7 @@ with open(fd, "r+b", buffering=0) as screen:
 
 
 @pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
-def test_no_node_outlives_a_kill(tmp_path: Path, way: tuple[str, ...]) -> None:
+def test_nodes_stop_when_run_is_killed(tmp_path: Path, way: tuple[str, ...]) -> None:
     words = ("run", "--replicas", "0", *way, *python(WAITS))
     temporary = {"XDG_STATE_HOME": str(tmp_path)}
     with started(OURS, *words, directory=tmp_path, environment=temporary) as process:

@@ -39,7 +39,7 @@ def run_with(directory: Path, program: str, *options: str) -> tuple[int, str]:
         return process.process.wait(120), process.text()
 
 
-def test_the_cluster_check(tmp_path):
+def test_cluster_check_fails_a_cross_slot_command_unless_it_is_allowed(tmp_path):
     program = "assert ask('SUNIONSTORE order:1 cart:1') == ':0'"
     code, text = run_with(tmp_path, program, "--standalone", "--cluster-check-json", "report.json")
     assert code == 1
@@ -50,7 +50,7 @@ def test_the_cluster_check(tmp_path):
     assert run_with(tmp_path, program + "; sys.exit(5)", "--standalone", "--cluster-check")[0] == 5
 
 
-def test_faults_on_a_cluster_and_their_replay(tmp_path):
+def test_failure_under_a_fault_can_be_replayed_on_a_cluster(tmp_path):
     program = "ask('INCR b'); n = ask('INCRBY b 0'); sys.exit(0 if n == ':1' else f'b is {n}')"
     code, text = run_with(
         tmp_path, program, "--faults", "--fault-kinds", "lost_reply,lost_write,kill,failover"
@@ -63,7 +63,7 @@ def test_faults_on_a_cluster_and_their_replay(tmp_path):
     assert (code, text.splitlines()[0]) == (1, "b is :2")
 
 
-def test_faults_with_sentinels_and_an_allowed_exit_code(tmp_path):
+def test_allowed_exit_code_is_no_failure_in_a_sentinel_failover(tmp_path):
     program = "sys.exit(3 if 'READONLY' in ask('SET a 1') else 0)"
     options = ("--sentinels", "3", "--fault-kinds", "failover", "--fault-allow-exit", "3")
     code, text = run_with(tmp_path, program, *options)
@@ -71,7 +71,7 @@ def test_faults_with_sentinels_and_an_allowed_exit_code(tmp_path):
     assert code == 0
 
 
-def test_all_kinds_at_once_with_a_report_in_json(tmp_path):
+def test_run_with_all_fault_kinds_writes_a_json_report(tmp_path):
     program = "ask('SET a 1'); sys.exit(ask('GET a') != '$1')"
     options = ("--fault-kinds", "all", "--fault-outage", "0.5", "--fault-jobs", "4")
     options += ("--standalone", "--replicas", "1", "--endpoint", "--faults-json", "report.json")
@@ -85,7 +85,7 @@ def test_all_kinds_at_once_with_a_report_in_json(tmp_path):
     assert "Not tried: reshard. Requires a key in a cluster. Use " in text
 
 
-def test_the_search_with_a_baseline(tmp_path):
+def test_search_fails_only_for_findings_outside_the_baseline(tmp_path):
     program = """
 print("usual", time.strftime("%H:%M:%S"), time.time())
 n = ask('INCR b')
@@ -151,7 +151,7 @@ if ask("EXISTS a") != ":1":
 
 
 @pytest.mark.parametrize(("between", "is_lost"), [(0, True), (8, False)])
-def test_a_time_to_live_is_lost_only_if_it_follows_its_write(tmp_path, between, is_lost):
+def test_ttl_is_lost_only_if_it_is_set_after_the_write(tmp_path, between, is_lost):
     program = f"""
 for line in ["SET job 1", *["GET other"] * {between}, "EXPIRE job 60"]:
     with socket.create_connection((os.environ["REDIS_HOST"], os.environ["REDIS_PORT"])) as sock:
@@ -163,7 +163,7 @@ for line in ["SET job 1", *["GET other"] * {between}, "EXPIRE job 60"]:
 
 
 @pytest.mark.parametrize("tool", ["--faults", "--find-bugs"])
-def test_a_bug_of_ours_keeps_what_was_found(tmp_path, tool):
+def test_internal_error_still_reports_the_findings_so_far(tmp_path, tool):
     broken = """
 from pyredis_cluster.cli.main import main
 from pyredis_cluster.finders.inject.kinds import LateReply
@@ -183,7 +183,7 @@ raise SystemExit(main())
 
 
 @pytest.mark.parametrize("tool", ["--faults", "--find-bugs"])
-def test_a_cache_of_results_is_a_failure(tmp_path, tool):
+def test_command_that_caches_its_results_is_reported_as_a_failure(tmp_path, tool):
     program = "os.path.exists('cached') or ask('GET a'); open('cached', 'w').close()"
     code, text = run_with(tmp_path, program, "--standalone", tool)
     assert (code, "-count=1" in text) == (1, True)
@@ -232,7 +232,7 @@ def test_the_check_names_the_lines_and_tests_of_pytest(tmp_path):
         assert "  line:    test_shop.py:3\n  test:    test_shop.py::test_it\n" in process.text()
 
 
-def test_a_command_that_fails_undisturbed_gets_no_fault(tmp_path):
+def test_no_fault_is_tried_if_the_normal_run_fails(tmp_path):
     code, text = run_with(tmp_path, "ask('GET a'); sys.exit(4)", "--standalone", "--faults")
     assert (code, text.strip()) == (4, "The command fails without a fault, so no faults were tried.")
 
@@ -251,13 +251,13 @@ def test_a_command_that_fails_undisturbed_gets_no_fault(tmp_path):
         ("--cluster-allow KEYS", "there is no rule 'KEYS'"),
     ],
 )
-def test_wrong_options(tmp_path, options, message):
+def test_invalid_options_exit_with_2_and_name_the_cause(tmp_path, options, message):
     code, text = run_with(tmp_path, "", *options.split())
     assert code == 2
     assert message in text
 
 
-def test_a_crash_between_two_requests_of_one_connection(tmp_path):
+def test_search_finds_data_lost_by_a_crash_between_two_requests(tmp_path):
     program = """
 ask("RPUSH delayed job")
 with socket.create_connection((os.environ["REDIS_HOST"], os.environ["REDIS_PORT"])) as sock:
@@ -269,7 +269,7 @@ with socket.create_connection((os.environ["REDIS_HOST"], os.environ["REDIS_PORT"
     assert (code, "job of delayed is lost" in text, "0 errors and 1 warning" in text) == (1, True, True)
 
 
-def test_the_time_of_the_search_ends_a_run_of_the_command(tmp_path):
+def test_search_time_limit_stops_a_running_command(tmp_path):
     program = """
 import atexit, time
 atexit.register(time.sleep, 60)

@@ -32,7 +32,7 @@ def test_a_group_is_shown_with_replicas_and_fellow_sentinels(capsys):
 @pytest.mark.parametrize(
     "is_real", [False, pytest.param(True, marks=pytest.mark.real_server)], ids=["ours", "real"]
 )
-def test_each_primary_has_its_own_problems(capsys, tmp_path, is_real):
+def test_status_lists_the_problems_of_each_monitored_primary(capsys, tmp_path, is_real):
     program = real_program("7.2") if is_real else our_program()
     port, dead = free_port(), free_port()
     (tmp_path / "sentinel.conf").write_text(f"port {port}\nbind 127.0.0.1\n")

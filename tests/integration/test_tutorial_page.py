@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from pyredis_cluster.cli.up.request.free_ports import first_free
+from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import Shape
 from tests.support.program import started, wait_until
 from tests.support.servers import our_program
@@ -59,7 +59,9 @@ def type_in(line: str, shown: str, directory: Path) -> None:
 def test_the_commands_work(part: str, tmp_path: Path) -> None:
     with contextlib.ExitStack() as stack:
         first = min(
-            stack.enter_context(contextlib.closing(first_free(Shape(7, 0, 0, 0), at_random=True))).ports
+            stack.enter_context(
+                contextlib.closing(reserve_free_ports(Shape(7, 0, 0, 0), at_random=True))
+            ).ports
         )
         part = re.sub(r"\b700(\d)\b", lambda match: str(first + int(match[1])), part)
         for step in re.split(r"^\$ ", part, flags=re.MULTILINE)[1:]:

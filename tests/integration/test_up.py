@@ -70,7 +70,7 @@ def ids(port: int) -> set[bytes]:
 @pytest.mark.slow
 class TestUp:
     @pytest.mark.smoke
-    def test_cluster_is_whole_when_it_says_so(self, tmp_path: Path, port: int) -> None:
+    def test_cluster_serves_all_slots_once_up_reports_ready(self, tmp_path: Path, port: int) -> None:
         with started(OURS, "up", "--replicas", "0", "--port", str(port), directory=tmp_path) as process:
             process.wait_for("Ctrl-C ends it.")
             client = "redis-cli" if shutil.which("redis-cli") else "pyredis-cli"
@@ -90,7 +90,7 @@ class TestUp:
             assert process.wait() == 0
             assert process.text().endswith("Ctrl-C ends it.\n")
 
-    def test_clients_may_end_nodes_and_start_them_again(self, tmp_path: Path, port: int) -> None:
+    def test_fault_command_stops_and_restarts_nodes(self, tmp_path: Path, port: int) -> None:
         words = ("--replicas", "0", "--enable-fault-command", "local")
         with started(OURS, "up", "--port", str(port), *words, directory=tmp_path) as process:
             process.wait_for("Ctrl-C ends it.")
@@ -110,7 +110,7 @@ class TestUp:
             process.signal(signal.SIGINT)
             assert process.wait() == 0
 
-    def test_one_node_is_a_cluster_too(self, tmp_path: Path, port: int) -> None:
+    def test_single_primary_forms_a_working_cluster(self, tmp_path: Path, port: int) -> None:
         with started(
             OURS, "up", "--primaries", "1", "--replicas", "0", "--port", str(port), directory=tmp_path
         ) as process:
@@ -118,7 +118,9 @@ class TestUp:
             with RawClient(port) as client:
                 assert client.call("SET", "k", "v") == b"+OK\r\n"
 
-    def test_its_nodes_are_an_older_version(self, tmp_path: Path, port: int) -> None:
+    def test_redis_version_option_makes_the_nodes_emulate_that_version(
+        self, tmp_path: Path, port: int
+    ) -> None:
         options = ("up", "--replicas", "0", "--port", str(port), "--redis-version", "6.2")
         with started(OURS, *options, directory=tmp_path) as process:
             process.wait_for("Ctrl-C ends it.")
@@ -127,7 +129,7 @@ class TestUp:
                 for slots in client.ask("CLUSTER", "SLOTS").items:
                     assert [len(node.items) for node in slots.items[2:]] == [3]
 
-    def test_replicas_are_in_sync_and_shown_when_it_says_so(self, tmp_path: Path, port: int) -> None:
+    def test_replicas_are_in_sync_and_listed_once_up_reports_ready(self, tmp_path: Path, port: int) -> None:
         options = ("up", "--primaries", "1", "--replicas", "2", "--port", str(port))
         with started(OURS, *options, directory=tmp_path) as process:
             process.wait_for("Ctrl-C ends it.")
@@ -163,7 +165,7 @@ class TestUp:
         log = (tmp_path / "data" / str(port) / "server.log").read_text()
         assert log.count("Redis is now ready to exit, bye bye...") == 2
 
-    def test_directory_of_another_cluster(self, tmp_path: Path, port: int) -> None:
+    def test_directory_with_other_node_counts_is_rejected(self, tmp_path: Path, port: int) -> None:
         up = ("up", "--replicas", "0", "--port", str(port), "--dir", "data")
         with started(OURS, *up, directory=tmp_path) as process:
             process.wait_for("Ctrl-C ends it.")
@@ -176,7 +178,7 @@ class TestUp:
             " give another --dir.\n"
         )
 
-    def test_ended_before_it_is_ready(self, tmp_path: Path, port: int) -> None:
+    def test_ctrl_c_during_the_start_exits_with_0(self, tmp_path: Path, port: int) -> None:
         up = ("up", "--replicas", "0", "--port", str(port), "--dir", "data")
         log = tmp_path / "data" / str(port + 2) / "server.log"
 
@@ -191,7 +193,7 @@ class TestUp:
                 process.signal(signal.SIGINT)
                 assert process.wait() == 0
 
-    def test_port_in_use(self, tmp_path: Path, port: int) -> None:
+    def test_taken_port_is_named_and_nothing_starts(self, tmp_path: Path, port: int) -> None:
         with socket.create_server(("127.0.0.1", port + 1)):
             owner = owner_of(port + 1)
             code, output = run(OURS, "up", "--replicas", "0", "--port", str(port), directory=tmp_path)
@@ -201,7 +203,7 @@ class TestUp:
             "Nothing was started. `--port auto` finds free ports, `--port N` names others.\n"
         )
 
-    def test_ports_may_be_others_after_a_start_that_failed(self, tmp_path: Path, port: int) -> None:
+    def test_directory_accepts_other_ports_after_a_failed_start(self, tmp_path: Path, port: int) -> None:
         with socket.create_server(("127.0.0.1", port + 1)):
             code, _ = run(
                 OURS, "up", "--dir", "kept", "--replicas", "0", "--port", str(port), directory=tmp_path
@@ -222,7 +224,7 @@ class TestUp:
         ) as process:
             process.wait_for("Ctrl-C ends it.")
 
-    def test_one_node_may_leave(self, tmp_path: Path, port: int) -> None:
+    def test_up_keeps_running_until_the_last_node_shuts_down(self, tmp_path: Path, port: int) -> None:
         with started(OURS, "up", "--replicas", "0", "--port", str(port), directory=tmp_path) as process:
             process.wait_for("Ctrl-C ends it.")
             for number in (port + 2, port, port + 1):
@@ -239,7 +241,7 @@ class TestUp:
                     client.call("DEBUG", "SEGFAULT")
                 assert other.call("PING") == b"+PONG\r\n"
 
-    def test_bad_options(self, tmp_path: Path) -> None:
+    def test_invalid_options_print_the_usage_and_exit_with_2(self, tmp_path: Path) -> None:
         for options in (
             ("--primaries", "0"),
             ("--replicas", "-1"),
@@ -252,13 +254,13 @@ class TestUp:
             assert code == 2
             assert output.startswith("Usage: pyredis-cluster up [OPTIONS]")
 
-    def test_help(self, tmp_path: Path) -> None:
+    def test_help_lists_the_options(self, tmp_path: Path) -> None:
         code, output = run(OURS, "up", "--help", directory=tmp_path)
         assert code == 0
         assert "--primaries" in output
 
     @pytest.mark.skipif(os.name != "posix", reason="needs POSIX permissions")
-    def test_directory_that_cannot_be_made(self, tmp_path: Path) -> None:
+    def test_directory_that_cannot_be_created_is_reported(self, tmp_path: Path) -> None:
         (tmp_path / "file").touch()
         code, output = run(OURS, "up", "--dir", "file/sub", directory=tmp_path)
         assert code == 1

@@ -15,7 +15,7 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from pyredis_cluster.cli.up.background.home import HOME_VARIABLE
-from pyredis_cluster.cli.up.request.free_ports import first_free
+from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import Shape
 from pyredis_cluster.protocol.slots import key_slot
 from tests.support.program import LIMIT_S, run, started, wait_until
@@ -36,7 +36,9 @@ class Laptop:
     def __init__(self, directory, stack):
         self.directory = directory
         self._stack = stack
-        reservation = stack.enter_context(contextlib.closing(first_free(Shape(9, 0, 0, 0), at_random=True)))
+        reservation = stack.enter_context(
+            contextlib.closing(reserve_free_ports(Shape(9, 0, 0, 0), at_random=True))
+        )
         self.port = min(reservation.ports)
 
     def _start(self, *words):
@@ -137,7 +139,7 @@ def role_of(told, port):
 @pytest.mark.parametrize(
     "shape", [("--standalone", "--replicas", 2), ("--sentinels", 3, "--down-after-ms", 1000)]
 )
-def test_after_a_primary_was_killed(laptop, shape):
+def test_restart_keeps_the_data_after_a_primary_was_killed(laptop, shape):
     laptop.up(*shape, "--appendonly", "yes")
     laptop.ask(0, "SET", "greeting", "hello")
     assert laptop.restart()["ready"]
@@ -150,7 +152,7 @@ def test_after_a_primary_was_killed(laptop, shape):
     assert [laptop.ask(node, "GET", "greeting") for node in range(3)] == ["hello"] * 3
 
 
-def test_after_a_failover_a_lost_majority_and_a_partition(laptop):
+def test_restart_is_ready_after_a_failover_a_lost_majority_and_a_partition(laptop):
     laptop.new_cluster("--appendonly", "yes")
     laptop.ask(0, "FAULT", "NODE", laptop.port + 2, "KILL")
     laptop.ask(0, "FAULT", "WAIT")
@@ -169,7 +171,7 @@ def test_after_a_failover_a_lost_majority_and_a_partition(laptop):
 
 
 @either_way
-def test_with_a_node_that_runs_elsewhere(laptop, way):
+def test_restart_is_ready_with_an_external_node_or_says_how_to_drop_it(laptop, way):
     laptop.new_cluster()
     added = laptop.start_added()
     laptop.add_node()
@@ -205,7 +207,7 @@ def test_a_node_with_its_folder_in_the_directory_is_started_too(laptop):
     assert told["nodes"][ADDED]["slots"] == [[0, 4]]
 
 
-def test_after_an_unfinished_migration_and_fix(laptop):
+def test_restart_keeps_all_keys_after_an_unfinished_migration(laptop):
     laptop.new_cluster()
     key = laptop.ask(0, "RANDOMKEY")
     slot = key_slot(key.encode())
@@ -217,7 +219,7 @@ def test_after_an_unfinished_migration_and_fix(laptop):
     laptop.assert_ready_with_all_keys(laptop.restart())
 
 
-def test_after_the_other_subcommands(laptop):
+def test_restart_keeps_all_keys_after_the_other_cluster_subcommands(laptop):
     laptop.new_cluster()
     laptop.serve(ADDED, laptop.directory / "source")
     laptop.ask(ADDED, "SET", "b", "imported")
@@ -235,7 +237,7 @@ def test_after_the_other_subcommands(laptop):
     assert laptop.ask(0, "GET", "b") == "imported"
 
 
-def test_after_del_node(laptop):
+def test_restart_leaves_out_a_node_removed_by_del_node(laptop):
     laptop.new_cluster()
     laptop.administer("del-node", laptop.address(0), laptop.id_of(5))
     told = laptop.restart()
@@ -248,7 +250,7 @@ def test_after_del_node(laptop):
     assert not laptop.folder(5).exists()
 
 
-def test_after_a_reset_of_all_nodes_and_create(laptop):
+def test_restart_after_cluster_reset_becomes_ready_after_create(laptop):
     laptop.up("--replicas", 0)
     laptop.administer("call", laptop.address(0), "CLUSTER", "RESET", "HARD")
     assert laptop.restart()["problems"][0].startswith("No node owns a slot.")
@@ -257,7 +259,7 @@ def test_after_a_reset_of_all_nodes_and_create(laptop):
     assert laptop.restart()["ready"]
 
 
-def test_scripts_can_tell_that_slots_are_missing(laptop, monkeypatch):
+def test_detached_up_exits_with_3_if_slots_are_missing(laptop, monkeypatch):
     monkeypatch.setenv(HOME_VARIABLE, str(laptop.directory / "home"))
     laptop.up("--replicas", 0, "--cluster-require-full-coverage", "no")
     laptop.administer("call", laptop.address(0), "CLUSTER", "DELSLOTS", 7)
@@ -289,7 +291,7 @@ def test_a_deleted_primary_does_not_empty_its_replicas(laptop):
     assert laptop.ask(1, "GET", "greeting") == "hello"
 
 
-def test_after_sentinel_remove(laptop):
+def test_restart_after_sentinel_remove_becomes_ready_after_monitor(laptop):
     laptop.up("--sentinels", 1, "--replicas", 1, "--down-after-ms", 2000)
     laptop.ask(2, "SENTINEL", "REMOVE", "mymaster")
     assert "monitors no primary" in laptop.restart()["problems"][0]
@@ -343,7 +345,7 @@ def test_config_rewrite_keeps_changes_beside_the_users_file(laptop, shape):
         laptop.ask(0, "CONFIG", "REWRITE")
 
 
-def test_after_a_password_was_changed_or_removed(laptop):
+def test_restart_uses_a_password_that_was_changed_or_removed(laptop):
     (laptop.directory / "redis.conf").write_text("requirepass one\n")
     laptop.up("--standalone", "--replicas", 1, "--config", "redis.conf")
     for old, new in (("one", "two"), ("two", None)):
@@ -389,7 +391,7 @@ def test_a_missing_primary_is_noticed_before_any_ping(laptop):
     assert laptop.up()["problems"][0].startswith(f"Node {laptop.address(0)} owns slots 0-")
 
 
-def test_after_a_first_start_that_was_killed(laptop):
+def test_up_becomes_ready_after_a_first_start_that_was_killed(laptop):
     laptop.up("--replicas", 0)
     laptop.stop()
     (laptop.directory / "kept/cluster.json").rename(laptop.directory / "kept/first-start-is-unfinished")
@@ -398,7 +400,7 @@ def test_after_a_first_start_that_was_killed(laptop):
     assert (told["ready"], len(told["nodes"])) == (True, 3)
 
 
-def test_run_with_sentinels_at_a_host_name(tmp_path):
+def test_run_starts_sentinels_that_are_bound_to_a_host_name(tmp_path):
     options = (
         "--sentinels",
         "3",
@@ -433,7 +435,7 @@ def test_a_refused_start_changes_no_data_file(laptop, way, appendonly):
     laptop.assert_ready_with_all_keys(laptop.up())
 
 
-def test_a_refused_start_leaves_the_options_of_the_sentinels(laptop):
+def test_refused_start_leaves_the_sentinel_options_unchanged(laptop):
     laptop.up("--sentinels", 1, "--replicas", 1)
     laptop.stop()
     (laptop.folder(0) / "dump.rdb").rename(laptop.directory / "dump.rdb")

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from redis.asyncio.cluster import ClusterNode, RedisCluster
 
-from pyredis_cluster.cli.up.request.free_ports import first_free
+from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import Shape
 from tests.support.program import started
 from tests.support.servers import our_program
@@ -72,7 +72,7 @@ async def forwarded(
         yield
 
 
-async def test_each_is_told_the_address_by_which_it_came(tmp_path: Path) -> None:
+async def test_each_client_is_told_the_address_that_it_connected_to(tmp_path: Path) -> None:
     with started(our_program(), *NODES, directory=tmp_path) as process:
         await asyncio.to_thread(process.wait_for, "\n")
         ports = [node["port"] for node in json.loads(process.text())["nodes"]]
@@ -80,8 +80,8 @@ async def test_each_is_told_the_address_by_which_it_came(tmp_path: Path) -> None
             assert await use(host, ports[0]) == {f"{host}:{port}" for port in ports}
 
 
-async def test_those_behind_forwarded_ports_are_told_these(tmp_path: Path) -> None:
-    reservation = first_free(Shape(primaries=2, replicas=0, sentinels=0, port=0))
+async def test_clients_behind_port_forwarding_are_told_the_forwarded_ports(tmp_path: Path) -> None:
+    reservation = reserve_free_ports(Shape(primaries=2, replicas=0, sentinels=0, port=0))
     first = min(reservation.ports)
     options = (*NODES, "--announce", f"127.0.0.1:{first}")
     with contextlib.closing(reservation), started(our_program(), *options, directory=tmp_path) as process:

@@ -33,7 +33,7 @@ def shell(command, **more):
     return found.stdout + found.stderr
 
 
-def test_a_cluster_with_a_password_on_the_address_of_a_file(tmp_path: Path) -> None:
+def test_printed_commands_connect_with_a_password_and_a_configured_address(tmp_path: Path) -> None:
     conf = tmp_path / "all.conf"
     conf.write_text("bind 127.0.0.2 -::1\npidfile /nowhere/pid\ndir /nowhere\nport 1\n")
     options = ("up", "--config", str(conf), "--port", "auto", "--replicas", "0", "--requirepass", PASSWORD)
@@ -56,7 +56,7 @@ def test_a_cluster_with_a_password_on_the_address_of_a_file(tmp_path: Path) -> N
         client.close()
 
 
-def test_a_group_with_a_password(tmp_path: Path) -> None:
+def test_printed_commands_connect_to_a_sentinel_group_with_a_password(tmp_path: Path) -> None:
     options = ("up", "--sentinels", "1", "--replicas", "0", "--port", "auto", "--requirepass", PASSWORD)
     with started(OURS, *options, directory=tmp_path) as process:
         process.wait_for("Ctrl-C ends it.")
@@ -69,7 +69,7 @@ def test_a_group_with_a_password(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("kind", [(), ("--processes",), ("--sentinels", "1")])
-def test_the_default_user_is_off(tmp_path: Path, kind: tuple[str, ...]) -> None:
+def test_printed_commands_connect_when_the_default_user_is_off(tmp_path: Path, kind: tuple[str, ...]) -> None:
     conf = tmp_path / "all.conf"
     password = PASSWORD.replace('"', '\\"')
     conf.write_text(f'user default off\nuser "o\'neil" on ">{password}" ~* &* +@all\n')
@@ -89,7 +89,7 @@ def test_the_default_user_is_off(tmp_path: Path, kind: tuple[str, ...]) -> None:
 
 
 @pytest.mark.parametrize("kind", [(), ("--processes",), ("--sentinels", "1")])
-def test_tls(tmp_path: Path, kind: tuple[str, ...]) -> None:
+def test_printed_commands_connect_with_tls(tmp_path: Path, kind: tuple[str, ...]) -> None:
     options = (
         "up",
         "--tls",

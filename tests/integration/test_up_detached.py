@@ -17,7 +17,7 @@ import pytest
 import redis
 
 from pyredis_cluster.cli.up.background import own_ports
-from pyredis_cluster.cli.up.background.home import HOME_VARIABLE, Home, all_detached
+from pyredis_cluster.cli.up.background.home import HOME_VARIABLE, Home, list_detached_clusters
 from tests.support.program import LIMIT_S, started, wait_until
 from tests.support.servers import our_program
 
@@ -39,7 +39,7 @@ def call(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Call]:
         )
 
     yield run
-    for cluster in all_detached():
+    for cluster in list_detached_clusters():
         os.kill(cluster.pid, KILL)
 
 
@@ -49,7 +49,9 @@ def listens(port: int) -> bool:
 
 
 @pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
-def test_up_status_and_down(call: Call, way: tuple[str, ...]) -> None:
+def test_detached_cluster_starts_once_and_is_found_by_status_and_down(
+    call: Call, way: tuple[str, ...]
+) -> None:
     options = (*DETACH, "--replicas", "0", "--requirepass", "secret", *way)
     first = call(*options)
     assert (first.returncode, first.stderr) == (0, "")
@@ -108,7 +110,7 @@ def test_logs_and_down_without_a_name_say_how_to_choose_a_named_cluster(call: Ca
 
 def test_logs_follow_says_at_once_that_the_log_is_empty(call: Call) -> None:
     assert call(*DETACH, "--standalone", "--name", "cache").returncode == 0
-    Home.of("cache").log.write_bytes(b"")
+    Home.for_name("cache").log.write_bytes(b"")
     argv = [*our_program().argv, "logs", "-f", "cache"]
     with subprocess.Popen(argv, stderr=subprocess.PIPE, text=True) as logs, ThreadPoolExecutor() as pool:
         try:
@@ -127,7 +129,7 @@ def test_up_and_down_print_no_error_if_the_reader_of_their_output_has_left(call:
         for words, count in (([*DETACH, "--standalone"], 1), (["down"], 0)):
             argv = [*our_program().argv, *words, "--name", "cache"]
             done = subprocess.run(argv, stdout=pipe, stderr=subprocess.PIPE, timeout=4 * LIMIT_S)
-            assert (done.stderr, len(all_detached())) == (b"", count)
+            assert (done.stderr, len(list_detached_clusters())) == (b"", count)
 
 
 def test_status_finds_certificates_and_a_node_that_still_runs(call: Call) -> None:
@@ -142,9 +144,9 @@ def test_status_finds_certificates_and_a_node_that_still_runs(call: Call) -> Non
     assert call("down").returncode == 0
 
 
-def test_down_signals_nobody_after_a_crash(call: Call, tmp_path: Path) -> None:
+def test_down_does_not_signal_a_reused_pid_after_a_crash(call: Call, tmp_path: Path) -> None:
     assert call(*DETACH, "--standalone", "--dir", "kept", "--name", "old").returncode == 0
-    home = Home.of("old")
+    home = Home.for_name("old")
     os.kill(home.find().pid, KILL)
     wait_until(lambda: not home.is_occupied())
     with subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) as stranger:
@@ -163,7 +165,7 @@ def test_down_signals_nobody_after_a_crash(call: Call, tmp_path: Path) -> None:
 def test_down_ends_a_cluster_whose_files_were_lost(call: Call, tmp_path: Path, loss: str) -> None:
     options = (*DETACH, "--standalone", "--name", "lost", "--json")
     first = call(*options).stdout
-    home = Home.of("lost")
+    home = Home.for_name("lost")
     pid = home.find().pid
     try:
         if loss == "emptied":
@@ -188,7 +190,7 @@ def test_down_ends_a_cluster_whose_files_were_lost(call: Call, tmp_path: Path, l
 @pytest.mark.skipif(os.name != "posix", reason="needs SIGSTOP")
 def test_down_names_a_stopped_process_whose_lock_was_lost(call: Call) -> None:
     [node] = json.loads(call(*DETACH, "--standalone", "--name", "lost", "--json").stdout)["nodes"]
-    home = Home.of("lost")
+    home = Home.for_name("lost")
     pid = home.find().pid
     os.kill(pid, signal.SIGSTOP)
     try:
@@ -247,11 +249,11 @@ def test_down_fails_if_a_dead_node_leaves_no_primary(call: Call, role: str, exit
     options = ("--standalone", "--replicas", "1", "--processes", "--dir", "kept", "--name", "pair", "--json")
     [node] = [each for each in json.loads(call(*DETACH, *options).stdout)["nodes"] if each["role"] == role]
     os.kill(node["pid"], KILL)
-    wait_until(lambda: "has ended" in Home.of("pair").log.read_text())
+    wait_until(lambda: "has ended" in Home.for_name("pair").log.read_text())
     assert call("down", "pair").returncode == exit_code
 
 
-def test_a_taken_port_names_the_detached_cluster(call: Call, tmp_path: Path) -> None:
+def test_taken_port_message_names_the_detached_cluster(call: Call, tmp_path: Path) -> None:
     port = json.loads(call(*DETACH, "--replicas", "0", "--processes", "--json").stdout)["nodes"][0]["port"]
     failed = call("up", "--replicas", "0", "--port", str(port), directory="other")
     assert failed.stderr.splitlines()[:2] == [
@@ -270,7 +272,7 @@ def test_a_named_cluster_is_found_by_its_process_or_ports(call, monkeypatch, sho
         monkeypatch.setattr(own_ports, "owner_of", lambda port: None)
     with socket.create_server(("127.0.0.1", 0)) as server:
         foreign = server.getsockname()[1]
-        assert own_ports.describe_own([port, foreign]) == (
+        assert own_ports.describe_own_ports([port, foreign]) == (
             [f"Port {port} is taken by the detached cluster demo.\n`pyredis-cluster down demo` stops it."],
             [foreign],
         )
@@ -281,12 +283,12 @@ def test_a_named_cluster_is_found_by_its_process_or_ports(call, monkeypatch, sho
 @pytest.mark.parametrize(
     "way", [(), ("--processes",), ("--processes", "--requirepass", "x")], ids=["one", "forked", "spawned"]
 )
-def test_a_taken_port_names_the_foreground_up(tmp_path: Path, way: tuple[str, ...]) -> None:
+def test_taken_port_message_names_the_foreground_up(tmp_path: Path, way: tuple[str, ...]) -> None:
     words = ("up", "--standalone", "--port", "auto", "--json", *way)
     with started(our_program(), *words, directory=tmp_path) as process:
         process.wait_for("\n")
         port = json.loads(process.text())["nodes"][0]["port"]
-        [text], _ = own_ports.describe_own([port])
+        [text], _ = own_ports.describe_own_ports([port])
         assert text.startswith(f"Port {port} is taken by `pyredis-cluster up` (pid {process.process.pid}).\n")
         assert "Ctrl-C" in text
 
@@ -295,7 +297,7 @@ def test_a_failed_start_says_why(call: Call) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         failed = call("up", "--detach", "--standalone", "--port", str(taken.getsockname()[1]))
     assert (failed.returncode, "Nothing was started" in failed.stderr) == (1, True)
-    assert not all_detached()
+    assert not list_detached_clusters()
 
 
 @pytest.mark.parametrize(
@@ -310,6 +312,8 @@ def test_a_failed_start_says_why(call: Call) -> None:
         (["stop"], 1, "Did you mean `pyredis-cluster down`?"),
     ],
 )
-def test_wrong_command_lines(call: Call, words: list[str], exit_code: int, message: str) -> None:
+def test_invalid_command_line_fails_and_names_the_cause(
+    call: Call, words: list[str], exit_code: int, message: str
+) -> None:
     done = call(*words)
     assert (done.returncode, message in done.stderr) == (exit_code, True), done.stderr

@@ -176,7 +176,7 @@ def heeded_hangup():
 
 
 @pytest.mark.usefixtures("heeded_hangup")
-def test_a_closed_terminal_ends_it_in_order(tmp_path: Path, port: int) -> None:
+def test_sighup_saves_the_data_and_stops_the_nodes(tmp_path: Path, port: int) -> None:
     with up(tmp_path, "--port", str(port), *ONE_NODE) as process:
         with RawClient(port) as client:
             client.call("SET", "k", "v")
@@ -190,7 +190,7 @@ def test_a_closed_terminal_ends_it_in_order(tmp_path: Path, port: int) -> None:
         assert client.call("GET", "k") == b"$1\r\nv\r\n"
 
 
-def test_a_directory_that_cannot_be_written(tmp_path: Path, port: int) -> None:
+def test_unwritable_directory_is_reported_with_exit_code_1(tmp_path: Path, port: int) -> None:
     home = tmp_path / "kept" / str(port)
     home.parent.mkdir()
     home.touch()

@@ -32,7 +32,7 @@ def up(directory, *options):
 
 
 @MODES
-def test_a_relative_acl_file_without_a_default_user(tmp_path, mode):
+def test_relative_aclfile_is_found_and_supplies_the_login(tmp_path, mode):
     (tmp_path / "etc").mkdir()
     (tmp_path / "etc/redis.conf").write_text("aclfile users.acl\n")
     (tmp_path / "etc/users.acl").write_text("user default off\nuser app on >secret ~* &* +@all\n")
@@ -40,7 +40,7 @@ def test_a_relative_acl_file_without_a_default_user(tmp_path, mode):
         assert (process.told["user"], process.told["password"]) == ("app", "secret")
 
 
-def test_relative_certificates(tmp_path):
+def test_certificates_with_relative_paths_are_found(tmp_path):
     from pyredis_cluster.server.tls.certificates import create_certificates
 
     pytest.importorskip("trustme")
@@ -53,7 +53,7 @@ def test_relative_certificates(tmp_path):
 
 
 @pytest.mark.parametrize("shape", [PAIR, ("--port", "auto", "--sentinels", "1", "--replicas", "1")])
-def test_the_lines_of_one_server_are_left_out(tmp_path, shape):
+def test_per_node_directives_in_the_config_file_are_ignored(tmp_path, shape):
     (tmp_path / "redis.conf").write_text(
         "logfile missing/redis.log\nreplicaof 127.0.0.1 1\n"
         "replica-announce-port 1\ncluster-announce-tls-port 1\n"
@@ -78,7 +78,7 @@ def test_the_lines_of_one_server_are_left_out(tmp_path, shape):
         ("cluster-announce-ip 127.0.0.9", (), ["127.0.0.9:", "redis.conf, line 1: cluster-announce-ip"]),
     ],
 )
-def test_the_cause_is_named_long_before_the_time_is_over(tmp_path, line, mode, causes):
+def test_stuck_start_names_its_cause_long_before_the_timeout(tmp_path, line, mode, causes):
     (tmp_path / "redis.conf").write_text(line.format(tmp_path) + "\n")
     code, output = run(OURS, "up", *PAIR, "--config", "redis.conf", *mode, directory=tmp_path)
     assert code == 1
@@ -98,7 +98,7 @@ def test_a_stored_directive_that_the_version_lacks_is_dropped(tmp_path):
     assert run(OURS, "up", "--dir", "kept", "--locale-collate", "C", directory=tmp_path)[0] == 1
 
 
-def test_children_do_not_show_the_password(tmp_path):
+def test_node_processes_do_not_show_the_password_in_ps(tmp_path):
     with up(tmp_path, *PAIR, "--processes", "--requirepass", "s3cret") as process:
         pids = ",".join(str(node["pid"]) for node in process.told["nodes"])
         shown = subprocess.check_output(["ps", "-ww", "-o", "args=", "-p", pids], text=True)
@@ -107,7 +107,7 @@ def test_children_do_not_show_the_password(tmp_path):
 
 
 @MODES
-def test_debug_restart(tmp_path, mode):
+def test_debug_restart_brings_the_node_back_with_its_data(tmp_path, mode):
     with up(tmp_path, *PAIR, "--replicas", "0", "--dir", "kept", *mode) as process:
         with connect(process.port) as client:
             client.call("SET", "k", "v")
@@ -126,7 +126,7 @@ def test_the_exit_code_is_1_after_a_fatal_error_of_the_last_node(tmp_path):
             assert process.wait() == 1
 
 
-def test_a_sentinel_names_what_it_lacks(tmp_path):
+def test_start_fails_if_a_sentinel_gets_no_reply_to_info(tmp_path):
     (tmp_path / "redis.conf").write_text('rename-command INFO ""\n')
     options = ("--port", "auto", "--sentinels", "1", "--replicas", "0", "--config", "redis.conf")
     code, output = run(OURS, "up", *options, directory=tmp_path)

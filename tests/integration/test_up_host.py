@@ -36,7 +36,7 @@ def run(*options, code="", program=("-m", "pyredis_cluster")):
     return subprocess.run(command, capture_output=True, text=True, timeout=120)
 
 
-def test_a_full_disk_leaves_no_half_founded_cluster(tmp_path):
+def test_up_succeeds_after_a_first_start_failed_on_a_full_disk(tmp_path):
     failed = run("--dir", tmp_path, program=("-c", FULL_AFTER_TWO_FILES))
     assert "No space left on device" in failed.stderr
     again = run("--dir", tmp_path, "--port", min(each.name for each in tmp_path.iterdir()))

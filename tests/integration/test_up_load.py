@@ -49,7 +49,7 @@ def test_fault_reset_returns_to_the_initial_data(tmp_path, way):
 
 
 @pytest.mark.short
-def test_only_a_new_directory_is_filled(tmp_path):
+def test_load_fills_only_a_new_directory(tmp_path):
     with kept(tmp_path, "--load", "data.redis") as (_, note):
         assert note == "Loaded 2 keys from data.redis; 0 had expired."
     (tmp_path / "data.redis").write_text("SET c 1")
@@ -84,7 +84,7 @@ def test_a_load_that_a_node_refuses_saves_nothing(tmp_path, way):
 
 
 @pytest.mark.parametrize("name", ["SIGINT", "SIGKILL"])
-def test_an_interrupted_load_begins_again(tmp_path, name):
+def test_interrupted_load_is_undone_at_the_next_start(tmp_path, name):
     (tmp_path / "large").write_text("".join(f"SET {number} 1\n" for number in range(200_000)))
     with started(OURS, *KEPT, "--load", "large", "--appendonly", "yes", directory=tmp_path) as process:
         wait_until(lambda: any(each.stat().st_size for each in tmp_path.glob("kept/*/*/append*incr.aof")), 60)
@@ -97,14 +97,14 @@ def test_an_interrupted_load_begins_again(tmp_path, name):
         assert ask(port, "DBSIZE") == b"2"
 
 
-def test_a_dump_in_the_directory_is_mentioned(tmp_path):
+def test_dump_at_the_top_of_the_directory_is_reported_as_not_loaded(tmp_path):
     (tmp_path / "kept").mkdir()
     (tmp_path / "kept" / "dump.rdb").touch()
     with kept(tmp_path) as (_, note):
         assert note.startswith("kept/dump.rdb is not loaded")
 
 
-def test_run(tmp_path):
+def test_run_loads_the_initial_data_before_the_command(tmp_path):
     code = "import os, redis; print(redis.from_url(os.environ['REDIS_URL']).dbsize())"
     done = run(
         OURS,
@@ -123,7 +123,7 @@ def test_run(tmp_path):
 
 
 @pytest.mark.parametrize("path", ["-", "/dev/stdin", "/dev/fd/{}"])
-def test_a_detached_server_loads_a_pipe_with_the_choices(tmp_path, path):
+def test_detached_server_loads_from_a_pipe_with_the_load_options(tmp_path, path):
     reading, writing = os.pipe()
     os.write(writing, b"SET a 1\nSELECT 2\nSET b 1\nINCR\n")
     os.close(writing)

@@ -23,7 +23,7 @@ from tests.support.up import with_page
         (("--standalone", "--enable-fault-command", "no"), "console", "speed"),
     ],
 )
-def test_the_page_fits_the_options(
+def test_page_offers_only_the_actions_that_the_options_allow(
     options: tuple[str, ...], has: str, lacks: str | None, tmp_path: Path
 ) -> None:
     with (

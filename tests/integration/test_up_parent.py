@@ -67,7 +67,7 @@ def call(node: dict[str, Any], *words: str) -> bytes:
 
 @either_way
 @pytest.mark.parametrize("between", [(), LAUNCHER], ids=["directly", "launcher"])
-def test_nothing_outlives_a_killed_worker(
+def test_nodes_and_files_are_gone_after_the_parent_is_killed(
     tmp_path: Path, between: tuple[str, ...], way: tuple[str, ...]
 ) -> None:
     with spawned(*WORKER, *between, *up(*way), directory=tmp_path) as (worker, nodes):
@@ -79,7 +79,7 @@ def test_nothing_outlives_a_killed_worker(
 
 
 @posix_only
-def test_ends_with_the_parent_although_the_pipe_stays_open(tmp_path: Path) -> None:
+def test_up_stops_with_its_parent_although_the_pipe_stays_open(tmp_path: Path) -> None:
     ours, theirs = socket.socketpair()
     with ours, theirs, spawned(*LAUNCHER, *up(), directory=tmp_path, stdin=theirs) as (parent, _):
         parent.kill()
@@ -87,7 +87,7 @@ def test_ends_with_the_parent_although_the_pipe_stays_open(tmp_path: Path) -> No
 
 
 @posix_only
-def test_input_is_discarded(tmp_path: Path) -> None:
+def test_data_on_stdin_is_discarded(tmp_path: Path) -> None:
     ours, theirs = socket.socketpair()
     with ours, theirs, spawned(*up(), directory=tmp_path, stdin=theirs) as (process, nodes):
         ours.settimeout(LIMIT_S)
@@ -108,7 +108,7 @@ def test_closing_the_pipe_saves_the_data(tmp_path: Path, way: tuple[str, ...]) -
 
 @posix_only
 @pytest.mark.parametrize("after_signal", [False, True], ids=["at once", "after SIGTERM"])
-def test_a_node_that_cannot_save_ends_too(tmp_path: Path, after_signal: bool) -> None:
+def test_node_that_cannot_save_still_stops_with_the_parent(tmp_path: Path, after_signal: bool) -> None:
     with spawned(*up("--dir", "kept", "--replicas", "0"), directory=tmp_path) as (process, nodes):
         snapshot = tmp_path / "kept" / str(nodes[0]["port"]) / "dump.rdb"
         snapshot.unlink(missing_ok=True)
@@ -120,7 +120,7 @@ def test_a_node_that_cannot_save_ends_too(tmp_path: Path, after_signal: bool) ->
 
 
 @either_way
-def test_a_parent_that_has_ended_before_the_start(tmp_path: Path, way: tuple[str, ...]) -> None:
+def test_up_exits_quietly_if_the_parent_has_already_exited(tmp_path: Path, way: tuple[str, ...]) -> None:
     assert run(our_program(), *UP, *way, directory=tmp_path) == (0, "")
 
 
@@ -129,7 +129,9 @@ def test_a_parent_that_has_ended_before_the_start(tmp_path: Path, way: tuple[str
     [((), "needs a pipe as standard input"), (("--detach",), "cannot be used with --detach")],
     ids=["no pipe", "detach"],
 )
-def test_refusals(options: tuple[str, ...], error: str) -> None:
+def test_end_with_parent_is_rejected_with_detach_or_without_a_pipe(
+    options: tuple[str, ...], error: str
+) -> None:
     done = subprocess.run(
         up(*options), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=LIMIT_S
     )

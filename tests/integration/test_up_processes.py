@@ -62,7 +62,7 @@ def test_nodes_end_with_the_process_that_started_them(tmp_path: Path) -> None:
         wait_until(lambda: not any(map(is_running, pids)))
 
 
-def test_needs_no_standard_input(tmp_path: Path) -> None:
+def test_node_processes_start_when_stdin_is_closed(tmp_path: Path) -> None:
     without_input = Program("without input", ("sh", "-c", 'exec "$@" <&-', "sh", *OURS.argv), "7.2")
     options = ("up", "--processes", "--port", "auto", "--primaries", "1", "--replicas", "0", "--json")
     with started(without_input, *options, directory=tmp_path) as process:
@@ -88,7 +88,7 @@ def test_a_node_applies_directives_about_its_process(tmp_path: Path) -> None:
         assert ["crashed by signal: 6" in log for log in logs] == [True]
 
 
-def test_comes_back_from_its_directory_either_way(tmp_path: Path) -> None:
+def test_cluster_restarts_from_its_directory_with_or_without_processes(tmp_path: Path) -> None:
     ids = []
     for way in ("--processes", "--json"):
         options = ("up", "--port", "auto", "--dir", "kept", "--primaries", "1", "--json", way)
@@ -116,7 +116,7 @@ def test_a_node_that_has_died_earlier_does_not_fail_the_shutdown(tmp_path: Path)
         assert process.wait() == 0
 
 
-def test_a_primary_with_sentinels(tmp_path: Path) -> None:
+def test_sentinel_knows_the_primary_once_up_reports_ready(tmp_path: Path) -> None:
     options = ("up", "--sentinels", "1", "--replicas", "1", "--port", "auto", "--json")
     with started(OURS, *options, directory=tmp_path) as process:
         process.wait_for("\n")

@@ -86,7 +86,9 @@ def holds_all(port: int) -> bool:
         return client.mget("{k}before", "{k}after", "{k}last") == [LARGE, LARGE, b"1"]
 
 
-def test_a_cluster(tmp_path: Path, port: str, way: tuple[str, ...]) -> None:
+def test_cluster_keeps_its_data_and_roles_across_restarts(
+    tmp_path: Path, port: str, way: tuple[str, ...]
+) -> None:
     with up(tmp_path, "--port", port, "--primaries", "1", *way) as nodes:
         (primary,), (replica,) = ports(nodes, "primary"), ports(nodes, "replica")
         write_and_rewrite(primary, replica)
@@ -108,7 +110,9 @@ def test_a_cluster(tmp_path: Path, port: str, way: tuple[str, ...]) -> None:
         assert (status.returncode, status.stdout[:10], status.stderr) == (0, b"cluster ok", b"")
 
 
-def test_sentinels(tmp_path: Path, port: str, way: tuple[str, ...]) -> None:
+def test_sentinel_group_keeps_its_data_and_roles_across_restarts(
+    tmp_path: Path, port: str, way: tuple[str, ...]
+) -> None:
     with up(tmp_path, "--port", port, "--sentinels", "1", "--replicas", "1", *way) as nodes:
         (primary,), (replica,), (watcher,) = [
             ports(nodes, each) for each in ("primary", "replica", "sentinel")

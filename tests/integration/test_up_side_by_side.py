@@ -10,8 +10,8 @@ import pytest
 import redis
 
 from pyredis_cluster.cli.commands import run_subcommand
-from pyredis_cluster.cli.up.background.home import all_detached
-from pyredis_cluster.cli.up.request.free_ports import first_free
+from pyredis_cluster.cli.up.background.home import list_detached_clusters
+from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import Shape
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from tests.integration.test_up_detached import call as call
@@ -25,7 +25,7 @@ SMALL = ("up", "-d", "--json", "--primaries", "2", "--replicas", "0")
 @pytest.fixture
 def rows():
     """The first ports of two rows of free ports. Their usual bus ports are free, too."""
-    reservations = [first_free(Shape(5, 0, 0, 0), at_random=True) for _ in range(2)]
+    reservations = [reserve_free_ports(Shape(5, 0, 0, 0), at_random=True) for _ in range(2)]
     for reservation in reservations:
         reservation.close()  # A node that is added later does not take a reserved port.
     return [min(reservation.ports) for reservation in reservations]
@@ -50,11 +50,11 @@ def test_clusters_run_side_by_side_and_are_stopped_by_name(call, rows):
     assert call("down", "--name", "low").returncode == 0
     assert (listens(low), listens(high)) == (False, True)
     assert call("down", "--name", "high").returncode == 0
-    assert not all_detached()
+    assert not list_detached_clusters()
 
 
 @pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
-def test_added_nodes_and_partitions_use_the_chosen_bus(call, rows, way):
+def test_added_nodes_and_partitions_use_the_chosen_bus_ports(call, rows, way):
     port, bus = rows
     options = ("--enable-fault-command", "yes", "--cluster-node-timeout", "500", *way)
     assert call(*SMALL, "--port", str(port), "--cluster-port", str(bus), *options).returncode == 0
@@ -66,7 +66,7 @@ def test_added_nodes_and_partitions_use_the_chosen_bus(call, rows, way):
     assert call("down").returncode == 0
 
 
-def test_a_directory_keeps_its_bus_and_chooses_its_cluster(call, rows, tmp_path):
+def test_directory_remembers_its_bus_ports_and_selects_its_cluster(call, rows, tmp_path):
     bus, kept = rows[0], str(tmp_path / "project" / "kept")
     started = call(*SMALL, "--dir", "kept", "--port", "auto", "--cluster-port", str(bus))
     port = json.loads(started.stdout)["nodes"][0]["port"]

@@ -19,7 +19,7 @@ import re
 import sys
 from pathlib import Path
 
-from pyredis_cluster.cli.client.connection import Connection, Endpoint
+from pyredis_cluster.cli.client.connection import Connection, ServerAddress
 from pyredis_cluster.cli.client.replies import AGGREGATES, Kind
 from pyredis_cluster.protocol.command_stream import encode_request
 from pyredis_cluster.protocol.words import quote_word, split_words
@@ -44,7 +44,7 @@ class Talk(contextlib.AbstractContextManager):
     """A connection that returns replies with their exact types."""
 
     def __init__(self, port, protocol=2):
-        self._connection = Connection(Endpoint("127.0.0.1", port), None)
+        self._connection = Connection(ServerAddress("127.0.0.1", port), None)
         self.ask("HELLO", protocol)
 
     def ask(self, *words):

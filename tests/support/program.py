@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from pyredis_cluster.cli.up.request.free_ports import first_free
+from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import Shape
 from tests.support.servers import Program
 from tests.support.wire import ConnectionClosedError, RawClient
@@ -83,7 +83,7 @@ def _with_lasting_ports(arguments: tuple[str, ...], directory: Path) -> list[str
     words = list(arguments)
     kept = directory / words[words.index("--dir") + 1] if "--dir" in words[:-1] else None
     if "auto" in words and kept is not None and not kept.exists():
-        reservation = first_free(Shape(3, 1, 0, 0), at_random=True)
+        reservation = reserve_free_ports(Shape(3, 1, 0, 0), at_random=True)
         atexit.register(reservation.close)
         words[words.index("auto")] = str(min(reservation.ports))
     return words

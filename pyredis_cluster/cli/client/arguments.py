@@ -14,14 +14,14 @@ import click
 from pyredis_cluster.cli.client.connection import (
     CONNECT_LIMIT_S,
     HIGHEST_PORT,
-    Dialing,
-    Endpoint,
+    ConnectOptions,
     NoConnectionError,
+    ServerAddress,
 )
-from pyredis_cluster.cli.client.ordering import InOrder
+from pyredis_cluster.cli.client.ordering import LastOptionWins
 from pyredis_cluster.cli.client.output import Output, complain
 from pyredis_cluster.cli.client.session import RefusedError, Session, Settings
-from pyredis_cluster.cli.client.task import Task, carry_out
+from pyredis_cluster.cli.client.task import Task, run_task
 from pyredis_cluster.cli.cluster_runner import (
     PASSWORD_VARIABLE,
     ask_password,
@@ -67,7 +67,7 @@ def run_client(words: Sequence[str], program: str) -> int:
         raise KeyboardInterrupt from None
 
 
-@click.command(cls=InOrder, context_settings={"allow_interspersed_args": False}, epilog=_EXAMPLES)
+@click.command(cls=LastOptionWins, context_settings={"allow_interspersed_args": False}, epilog=_EXAMPLES)
 @click.option("-h", "host", default=_HOST, show_default=True, metavar="HOST", help="The server's host.")
 @click.option(
     "-p",
@@ -208,36 +208,40 @@ def client(*, tls: TlsOptions | None, **options: Any) -> int:
         raise click.UsageError(f"{task.mode} takes no command.")
     if task.tag is not None and not task.words:
         raise click.UsageError("-X needs a command.")
-    family = (
-        socket.AF_INET if options["prefers_ipv4"] else socket.AF_INET6 if options["prefers_ipv6"] else None
-    )
+    family = None
+    if options["prefers_ipv4"]:
+        family = socket.AF_INET
+    elif options["prefers_ipv6"]:
+        family = socket.AF_INET6
     settings = Settings(
         user=options["user"],
-        password=ask_password() if options["askpass"] else _password(options),
+        password=ask_password() if options["askpass"] else _read_password(options),
         tls=tls,
         uses_resp3=(options["resp3"] or options["as_json"]) and not options["resp2"],
         follows_redirections=options["follows_redirections"],
         interval_s=options["interval_s"],
-        dialing=Dialing(options["connect_limit_s"] or None, family),
+        connect_options=ConnectOptions(options["connect_limit_s"] or None, family),
     )
-    endpoint = Endpoint(options["host"], options["port"], options["path"])
-    with contextlib.closing(Session(endpoint, options["database"], settings, _output(options))) as session:
+    endpoint = ServerAddress(options["host"], options["port"], options["path"])
+    with contextlib.closing(
+        Session(endpoint, options["database"], settings, _make_output(options))
+    ) as session:
         try:
-            return 0 if carry_out(task, session) else 1
+            return 0 if run_task(task, session) else 1
         except (NoConnectionError, RefusedError) as error:
             complain(str(error))
             return 1
 
 
-def _password(options: dict[str, Any]) -> str | None:
-    """The password of -a or -u, or else that of the environment."""
+def _read_password(options: dict[str, Any]) -> str | None:
+    """Return the password of -a or -u, with a warning, or else that of the environment."""
     password: str | None = options["password"]
     if password is not None and not options["is_quiet"]:
         complain(_WARNING)
     return os.environ.get(PASSWORD_VARIABLE) if password is None else password
 
 
-def _output(options: dict[str, Any]) -> Output:
+def _make_output(options: dict[str, Any]) -> Output:
     is_terminal = sys.stdout.isatty()
     return Output(
         options["format"] or ("formatted" if is_terminal else "raw"),

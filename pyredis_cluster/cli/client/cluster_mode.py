@@ -12,8 +12,8 @@ from typing import Final
 import click
 
 from pyredis_cluster.cli.client.modes import NO_TAG
-from pyredis_cluster.cli.client.ordering import LACKING, InOrder
-from pyredis_cluster.cli.client.output import complain, text_of
+from pyredis_cluster.cli.client.ordering import LACKING, LastOptionWins
+from pyredis_cluster.cli.client.output import complain, decode_text
 from pyredis_cluster.cli.cluster_runner import ClientOptions
 from pyredis_cluster.cli.cluster_subcommands import cluster, spread_weights
 
@@ -33,23 +33,26 @@ def run_cluster_command(client: click.Command, words: list[str], program: str) -
         for each in command.params
         if isinstance(each, click.Option) and each.opts[0].startswith(_CLUSTER)
     }
-    parser = InOrder(program, client.context_settings, params=[*client.params, *cluster_options.values()])
+    parser = LastOptionWins(
+        program, client.context_settings, params=[*client.params, *cluster_options.values()]
+    )
     at = words.index(_CLUSTER)
     first, name = spread_weights(words[:at]), words[at + 1 : at + 2]
     if parser.make_context(program, list(first)).params["words"]:
         return None
-    general, rest = _separate(parser, words[at + 2 :], _OF_CALL if name == ["call"] else ())
+    general, rest = _split_client_options(parser, words[at + 2 :], _OF_CALL if name == ["call"] else ())
     given = parser.make_context(program, first + general).params
     if given["mode"]:
         raise click.UsageError(f"{given['mode']} cannot be combined with {_CLUSTER}.")
     if given["reads_last_word"]:
-        rest += [] if "--" in rest else ["--"]
-        rest.append(text_of(sys.stdin.buffer.read()))
+        if "--" not in rest:
+            rest.append("--")
+        rest.append(decode_text(sys.stdin.buffer.read()))
     elif given["tag"] is not None:
         if given["tag"] not in rest:
             complain(NO_TAG)
             return 1
-        rest = _with_value(rest, rest.index(given["tag"]), text_of(sys.stdin.buffer.read()))
+        rest = _replace_tag(rest, rest.index(given["tag"]), decode_text(sys.stdin.buffer.read()))
 
     command = cluster.commands.get("".join(name))
     accepted = {each.opts[-1] for each in command.params} if command else set()
@@ -64,7 +67,7 @@ def run_cluster_command(client: click.Command, words: list[str], program: str) -
     return int(code or 0)
 
 
-def _with_value(words: list[str], at: int, value: str) -> list[str]:
+def _replace_tag(words: list[str], at: int, value: str) -> list[str]:
     """Replace the word at an index by `value`, after a `--` so that it cannot pass for an option."""
     before, after = words[:at], words[at + 1 :]
     if "--" in before:
@@ -75,8 +78,13 @@ def _with_value(words: list[str], at: int, value: str) -> list[str]:
     return [*before, *options, "--", value, *arguments, *after[end + 1 :]]
 
 
-def _separate(parser: click.Command, words: list[str], kept: tuple[str, ...]) -> tuple[list[str], list[str]]:
-    """Split `words` into the client's options with their values, except for `kept`, and all other words."""
+def _split_client_options(
+    parser: click.Command, words: list[str], kept: tuple[str, ...]
+) -> tuple[list[str], list[str]]:
+    """Split `words` into the client's options with their values, and the rest.
+
+    The options in `kept` count as part of the rest.
+    """
     value_counts = dict.fromkeys(LACKING.split(), 0)
     for each in parser.params:
         if isinstance(each, click.Option):

@@ -28,7 +28,7 @@ class NoConnectionError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Endpoint:
+class ServerAddress:
     """Where a server listens: at the Unix socket `path` if there is one, or else at `host` and `port`."""
 
     host: str
@@ -37,7 +37,7 @@ class Endpoint:
 
 
 @dataclass(frozen=True, slots=True)
-class Dialing:
+class ConnectOptions:
     """How a TCP connection is made: the time limit for each address, and the family that is tried first."""
 
     limit_s: float | None = CONNECT_LIMIT_S
@@ -47,10 +47,12 @@ class Dialing:
 class Connection:
     """A connection that is opened when the object is created. Every method may raise NoConnectionError."""
 
-    def __init__(self, endpoint: Endpoint, tls: TlsOptions | None, dialing: Dialing | None = None) -> None:
+    def __init__(
+        self, endpoint: ServerAddress, tls: TlsOptions | None, connect_options: ConnectOptions | None = None
+    ) -> None:
         self._received = bytearray()
         try:
-            self._socket = _connected(endpoint, dialing or Dialing())
+            self._socket = _open_socket(endpoint, connect_options or ConnectOptions())
         except (OSError, ValueError) as error:
             name = endpoint.path or f"{endpoint.host}:{endpoint.port}"
             raise NoConnectionError(f"Could not connect to Redis at {name}: {reason_of(error)}") from None
@@ -81,24 +83,24 @@ class Connection:
                 raise NoConnectionError(f"Error: {reason_of(error)}") from None
 
     def has_reply(self, limit_s: float) -> bool:
-        """Whether a reply has begun to arrive, or begins to within `limit_s`."""
+        """Wait up to `limit_s` for the first bytes of a reply. Return whether they have arrived."""
         return bool(self._received) or self._receive(limit_s)
 
     def reply(self) -> Reply:
-        """The next reply, however long it takes."""
+        """Wait for the next reply, and return it."""
         try:
             return read_reply(self)
         except BadReplyError as error:
             raise NoConnectionError(f"Error: {error}") from None
 
     def readline(self) -> bytes:
-        """The next line with its end."""
+        """Read the next line, including its line end."""
         while (end := self._received.find(b"\r\n")) < 0:
             self._receive(_POLL_S)
         return self.read(end + 2)
 
     def read(self, count: int, /) -> bytes:
-        """The next `count` bytes."""
+        """Read exactly `count` bytes."""
         while len(self._received) < count:
             self._receive(_POLL_S)
         data = bytes(self._received[:count])
@@ -106,12 +108,13 @@ class Connection:
         return data
 
     def read_some(self, most: int) -> bytes:
-        """The next bytes: at least one, and no more than `most`."""
+        """Read at least one byte, and at most `most`."""
         while not self._received:
             self._receive(_POLL_S)
         return self.read(min(most, len(self._received)))
 
     def _receive(self, limit_s: float) -> bool:
+        """Wait up to `limit_s` for data, and buffer it. Return whether any has arrived."""
         try:
             self._socket.settimeout(limit_s)
             data = self._socket.recv(_CHUNK_BYTES)
@@ -125,21 +128,25 @@ class Connection:
         return True
 
 
-def _dialed(endpoint: Endpoint, dialing: Dialing) -> socket.socket:
+def _connect_preferred_family_first(
+    endpoint: ServerAddress, connect_options: ConnectOptions
+) -> socket.socket:
     found = socket.getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
-    *hosts, last = [str(each[4][0]) for each in sorted(found, key=lambda each: each[0] != dialing.family)]
+    *hosts, last = [
+        str(each[4][0]) for each in sorted(found, key=lambda each: each[0] != connect_options.family)
+    ]
     for host in hosts:
         with contextlib.suppress(OSError):
-            return socket.create_connection((host, endpoint.port), dialing.limit_s)
-    return socket.create_connection((last, endpoint.port), dialing.limit_s)
+            return socket.create_connection((host, endpoint.port), connect_options.limit_s)
+    return socket.create_connection((last, endpoint.port), connect_options.limit_s)
 
 
-def _connected(endpoint: Endpoint, dialing: Dialing) -> socket.socket:
+def _open_socket(endpoint: ServerAddress, connect_options: ConnectOptions) -> socket.socket:
     if endpoint.path is None:
         connection = (
-            _dialed(endpoint, dialing)
-            if dialing.family
-            else socket.create_connection((endpoint.host, endpoint.port), dialing.limit_s)
+            _connect_preferred_family_first(endpoint, connect_options)
+            if connect_options.family
+            else socket.create_connection((endpoint.host, endpoint.port), connect_options.limit_s)
         )
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)

@@ -8,17 +8,17 @@ from collections.abc import Callable, Iterator
 
 from pyredis_cluster.admin.rdb_download import Transfer
 from pyredis_cluster.cli.client.connection import NoConnectionError
-from pyredis_cluster.cli.client.output import complain, text_of, write
+from pyredis_cluster.cli.client.output import complain, decode_text, write
 from pyredis_cluster.cli.client.session import RefusedError, Session
-from pyredis_cluster.cli.client.whole_file import whole_file
+from pyredis_cluster.cli.client.whole_file import open_atomically
 from pyredis_cluster.protocol.command_stream import encode_request
 
 
 def download(session: Session, path: str, *, only_functions: bool) -> None:
     """Write the server's snapshot to a file, or to standard output if `path` is `-`. Raises RefusedError."""
-    _configure(session, "capa", "eof")
-    _configure(session, "rdb-only", "1")
-    if only_functions and not _configure(session, "rdb-filter-only", "functions"):
+    _send_replconf(session, "capa", "eof")
+    _send_replconf(session, "rdb-only", "1")
+    if only_functions and not _send_replconf(session, "rdb-filter-only", "functions"):
         raise RefusedError("Failed requesting functions only RDB from server, aborting")
     transfer = _request_transfer(session)
     amount = "bytes of bulk transfer until EOF marker" if transfer.size is None else f"{transfer.size} bytes"
@@ -28,7 +28,7 @@ def download(session: Session, path: str, *, only_functions: bool) -> None:
     complain(f"Transfer finished with success{ending}")
 
 
-def _configure(session: Session, option: str, value: str) -> bool:
+def _send_replconf(session: Session, option: str, value: str) -> bool:
     """Send REPLCONF. Returns whether the server has accepted it; older ones lack some options."""
     complain(f"sending REPLCONF {option} {value}")
     try:
@@ -36,27 +36,27 @@ def _configure(session: Session, option: str, value: str) -> bool:
     except NoConnectionError:
         raise RefusedError("\nI/O error") from None
     if reply.is_error:
-        complain(f"REPLCONF {option} error: {text_of(reply.text)}")
+        complain(f"REPLCONF {option} error: {decode_text(reply.text)}")
     return not reply.is_error
 
 
 def _request_transfer(session: Session) -> Transfer:
     try:
-        with _progress("Waiting for the snapshot", None):
+        with _show_progress("Waiting for the snapshot", None):
             session.connection.send(encode_request(b"SYNC"))
             header = session.connection.readline().strip(b"\n")
     except NoConnectionError:
         raise RefusedError("Error reading bulk length while SYNCing") from None
     transfer = Transfer.announced_by(header.removesuffix(b"\r"))
     if transfer is None:
-        raise RefusedError(f"SYNC with master failed: {text_of(header)}")
+        raise RefusedError(f"SYNC with master failed: {decode_text(header)}")
     return transfer
 
 
 def _save(session: Session, transfer: Transfer, path: str) -> int:
     failure = f"Error opening '{path}'"
     try:
-        with whole_file(path) as file:
+        with open_atomically(path) as file:
             failure = "Error writing data to file"
             return _receive(session, transfer, file.write)
     except OSError as error:
@@ -67,7 +67,7 @@ def _receive(session: Session, transfer: Transfer, store: Callable[[bytes], obje
     """Pass the snapshot to `store`, and return its size."""
     size = 0
     try:
-        with _progress("Receiving", transfer.size) as show_size:
+        with _show_progress("Receiving", transfer.size) as show_size:
             for chunk in transfer.chunks(session.connection.read_some):
                 store(chunk)
                 size += len(chunk)
@@ -79,7 +79,7 @@ def _receive(session: Session, transfer: Transfer, store: Callable[[bytes], obje
 
 
 @contextlib.contextmanager
-def _progress(label: str, total: int | None) -> Iterator[Callable[[int], None]]:
+def _show_progress(label: str, total: int | None) -> Iterator[Callable[[int], None]]:
     """Show a bar on standard error, if that is a terminal. Yields a function that sets the bytes done."""
     if not sys.stderr.isatty():
         yield lambda _: None

@@ -30,17 +30,17 @@ _REPORTS: Final = frozenset(
 
 
 def is_report(request: Sequence[bytes]) -> bool:
-    """Whether the reply to this request is a text for people, which is printed as it is in every format."""
+    """Whether the reply to this request is human-readable text, which no format changes."""
     return request[0].lower() in _REPORTS or b" ".join(request[:2]).lower() in _REPORTS
 
 
-def formatted(reply: Reply, indent: bytes = b"") -> bytes:
-    """The format for terminals, with types, quotes and numbered elements. `indent` begins further lines."""
+def format_for_terminal(reply: Reply, indent: bytes = b"") -> bytes:
+    """Format a reply with types, quotes and numbered elements. Later lines begin with `indent`."""
     kind = reply.kind
     if kind is Kind.BULK:
         return quote_word(reply.text)
     if kind is Kind.BOOLEAN:
-        return b"(%b)" % _truth(reply)
+        return b"(%b)" % _format_boolean(reply)
     if kind not in AGGREGATES:
         return _LABELS.get(kind, b"") + reply.text
     if not reply.items:
@@ -48,16 +48,16 @@ def formatted(reply: Reply, indent: bytes = b"") -> bytes:
     width = len(str(len(reply.pairs if kind is Kind.MAP else reply.items)))
     inner = indent + b" " * (width + 2)
     if kind is Kind.MAP:
-        entries = [_entry(key, value, inner) for key, value in reply.pairs]
+        entries = [_format_map_entry(key, value, inner) for key, value in reply.pairs]
     else:
-        entries = [formatted(item, inner) for item in reply.items]
+        entries = [format_for_terminal(item, inner) for item in reply.items]
     numbered = [b"%*d%b %b" % (width, n, _MARKS[kind], entry) for n, entry in enumerate(entries, 1)]
     return (b"\n" + indent).join(numbered)
 
 
-def _entry(key: Reply, value: Reply, indent: bytes) -> bytes:
+def _format_map_entry(key: Reply, value: Reply, indent: bytes) -> bytes:
     gap = b"\n" + indent if _takes_several_lines(value) else b""
-    return b"%b => %b%b" % (formatted(key, indent), gap, formatted(value, indent))
+    return b"%b => %b%b" % (format_for_terminal(key, indent), gap, format_for_terminal(value, indent))
 
 
 def _takes_several_lines(reply: Reply) -> bool:
@@ -65,64 +65,64 @@ def _takes_several_lines(reply: Reply) -> bool:
     return len(values) > 1 or any(map(_takes_several_lines, values))
 
 
-def invalidation(push: Reply) -> bytes | None:
-    """The short form of a message of client tracking that names keys. None for other messages."""
+def format_invalidation(push: Reply) -> bytes | None:
+    """Format an invalidation message of client tracking. Return None for other messages."""
     match push.items:
         case (Reply(text=b"invalidate"), Reply(kind=Kind.ARRAY, items=keys)):
             return b"-> invalidate: " + b", ".join([b"'%b'" % key.text for key in keys])
     return None
 
 
-def raw(reply: Reply, delimiter: bytes = b"\n") -> bytes:
-    """The format for pipes: the values alone, with `delimiter` between them."""
+def format_raw(reply: Reply, delimiter: bytes = b"\n") -> bytes:
+    """Format a reply for a pipe: only the values, with `delimiter` between them."""
     if reply.kind is Kind.MAP:
         return delimiter.join(
-            [raw(key, delimiter) + b" " + raw(value, delimiter) for key, value in reply.pairs]
+            [format_raw(key, delimiter) + b" " + format_raw(value, delimiter) for key, value in reply.pairs]
         )
     if reply.kind in AGGREGATES:
-        return delimiter.join([raw(item, delimiter) for item in reply.items])
+        return delimiter.join([format_raw(item, delimiter) for item in reply.items])
     if reply.kind is Kind.BOOLEAN:
-        return b"(%b)" % _truth(reply)
+        return b"(%b)" % _format_boolean(reply)
     return reply.text + b"\n" if reply.is_error else reply.text
 
 
-def as_csv(reply: Reply) -> bytes:
-    """The values in one line, with commas between them."""
+def format_csv(reply: Reply) -> bytes:
+    """Format a reply as one line of comma-separated values."""
     kind = reply.kind
     if kind in AGGREGATES:
-        return b",".join(map(as_csv, reply.items))
+        return b",".join(map(format_csv, reply.items))
     if kind is Kind.ERROR:
         return b"ERROR," + quote_word(reply.text)
     if kind in _STRINGS:
         return quote_word(reply.text)
     if kind is Kind.BOOLEAN:
-        return _truth(reply)
+        return _format_boolean(reply)
     return b"NULL" if kind is Kind.NULL else reply.text
 
 
-def as_json(reply: Reply) -> bytes:
-    """JSON, except that an error is written as `error:"…"`, and that strings keep bytes of any encoding."""
+def format_json(reply: Reply) -> bytes:
+    """Format a reply as JSON. Errors become `error:"…"`, and strings keep their bytes."""
     kind = reply.kind
     if kind is Kind.MAP:
-        return b"{%b}" % b",".join([_json_key(key) + b":" + as_json(value) for key, value in reply.pairs])
+        return b"{%b}" % b",".join([_json_key(key) + b":" + format_json(value) for key, value in reply.pairs])
     if kind in AGGREGATES:
-        return b"[%b]" % b",".join(map(as_json, reply.items))
+        return b"[%b]" % b",".join(map(format_json, reply.items))
     if kind is Kind.ERROR:
         return b"error:" + _json_string(reply.text)
     if kind in _STRINGS:
         return _json_string(reply.text)
     if kind is Kind.BOOLEAN:
-        return _truth(reply)
+        return _format_boolean(reply)
     return b"null" if kind is Kind.NULL else reply.text
 
 
 def _json_key(key: Reply) -> bytes:
-    return as_json(key) if key.kind in _STRINGS else _json_string(as_json(key))
+    return format_json(key) if key.kind in _STRINGS else _json_string(format_json(key))
 
 
 def _json_string(text: bytes) -> bytes:
     return json.dumps(text.decode("latin-1"), ensure_ascii=False).encode("latin-1")
 
 
-def _truth(reply: Reply) -> bytes:
+def _format_boolean(reply: Reply) -> bytes:
     return b"true" if reply.text == b"t" else b"false"

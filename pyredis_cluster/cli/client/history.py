@@ -11,7 +11,7 @@ from typing import Final
 
 from prompt_toolkit.history import History
 
-from pyredis_cluster.cli.client.output import bytes_of, text_of
+from pyredis_cluster.cli.client.output import decode_text, encode_text
 
 PATH_VARIABLE: Final = "PYREDIS_CLI_HISTFILE"
 _MOST_LINES: Final = 1000
@@ -42,9 +42,9 @@ class PrivateHistory(History):
         self._path = Path(os.environ.get(PATH_VARIABLE) or os.path.expanduser("~/.pyredis_cli_history"))
 
     def load_history_strings(self) -> Iterable[str]:
-        """The last lines of the file, the newest first."""
+        """Return the last lines of the file, the newest first."""
         try:
-            return map(text_of, reversed(self._path.read_bytes().splitlines()[-_MOST_LINES:]))
+            return map(decode_text, reversed(self._path.read_bytes().splitlines()[-_MOST_LINES:]))
         except OSError:
             return ()
 
@@ -57,7 +57,7 @@ class PrivateHistory(History):
     def store_string(self, string: str) -> None:
         """Append a line to the file."""
         with contextlib.suppress(OSError), open(self._path, "ab", opener=_open_privately) as file:
-            file.write(bytes_of(string) + b"\n")
+            file.write(encode_text(string) + b"\n")
 
 
 def _open_privately(path: str, flags: int) -> int:

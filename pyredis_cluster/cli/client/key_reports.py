@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from pyredis_cluster.cli.client.connection import CLOSED, NoConnectionError
-from pyredis_cluster.cli.client.output import complain, say, text_of
+from pyredis_cluster.cli.client.output import complain, decode_text, say
 from pyredis_cluster.cli.client.replies import Kind, Reply
 from pyredis_cluster.cli.client.scanning import Scan
 from pyredis_cluster.cli.client.session import RefusedError, Session
@@ -36,7 +36,7 @@ _INTRODUCTION: Final = """
 """
 
 
-class _Survey:
+class _KeyScan:
     """A scan that counts its keys and prints its progress. Methods raise RefusedError."""
 
     def __init__(self, session: Session, scan: Scan, subject: str) -> None:
@@ -50,12 +50,12 @@ class _Survey:
         except NoConnectionError:
             raise RefusedError("\nI/O error") from None
         if reply.kind is not Kind.INTEGER:
-            raise RefusedError(f"Couldn't determine DBSIZE: {text_of(reply.text)}")
+            raise RefusedError(f"Couldn't determine DBSIZE: {decode_text(reply.text)}")
         self._total = int(reply.text)
         say(_INTRODUCTION.format(subject))
 
     def batches(self) -> Iterator[list[bytes]]:
-        """The keys of each reply to SCAN."""
+        """Yield the keys of each reply to SCAN."""
         try:
             for number, keys in enumerate(self._scan.batches(self._session), 1):
                 yield [key.text for key in keys]
@@ -67,13 +67,13 @@ class _Survey:
         self._is_complete = True
 
     def ask(self, subject: str, requests: Sequence[tuple[bytes, list[bytes]]]) -> list[Reply]:
-        """The replies to a pipeline. Each request comes after the name of its key, for error messages."""
+        """Send a pipeline and return its replies. Each request is paired with its key's name, for errors."""
         replies: list[Reply] = []
         try:
             for reply in self._session.ask_all([request for _, request in requests]):
                 replies.append(reply)
         except NoConnectionError as error:
-            name = text_of(requests[len(replies)][0])
+            name = decode_text(requests[len(replies)][0])
             reason = str(error).removeprefix("Error: ")
             code = 3 if reason == CLOSED else 1  # the numbers of hiredis
             raise RefusedError(f"Error getting {subject} for key '{name}' ({code}: {reason})") from None
@@ -123,71 +123,71 @@ class BigKeys:
 
     def report(self, session: Session, scan: Scan) -> None:
         """Scan the keys and print the report. Raises RefusedError."""
-        survey = _Survey(session, scan, "biggest keys")
+        key_scan = _KeyScan(session, scan, "biggest keys")
         try:
-            for keys in survey.batches():
-                tallies = self._tallies_of(survey, keys)
-                sizes = self._sizes_of(survey, tallies)
+            for keys in key_scan.batches():
+                tallies = self._fetch_tallies(key_scan, keys)
+                sizes = self._fetch_sizes(key_scan, tallies)
                 for key, tally in tallies.items():
-                    self._add(survey, tally, key, sizes.get(key, 0))
+                    self._add(key_scan, tally, key, sizes.get(key, 0))
         except KeyboardInterrupt:
             pass
-        self._summarize(survey)
+        self._summarize(key_scan)
 
     def _new_tally(self, name: str) -> _Tally:
         if self._by_memory:
             return _Tally(name, "MEMORY USAGE", "bytes")
         return _Tally(name, *_MEASURES.get(name, (None, "?")))
 
-    def _tallies_of(self, survey: _Survey, keys: list[bytes]) -> dict[bytes, _Tally]:
-        """The tally for the type of each key that still exists."""
+    def _fetch_tallies(self, key_scan: _KeyScan, keys: list[bytes]) -> dict[bytes, _Tally]:
+        """Fetch the type of each key. Return the tally of that type for each key that still exists."""
         tallies = {}
-        replies = survey.ask("type", [(_as_c_string(key), [b"TYPE", key]) for key in keys])
+        replies = key_scan.ask("type", [(_as_c_string(key), [b"TYPE", key]) for key in keys])
         for key, reply in zip(keys, replies, strict=True):
-            name = text_of(reply.text)
+            name = decode_text(reply.text)
             if reply.is_error:
                 raise RefusedError(f"TYPE returned an error: {name}")
             if name != "none":
                 tallies[key] = self._tallies.setdefault(name, self._new_tally(name))
         return tallies
 
-    def _sizes_of(self, survey: _Survey, tallies: dict[bytes, _Tally]) -> dict[bytes, int]:
-        """The size of each key that can be measured."""
+    def _fetch_sizes(self, key_scan: _KeyScan, tallies: dict[bytes, _Tally]) -> dict[bytes, int]:
+        """Fetch the size of each key that can be measured."""
         commands = {key: tally.command for key, tally in tallies.items() if tally.command}
         requests = [
             (_as_c_string(key), [*command.encode().split(), key, *self._options])
             for key, command in commands.items()
         ]
         sizes = {}
-        for key, reply in zip(commands, survey.ask("size", requests), strict=True):
+        for key, reply in zip(commands, key_scan.ask("size", requests), strict=True):
             if reply.kind is Kind.INTEGER:
                 sizes[key] = int(reply.text)
             else:
-                name = text_of(_as_c_string(key))
+                name = decode_text(_as_c_string(key))
                 complain(f"Warning:  {commands[key]} on '{name}' failed (may have changed type)")
         return sizes
 
-    def _add(self, survey: _Survey, tally: _Tally, key: bytes, size: int) -> None:
+    def _add(self, key_scan: _KeyScan, tally: _Tally, key: bytes, size: int) -> None:
         tally.keys += 1
         tally.total_size += size
         self._name_bytes += len(key)
-        survey.count_key()
+        key_scan.count_key()
         if size > tally.biggest_size:
-            tally.biggest_size, tally.biggest_key = size, text_of(quote_word(key))
-            survey.note(
+            tally.biggest_size, tally.biggest_key = size, decode_text(quote_word(key))
+            key_scan.note(
                 f"Biggest {tally.name:<6} found so far '{tally.biggest_key}' with {size} {tally.unit}"
             )
 
-    def _summarize(self, survey: _Survey) -> None:
-        survey.begin_summary()
-        average = _ratio(self._name_bytes, survey.sampled)
+    def _summarize(self, key_scan: _KeyScan) -> None:
+        key_scan.begin_summary()
+        average = _ratio(self._name_bytes, key_scan.sampled)
         say(f"Total key length in bytes is {self._name_bytes} (avg len {average:.2f})\n")
         for each in self._tallies.values():
             if each.biggest_key:
                 say(f"Biggest {each.name:>6} found '{each.biggest_key}' has {each.biggest_size} {each.unit}")
         say("")
         for each in self._tallies.values():
-            percent = 100 * _ratio(each.keys, survey.sampled)
+            percent = 100 * _ratio(each.keys, key_scan.sampled)
             say(
                 f"{each.keys} {each.name}s with {each.total_size} {each.unit} "
                 f"({percent:05.2f}% of keys, avg size {_ratio(each.total_size, each.keys):.2f})"
@@ -196,30 +196,30 @@ class BigKeys:
 
 def report_hot_keys(session: Session, scan: Scan) -> None:
     """Print the keys with the highest LFU counters. Raises RefusedError."""
-    survey = _Survey(session, scan, "hot keys")
+    key_scan = _KeyScan(session, scan, "hot keys")
     hottest: list[tuple[int, str]] = []
     try:
-        for keys in survey.batches():
-            for counter, name in _counters_of(survey, keys):
-                survey.count_key()
+        for keys in key_scan.batches():
+            for counter, name in _fetch_lfu_counters(key_scan, keys):
+                key_scan.count_key()
                 if counter > (hottest[-1][0] if len(hottest) == _HOT_KEYS else 0):
                     hottest = sorted([*hottest, (counter, name)], key=lambda each: -each[0])[:_HOT_KEYS]
-                    survey.note(f"Hot key '{name}' found so far with counter {counter}")
+                    key_scan.note(f"Hot key '{name}' found so far with counter {counter}")
     except KeyboardInterrupt:
         pass
-    survey.begin_summary()
+    key_scan.begin_summary()
     for counter, name in hottest:
         say(f"hot key found with counter: {counter}\tkeyname: {name}")
 
 
-def _counters_of(survey: _Survey, keys: list[bytes]) -> list[tuple[int, str]]:
-    """The LFU counter and the quoted name of each key."""
+def _fetch_lfu_counters(key_scan: _KeyScan, keys: list[bytes]) -> list[tuple[int, str]]:
+    """Fetch the LFU counter of each key, and return it with the key's quoted name."""
     counters = []
-    replies = survey.ask("freq", [(quote_word(key), [b"OBJECT", b"FREQ", key]) for key in keys])
+    replies = key_scan.ask("freq", [(quote_word(key), [b"OBJECT", b"FREQ", key]) for key in keys])
     for key, reply in zip(keys, replies, strict=True):
-        name = text_of(quote_word(key))
+        name = decode_text(quote_word(key))
         if reply.is_error:
-            raise RefusedError(f"Error: {text_of(reply.text)}")
+            raise RefusedError(f"Error: {decode_text(reply.text)}")
         if reply.kind is Kind.INTEGER:
             counters.append((int(reply.text), name))
         else:
@@ -229,7 +229,7 @@ def _counters_of(survey: _Survey, keys: list[bytes]) -> list[tuple[int, str]]:
 
 
 def _as_c_string(key: bytes) -> bytes:
-    """The key up to its first zero byte, as some messages of redis-cli show it."""
+    """Return the key up to its first zero byte, as some messages of redis-cli show it."""
     return key.partition(b"\0")[0]
 
 

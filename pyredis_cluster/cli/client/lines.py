@@ -11,9 +11,9 @@ from typing import Final
 
 import click
 
-from pyredis_cluster.cli.client.connection import HIGHEST_PORT, Endpoint, NoConnectionError
-from pyredis_cluster.cli.client.manual import Manual, own_manual
-from pyredis_cluster.cli.client.output import complain, say, text_of
+from pyredis_cluster.cli.client.connection import HIGHEST_PORT, NoConnectionError, ServerAddress
+from pyredis_cluster.cli.client.manual import Manual, build_own_manual
+from pyredis_cluster.cli.client.output import complain, decode_text, say
 from pyredis_cluster.cli.client.session import Session
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
 
@@ -33,10 +33,10 @@ class Interpreter:
 
     def run(self, read_line: Callable[[], bytes | None]) -> None:
         """Connect, then run the lines of `read_line` until it returns None, or a line says `quit`."""
-        with self._surviving():
+        with self._catch_lost_connection():
             self.session.connect()
         while True:
-            with self._showing_messages():
+            with self._show_messages_meanwhile():
                 line = read_line()
             if line is None or not self._run_line(line):
                 return
@@ -45,15 +45,15 @@ class Interpreter:
     def manual(self) -> Manual:
         """The server's documentation of its commands, or else our own. It is fetched at the first use."""
         if self._manual is None and self.session.is_idle:
-            with self._surviving():
+            with self._catch_lost_connection():
                 docs = self.session.ask(b"COMMAND", b"DOCS")
                 self._manual = Manual(docs) if docs.items else None
-        self._manual = self._manual or own_manual()
+        self._manual = self._manual or build_own_manual()
         return self._manual
 
     def show_help(self, topic: list[bytes]) -> None:
         """Print what the manual says about a command or group."""
-        say(self.manual.help(list(map(text_of, topic))))
+        say(self.manual.help(list(map(decode_text, topic))))
 
     def _run_line(self, line: bytes) -> bool:
         """Run one line. Returns False if it says `quit`."""
@@ -62,7 +62,7 @@ class Interpreter:
         except UnbalancedQuotes:
             say("Invalid argument(s)")
             return True
-        with self._surviving():
+        with self._catch_lost_connection():
             match [word.lower() for word in words[:1]] + words[1:]:
                 case []:
                     pass
@@ -82,9 +82,9 @@ class Interpreter:
 
     def _connect(self, host: bytes, port: bytes) -> None:
         if _NUMBER.fullmatch(port) and 0 < int(port) <= HIGHEST_PORT:
-            self.session.connect(Endpoint(text_of(host), int(port)))
+            self.session.connect(ServerAddress(decode_text(host), int(port)))
         else:
-            complain(f"Invalid port: {text_of(port)}")
+            complain(f"Invalid port: {decode_text(port)}")
 
     def _run_command(self, request: list[bytes], times: int) -> None:
         if times <= 0:
@@ -97,8 +97,8 @@ class Interpreter:
             say(f"({duration_s:.2f}s)")
 
     @contextlib.contextmanager
-    def _surviving(self) -> Iterator[None]:
-        """Report a lost connection and go on. The next command connects again."""
+    def _catch_lost_connection(self) -> Iterator[None]:
+        """Print the error if the connection is lost in the block. The next command reconnects."""
         try:
             yield
         except NoConnectionError as error:
@@ -106,7 +106,7 @@ class Interpreter:
             complain(str(error))
 
     @contextlib.contextmanager
-    def _showing_messages(self) -> Iterator[None]:
+    def _show_messages_meanwhile(self) -> Iterator[None]:
         """Print the messages of subscriptions while the with-block waits for a line."""
         if not self.session.is_subscribed:
             yield
@@ -114,7 +114,7 @@ class Interpreter:
         is_over = threading.Event()
 
         def show() -> None:
-            with self._surviving():
+            with self._catch_lost_connection():
                 while not is_over.is_set():
                     if self.session.connection.has_reply(_POLL_S):
                         self.session.show_message()

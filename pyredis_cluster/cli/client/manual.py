@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from pyredis_cluster.cli.client.output import text_of
+from pyredis_cluster.cli.client.output import decode_text
 from pyredis_cluster.cli.client.replies import Kind, Reply, read_reply
 
 _GENERAL_HELP: Final = """\
@@ -63,10 +63,12 @@ class Manual:
     """The commands in a reply to COMMAND DOCS, in either version of the protocol."""
 
     def __init__(self, docs: Reply) -> None:
-        self._entries = {entry.name: entry for entry in sorted(_entries(docs), key=lambda entry: entry.name)}
+        self._entries = {
+            entry.name: entry for entry in sorted(_parse_entries(docs), key=lambda entry: entry.name)
+        }
 
     def help(self, topic: Sequence[str]) -> str:
-        """The text that `help` prints for these words: a command, `@` and a group, or none."""
+        """Return the text that `help` prints for these words: a command, `@` and a group, or none."""
         if not topic:
             groups = sorted({entry.group for entry in self._entries.values()})
             return _GENERAL_HELP.format(groups=", ".join(groups))
@@ -79,12 +81,12 @@ class Manual:
         return "".join(found) or f"There is no such command or group: {' '.join(topic)}"
 
     def hint(self, words: Sequence[str]) -> str:
-        """The grammar of what may follow these words."""
+        """Return the grammar of what may follow these words."""
         entry, given = self._find(words)
-        return " ".join(map(str, _remaining(entry.arguments, given))) if entry else ""
+        return " ".join(map(str, _remaining_arguments(entry.arguments, given))) if entry else ""
 
     def next_words(self, words: Sequence[str]) -> list[str]:
-        """The commands, subcommands or tokens that may follow these words."""
+        """Return the commands, subcommands or tokens that may follow these words."""
         if words and words[0].lower() == "help":
             return self.next_words(words[1:]) if len(words) < 3 else []
         before = "".join([f"{word.upper()} " for word in words])
@@ -93,18 +95,20 @@ class Manual:
         if names or entry is None:
             return sorted(names)
         return list(
-            dict.fromkeys(token for each in _remaining(entry.arguments, given) for token in each.tokens)
+            dict.fromkeys(
+                token for each in _remaining_arguments(entry.arguments, given) for token in each.tokens
+            )
         )
 
     def _find(self, words: Sequence[str]) -> tuple[Entry | None, list[str]]:
-        """The command that these words begin with, and the other words in upper case."""
+        """Return the command that these words begin with, and the other words in upper case."""
         upper = [word.upper() for word in words]
         length = 2 if len(upper) > 1 and " ".join(upper[:2]) in self._entries else 1
         return self._entries.get(" ".join(upper[:length])), upper[length:]
 
 
-def own_manual() -> Manual:
-    """The manual of our own default version, for a server that is not reached or has no COMMAND DOCS."""
+def build_own_manual() -> Manual:
+    """Build the manual from our own command table, for when the server cannot supply COMMAND DOCS."""
     from pyredis_cluster.commands.registry import commands_for
     from pyredis_cluster.execution.declarations.describe import document
     from pyredis_cluster.protocol.reply import encode
@@ -114,8 +118,8 @@ def own_manual() -> Manual:
     return Manual(read_reply(io.BytesIO(encode(docs))))
 
 
-def _remaining(arguments: Sequence[Argument], given: list[str]) -> list[Argument]:
-    """The arguments that the `given` words have not filled yet.
+def _remaining_arguments(arguments: Sequence[Argument], given: list[str]) -> list[Argument]:
+    """Return the arguments that the `given` words have not filled yet.
 
     Leading values are matched by position and options by their tokens, which is right for most commands.
     """
@@ -123,59 +127,60 @@ def _remaining(arguments: Sequence[Argument], given: list[str]) -> list[Argument
     while rest and given and not rest[0].tokens:
         first = rest.pop(0)
         if first.is_multiple and not first.is_optional and not first.parts:
-            return [replace(first, is_optional=True), *_unused(rest, given)]
+            return [replace(first, is_optional=True), *_unused_arguments(rest, given)]
         if first.parts or first.is_multiple:
-            return [first, *_unused(rest, given)]
+            return [first, *_unused_arguments(rest, given)]
         given = given[1:]
-    return [*(_value_after(given[-1], rest) if given else ()), *_unused(rest, given)]
+    return [*(_values_after_token(given[-1], rest) if given else ()), *_unused_arguments(rest, given)]
 
 
-def _unused(arguments: Sequence[Argument], given: Sequence[str]) -> list[Argument]:
+def _unused_arguments(arguments: Sequence[Argument], given: Sequence[str]) -> list[Argument]:
     return [each for each in arguments if each.repeats_token or not set(each.tokens) & set(given)]
 
 
-def _value_after(token: str, arguments: Sequence[Argument]) -> Iterator[Argument]:
+def _values_after_token(token: str, arguments: Sequence[Argument]) -> Iterator[Argument]:
+    """Yield the arguments that must follow `token`, such as the seconds after EX."""
     for each in arguments:
         if each.token == token and (each.name or each.parts):
             yield replace(each, token="", is_optional=False, is_multiple=False)
         else:
-            yield from _value_after(token, each.parts)
+            yield from _values_after_token(token, each.parts)
 
 
 class _Fields:
     """A map of COMMAND DOCS. Missing fields are empty."""
 
     def __init__(self, reply: Reply) -> None:
-        self._fields = {text_of(key.text): value for key, value in reply.pairs}
+        self._fields = {decode_text(key.text): value for key, value in reply.pairs}
 
     def text(self, name: str) -> str:
-        return text_of(self._fields[name].text) if name in self._fields else ""
+        return decode_text(self._fields[name].text) if name in self._fields else ""
 
     def reply(self, name: str) -> Reply:
         return self._fields.get(name, Reply(Kind.NULL))
 
 
-def _entries(docs: Reply) -> Iterator[Entry]:
+def _parse_entries(docs: Reply) -> Iterator[Entry]:
     for name, reply in docs.pairs:
         fields = _Fields(reply)
         yield Entry(
-            text_of(name.text).upper().replace("|", " "),
+            decode_text(name.text).upper().replace("|", " "),
             fields.text("summary"),
             fields.text("since"),
             fields.text("group"),
-            tuple(map(_argument, fields.reply("arguments").items)),
+            tuple(map(_parse_argument, fields.reply("arguments").items)),
         )
-        yield from _entries(fields.reply("subcommands"))
+        yield from _parse_entries(fields.reply("subcommands"))
 
 
-def _argument(reply: Reply) -> Argument:
+def _parse_argument(reply: Reply) -> Argument:
     fields = _Fields(reply)
     kind, flags = fields.text("type"), {flag.text for flag in fields.reply("flags").items}
     has_name = kind not in ("pure-token", "oneof", "block")
     return Argument(
         name=fields.text("display_text") or fields.text("name") if has_name else "",
         token=fields.text("token"),
-        parts=tuple(map(_argument, fields.reply("arguments").items)),
+        parts=tuple(map(_parse_argument, fields.reply("arguments").items)),
         is_choice=kind == "oneof",
         is_optional=b"optional" in flags,
         is_multiple=b"multiple" in flags,

@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from pyredis_cluster.cli.client.formats import formatted
-from pyredis_cluster.cli.client.output import complain, say, text_of, write
+from pyredis_cluster.cli.client.formats import format_for_terminal
+from pyredis_cluster.cli.client.output import complain, decode_text, say, write
 from pyredis_cluster.cli.client.replies import Kind, Reply
 from pyredis_cluster.cli.client.scanning import Scan
 from pyredis_cluster.cli.client.session import RefusedError, Session
@@ -29,7 +29,7 @@ def run_command(session: Session, request: Sequence[bytes], times: int) -> None:
 
 
 def eval_request(path: str, words: Sequence[bytes]) -> list[bytes]:
-    """The EVAL for the script in a file. `words` are the keys, a comma, and the arguments.
+    """Return the EVAL for the script in a file. `words` are the keys, a comma, and the arguments.
 
     Raises RefusedError if the file cannot be read.
     """
@@ -45,7 +45,7 @@ def list_keys(session: Session, scan: Scan) -> None:
     """Print the keys of one server, each on a line. Raises RefusedError."""
     is_formatted = session.output.format == "formatted"
     for keys in scan.batches(session):
-        write(b"".join([(formatted(key) if is_formatted else key.text) + b"\n" for key in keys]))
+        write(b"".join([(format_for_terminal(key) if is_formatted else key.text) + b"\n" for key in keys]))
         time.sleep(session.settings.interval_s)
 
 
@@ -62,7 +62,7 @@ def pipe(session: Session, source: io.BufferedIOBase, limit_s: float) -> bool:
         replies += 1
         if reply.is_error:
             errors += 1
-            complain(text_of(reply.text))
+            complain(decode_text(reply.text))
 
     while chunk := source.read1(_CHUNK_BYTES):
         connection.send(chunk)

@@ -36,8 +36,11 @@ _EXCLUSIVE: Final = (
 )
 
 
-class InOrder(click.Command):
-    """A command whose URLs set other options. Its function also gets `format` and `mode`."""
+class LastOptionWins(click.Command):
+    """A command whose options apply in order, and whose URLs set other options.
+
+    Its function also gets the arguments `format` and `mode`.
+    """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         try:
@@ -50,16 +53,16 @@ class InOrder(click.Command):
             ) from None
         rest = super().parse_args(ctx, args)
         options, urls = ctx.params, iter(ctx.params.pop("urls"))
-        usual = dict(options)
+        parsed = dict(options)
         options["format"] = None
-        options["mode"] = _mode_of([each.name or "" for each in order])
+        options["mode"] = _choose_mode([each.name or "" for each in order])
         for name in (each.name or "" for each in order):
             if name == "urls":
-                options |= _options_in(next(urls))
+                options |= _parse_url_options(next(urls))
             elif name in FORMATS:
                 options["format"] = FORMATS[name]
             elif name in given:
-                options[name] = usual[name]
+                options[name] = parsed[name]
         for first, second, names in _EXCLUSIVE:
             if options[first] and options[second]:
                 complain(f"Options {names} are mutually exclusive.")
@@ -67,8 +70,8 @@ class InOrder(click.Command):
         return rest
 
 
-def _mode_of(names: list[str]) -> str | None:
-    """The mode that the options with these names select, if any. Raises click.UsageError."""
+def _choose_mode(names: list[str]) -> str | None:
+    """Return the mode that the options with these names select, if any. Raises click.UsageError."""
     modes = sorted({_MODES[name] for name in names if name in _MODES})
     if not modes:
         return None
@@ -78,8 +81,8 @@ def _mode_of(names: list[str]) -> str | None:
     return mode
 
 
-def _options_in(text: str) -> dict[str, Any]:
-    """The options that a URL stands for. Raises click.BadParameter."""
+def _parse_url_options(text: str) -> dict[str, Any]:
+    """Return the options that a URL stands for. Raises click.BadParameter."""
     try:
         url = split_url(text)
         if url.port == 0:
@@ -88,7 +91,11 @@ def _options_in(text: str) -> dict[str, Any]:
             raise ValueError("its database is not a valid integer")
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="'-u'") from None
-    *_, user, password = None, None, *url.login  # A single word before the `@` is the password.
+    user = password = None
+    if len(url.login) == 2:
+        user, password = url.login
+    elif url.login:
+        password = url.login[0]
     parts = {
         "host": url.host,
         "port": url.port,

@@ -25,18 +25,20 @@ class Output:
     def show(self, reply: Reply, *, is_report: bool = False) -> None:
         """Print a reply. A report, such as that of INFO, is printed as it is."""
         if is_report:
-            write(formats.raw(reply, self.delimiter))
+            write(formats.format_raw(reply, self.delimiter))
         elif self.format == "raw":
-            write(formats.raw(reply, self.delimiter) + self.end)
+            write(formats.format_raw(reply, self.delimiter) + self.end)
         else:
-            text_of = {"csv": formats.as_csv, "json": formats.as_json}.get(self.format, formats.formatted)
-            write(text_of(reply) + b"\n")
+            format_reply = {"csv": formats.format_csv, "json": formats.format_json}.get(
+                self.format, formats.format_for_terminal
+            )
+            write(format_reply(reply) + b"\n")
 
     def show_push(self, push: Reply) -> None:
         """Print a message that no request has asked for, if such messages are shown."""
         if not self.shows_pushes:
             return
-        if self.format == "formatted" and (text := formats.invalidation(push)):
+        if self.format == "formatted" and (text := formats.format_invalidation(push)):
             write(text + b"\n")
         else:
             self.show(push)
@@ -46,7 +48,7 @@ def write(data: bytes, stream: TextIO | None = None) -> None:
     """Write to `stream` at once; by default to standard output."""
     stream = stream or sys.stdout
     if stream.isatty():
-        stream.write(printable(text_of(data)))
+        stream.write(printable(decode_text(data)))
     else:
         stream.buffer.write(data)
     stream.flush()
@@ -54,19 +56,19 @@ def write(data: bytes, stream: TextIO | None = None) -> None:
 
 def say(text: str) -> None:
     """Print a line on standard output."""
-    write(bytes_of(text) + b"\n")
+    write(encode_text(text) + b"\n")
 
 
 def complain(text: str) -> None:
     """Print a line on standard error."""
-    write(bytes_of(text) + b"\n", sys.stderr)
+    write(encode_text(text) + b"\n", sys.stderr)
 
 
-def text_of(data: bytes) -> str:
-    """Decode UTF-8. `bytes_of` restores invalid bytes."""
+def decode_text(data: bytes) -> str:
+    """Decode UTF-8. `encode_text` restores invalid bytes."""
     return data.decode("utf-8", "surrogateescape")
 
 
-def bytes_of(text: str) -> bytes:
+def encode_text(text: str) -> bytes:
     """Encode as UTF-8."""
     return text.encode("utf-8", "surrogateescape")

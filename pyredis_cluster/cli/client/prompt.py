@@ -18,7 +18,7 @@ from prompt_toolkit.shortcuts import CompleteStyle
 from pyredis_cluster.cli.client.history import PrivateHistory
 from pyredis_cluster.cli.client.lines import Interpreter
 from pyredis_cluster.cli.client.manual import Manual
-from pyredis_cluster.cli.client.output import bytes_of, say, text_of
+from pyredis_cluster.cli.client.output import decode_text, encode_text, say
 from pyredis_cluster.printable import printable
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
 
@@ -63,10 +63,10 @@ class Prompt:
                     raise
                 if not self._editor.default_buffer.text:
                     return None
-        return bytes_of(self._pasted.popleft())
+        return encode_text(self._pasted.popleft())
 
     def _edit(self) -> str:
-        completer = _Words(self._interpreter.manual)
+        completer = _WordCompleter(self._interpreter.manual)
         with patch_stdout() if self._session.is_subscribed else contextlib.nullcontext():
             return self._editor.prompt(lambda: printable(self._session.prompt), completer=completer)
 
@@ -76,11 +76,11 @@ class Prompt:
             return ""
         if not line:
             return _READING if self._session.is_subscribed else ""
-        hint = printable(self._interpreter.manual.hint(_words_of(line)))
+        hint = printable(self._interpreter.manual.hint(_split_unfinished_line(line)))
         return hint if line.endswith(" ") else f" {hint}"
 
 
-class _Words(Completer):
+class _WordCompleter(Completer):
     """Completes commands, subcommands and tokens, in lower case unless the word begins in upper case."""
 
     def __init__(self, manual: Manual) -> None:
@@ -88,14 +88,14 @@ class _Words(Completer):
 
     def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterator[Completion]:
         before, _, begun = document.text_before_cursor.rpartition(" ")
-        for word in self._manual.next_words(_words_of(before)):
+        for word in self._manual.next_words(_split_unfinished_line(before)):
             if word.startswith(begun.upper()):
                 yield Completion(word.lower() if begun.islower() else word, -len(begun))
 
 
-def _words_of(line: str) -> list[str]:
-    """The words of a line that is being typed, in which the last quote may still be open."""
+def _split_unfinished_line(line: str) -> list[str]:
+    """Split a line that is being typed, whose last quote may still be open."""
     for closing in (b"", b'"', b"'"):
         with contextlib.suppress(UnbalancedQuotes):
-            return list(map(text_of, split_words(bytes_of(line) + closing)))
+            return list(map(decode_text, split_words(encode_text(line) + closing)))
     return []

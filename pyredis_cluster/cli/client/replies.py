@@ -64,10 +64,10 @@ class Source(Protocol):
     """Received bytes, such as an `io.BytesIO`."""
 
     def readline(self) -> bytes:
-        """The next line with its end."""
+        """Return the next line with its end."""
 
     def read(self, count: int, /) -> bytes:
-        """The next `count` bytes."""
+        """Return the next `count` bytes."""
 
 
 def read_reply(source: Source, depth: int = 0) -> Reply:

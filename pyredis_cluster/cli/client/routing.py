@@ -6,8 +6,8 @@ import re
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
-from pyredis_cluster.cli.client.connection import Endpoint
-from pyredis_cluster.cli.client.output import bytes_of, text_of
+from pyredis_cluster.cli.client.connection import ServerAddress
+from pyredis_cluster.cli.client.output import decode_text, encode_text
 from pyredis_cluster.cli.client.replies import Reply
 
 ASKING: Final = (b"ASKING",)
@@ -21,15 +21,19 @@ class Redirection(NamedTuple):
 
     kind: str
     slot: int
-    target: Endpoint
+    target: ServerAddress
 
 
 def login_request(user: str | None, password: str | None) -> list[bytes]:
-    """The AUTH request; empty without a password. An empty password is one, too."""
-    return [] if password is None else [b"AUTH", *([bytes_of(user)] if user else []), bytes_of(password)]
+    """Return the AUTH request, or an empty list if `password` is None. An empty password is sent."""
+    if password is None:
+        return []
+    if user:
+        return [b"AUTH", encode_text(user), encode_text(password)]
+    return [b"AUTH", encode_text(password)]
 
 
-def follow(
+def follow_redirections(
     request: Sequence[bytes],
     host: str,
     ask: Callable[[Sequence[bytes]], Reply],
@@ -41,10 +45,11 @@ def follow(
     """
     reply = ask(request)
     for _ in range(_MOST_REDIRECTIONS):
-        if not (found := reply.is_error and _REDIRECTION.fullmatch(text_of(reply.text))):
+        found = _REDIRECTION.fullmatch(decode_text(reply.text)) if reply.is_error else None
+        if found is None:
             break
         # The host is empty if the node does not know the address at which clients reach the other one.
-        target = Endpoint(found[3] or host, int(found[4]))
+        target = ServerAddress(found[3] or host, int(found[4]))
         if not accepts(Redirection(found[1], int(found[2]), target)):
             break
         host = target.host

@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.cli.client.connection import Connection, Dialing, Endpoint, NoConnectionError
+from pyredis_cluster.cli.client.connection import Connection, ConnectOptions, NoConnectionError, ServerAddress
 from pyredis_cluster.cli.client.formats import is_report
-from pyredis_cluster.cli.client.output import Output, complain, say, text_of
+from pyredis_cluster.cli.client.output import Output, complain, decode_text, say
 from pyredis_cluster.cli.client.replies import Kind, Reply
-from pyredis_cluster.cli.client.routing import ASKING, Redirection, follow, login_request
+from pyredis_cluster.cli.client.routing import ASKING, Redirection, follow_redirections, login_request
 from pyredis_cluster.protocol.command_stream import encode_request
 
 if TYPE_CHECKING:
@@ -38,13 +38,13 @@ class Settings:
     follows_redirections: bool = False
     interval_s: float = 0
     """The pause after each request."""
-    dialing: Dialing | None = None
+    connect_options: ConnectOptions | None = None
 
 
 class Session:
     """The connection to one server at a time. It is made when it is needed, and again after it was lost."""
 
-    def __init__(self, endpoint: Endpoint, database: int, settings: Settings, output: Output) -> None:
+    def __init__(self, endpoint: ServerAddress, database: int, settings: Settings, output: Output) -> None:
         self.endpoint = endpoint
         self.settings = settings
         self.output = output
@@ -65,11 +65,19 @@ class Session:
         if self._connection is None:
             return "not connected> "
         host, port, path = self.endpoint.host, self.endpoint.port, self.endpoint.path
-        parts = [f"redis {path}" if path else f"[{host}]:{port}" if ":" in host else f"{host}:{port}"]
-        parts += [f"[{self._database}]"] if self._database else []
-        parts += ["(TX)"] if self._database_before_multi is not None else []
-        parts += ["(subscribed mode)"] if self.is_subscribed else []
-        return "".join(parts) + "> "
+        if path:
+            prompt = f"redis {path}"
+        elif ":" in host:
+            prompt = f"[{host}]:{port}"
+        else:
+            prompt = f"{host}:{port}"
+        if self._database:
+            prompt += f"[{self._database}]"
+        if self._database_before_multi is not None:
+            prompt += "(TX)"
+        if self.is_subscribed:
+            prompt += "(subscribed mode)"
+        return f"{prompt}> "
 
     @property
     def is_idle(self) -> bool:
@@ -80,17 +88,17 @@ class Session:
     def connection(self) -> Connection:
         """The connection, which is made if there is none. Raises NoConnectionError."""
         if self._connection is None:
-            self._connection = Connection(self.endpoint, self.settings.tls, self.settings.dialing)
+            self._connection = Connection(self.endpoint, self.settings.tls, self.settings.connect_options)
             self._is_signed_in = self._sign_in()
         return self._connection
 
-    def connect(self, endpoint: Endpoint | None = None) -> Connection:
+    def connect(self, endpoint: ServerAddress | None = None) -> Connection:
         """Make a new connection, to `endpoint` or to the same server as before. Raises NoConnectionError."""
         self.close()
         self.endpoint = endpoint or self.endpoint
         return self.connection
 
-    def sign_in_afresh(self) -> bool:
+    def reconnect(self) -> bool:
         """Make a new connection. Returns False, and says why, if the server refuses AUTH, SELECT or HELLO.
 
         Raises NoConnectionError.
@@ -118,18 +126,19 @@ class Session:
             yield reply
 
     def run(self, request: Sequence[bytes], times: int = 1) -> None:
-        """Send a request `times` times, or without end if that is negative, and print the replies.
+        """Send a request `times` times, or forever if that is negative, and print the replies.
 
         After MONITOR, only an exception ends the call. Raises NoConnectionError and RefusedError.
         """
-        for _ in count() if times < 0 else range(times):
-            reply = self._final_reply(request)
+        repetitions = count() if times < 0 else range(times)
+        for _ in repetitions:
+            reply = self._send_and_follow(request)
             if reply is None:
                 return
             if reply.is_error and self.ends_at_errors:
-                raise RefusedError(text_of(reply.text))
+                raise RefusedError(decode_text(reply.text))
             self.output.show(reply, is_report=is_report(request))
-            self._note(request, reply)
+            self._track_state(request, reply)
             while request[0].lower() == b"monitor" and not reply.is_error:
                 self.show_message()
             time.sleep(self.settings.interval_s)
@@ -141,43 +150,49 @@ class Session:
     def _sign_in(self) -> bool:
         """Send AUTH, SELECT and HELLO as far as they are needed. Returns False at the first refusal."""
         login = login_request(self.settings.user, self.settings.password)
-        if login and not self._is_accepted("AUTH", *login):
+        if login and not self._try_request("AUTH", *login):
             return False
         if not self._select():
             return False
-        return not self.settings.uses_resp3 or self._is_accepted("HELLO 3", b"HELLO", b"3")
+        return not self.settings.uses_resp3 or self._try_request("HELLO 3", b"HELLO", b"3")
 
     def _select(self) -> bool:
+        """Send SELECT if the connection is not on the wanted database. Return whether it is now."""
         wanted = self._wanted_database
-        if wanted == self._database or self._is_accepted(f"SELECT {wanted}", b"SELECT", b"%d" % wanted):
+        if wanted == self._database or self._try_request(f"SELECT {wanted}", b"SELECT", b"%d" % wanted):
             self._database = wanted
         return self._database == wanted
 
-    def _is_accepted(self, name: str, *request: bytes) -> bool:
+    def _try_request(self, name: str, *request: bytes) -> bool:
+        """Send a request. If it fails, print the error under `name`, and return False."""
         reply = self.ask(*request)
         if reply.is_error:
-            complain(f"{name} failed: {text_of(reply.text)}")
+            complain(f"{name} failed: {decode_text(reply.text)}")
         return not reply.is_error
 
-    def _final_reply(self, request: Sequence[bytes]) -> Reply | None:
-        """The reply after all redirections. None if the server has shut down, as the request demanded."""
+    def _send_and_follow(self, request: Sequence[bytes]) -> Reply | None:
+        """Send a request, follow its redirections, and return the last reply.
+
+        Return None if the request was SHUTDOWN, and the server has closed the connection.
+        """
         if request[0].lower() != b"shutdown":
-            return follow(request, self.endpoint.host, self._exchange, self._redirect)
+            return follow_redirections(request, self.endpoint.host, self._exchange, self._redirect)
         self.connection.send(encode_request(*request))
         try:
-            return self._reply_to(request)
+            return self._read_reply(request)
         except NoConnectionError:
             self.close()
             return None
 
     def _exchange(self, request: Sequence[bytes]) -> Reply:
         self.connection.send(encode_request(*request))
-        reply = self._reply_to(request)
+        reply = self._read_reply(request)
         if request is ASKING and reply.is_error:
-            complain(f"ASKING failed: {text_of(reply.text)}")
+            complain(f"ASKING failed: {decode_text(reply.text)}")
         return reply
 
     def _redirect(self, redirection: Redirection) -> bool:
+        """Connect to the target of a redirection if -c was given. Return whether it was followed."""
         if not self.settings.follows_redirections:
             return False
         target = redirection.target
@@ -186,8 +201,8 @@ class Session:
         self.connect(target)
         return True
 
-    def _reply_to(self, request: Sequence[bytes]) -> Reply:
-        """The last reply that belongs to the request. Messages and confirmations before it are printed."""
+    def _read_reply(self, request: Sequence[bytes]) -> Reply:
+        """Read the last reply to the request. Print the messages and confirmations that precede it."""
         name = request[0].lower()
         confirmations = max(len(request) - 1, 1) if name in _SUBSCRIBING | _UNSUBSCRIBING else 0
         while True:
@@ -207,8 +222,8 @@ class Session:
                 return reply
             self.output.show(reply)
 
-    def _note(self, request: Sequence[bytes], reply: Reply) -> None:
-        """Keep track of the database and of transactions."""
+    def _track_state(self, request: Sequence[bytes], reply: Reply) -> None:
+        """Track the database and the transaction state after a request."""
         name, before = request[0].lower(), self._database_before_multi
         if before is not None and (name == b"exec" or (name == b"discard" and not reply.is_error)):
             if reply.kind is not Kind.ARRAY:  # no queued SELECT has run

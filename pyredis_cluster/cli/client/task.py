@@ -44,11 +44,14 @@ class Task:
         return Scan(None if self.pattern is None else os.fsencode(self.pattern), self.count)
 
 
-def carry_out(task: Task, session: Session) -> bool:
-    """Do what the options say. Returns whether it went well. Raises NoConnectionError and RefusedError."""
+def run_task(task: Task, session: Session) -> bool:
+    """Run the task of the command line. Return whether it succeeded.
+
+    Raises NoConnectionError and RefusedError.
+    """
     source = cast(io.BufferedIOBase, sys.stdin.buffer)
     words = list(map(os.fsencode, task.words))
-    if (task.mode or task.pipes or task.scans) and not session.sign_in_afresh():
+    if (task.mode or task.pipes or task.scans) and not session.reconnect():
         return False
     if task.pipes:
         return modes.pipe(session, source, task.pipe_timeout)

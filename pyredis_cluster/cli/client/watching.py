@@ -11,7 +11,7 @@ from itertools import count
 from typing import Final
 
 from pyredis_cluster.cli.client.connection import NoConnectionError
-from pyredis_cluster.cli.client.output import Format, say, text_of
+from pyredis_cluster.cli.client.output import Format, decode_text, say
 from pyredis_cluster.cli.client.replies import Reply
 from pyredis_cluster.cli.client.session import RefusedError, Session
 
@@ -38,35 +38,38 @@ else:
 
 
 def show_statistics(session: Session) -> None:
-    """Print a row of figures from INFO at each interval, until Ctrl-C. Raises like `_polls`."""
+    """Print a row of figures from INFO at each interval, until Ctrl-C. Raises like `_poll`."""
     requests_before = 0
-    for row, (reply, _) in enumerate(_polls(session, b"INFO", session.settings.interval_s or 1)):
-        info = text_of(reply.text)
+    for row, (reply, _) in enumerate(_poll(session, b"INFO", session.settings.interval_s or 1)):
+        info = decode_text(reply.text)
         if reply.is_error:
             raise RefusedError(f"ERROR: {info}")
         if row % _ROWS_PER_HEADING == 0:
             say(_HEADING)
-        requests = _field(info, "total_commands_processed")
-        say(_row(info, f"{requests} (+{requests - requests_before if requests_before else 0})"))
+        requests = _read_info_field(info, "total_commands_processed")
+        say(_format_row(info, f"{requests} (+{requests - requests_before if requests_before else 0})"))
         requests_before = requests
 
 
-def _row(info: str, requests: str) -> str:
+def _format_row(info: str, requests: str) -> str:
     keys = sum(map(int, re.findall(r"(?m)^db[0-9]+:keys=([0-9]+)", info)))
-    memory = _short_size(_field(info, "used_memory"))
-    clients, blocked = _field(info, "connected_clients"), _field(info, "blocked_clients")
-    connections = _field(info, "total_connections_received")
-    activity = "+".join([label for name, label in _ACTIVITIES.items() if _field(info, name)])
+    memory = _format_size(_read_info_field(info, "used_memory"))
+    clients, blocked = _read_info_field(info, "connected_clients"), _read_info_field(info, "blocked_clients")
+    connections = _read_info_field(info, "total_connections_received")
+    activity = "+".join([label for name, label in _ACTIVITIES.items() if _read_info_field(info, name)])
     return f"{keys:<11}{memory:<8} {clients:<8}{blocked:<8}{requests:<19} {connections:<12}{activity}"
 
 
-def _field(info: str, name: str) -> int:
-    """A number in the reply to INFO. It is 0 if the server does not report it, as a sentinel may not."""
+def _read_info_field(info: str, name: str) -> int:
+    """Return a number in the reply to INFO.
+
+    It is 0 if the server does not report it, as a sentinel may not.
+    """
     found = re.search(rf"(?m)^{name}:([0-9]+)", info)
     return int(found[1]) if found else 0
 
 
-def _short_size(size: int) -> str:
+def _format_size(size: int) -> str:
     for unit, factor in ("G", 1 << 30), ("M", 1 << 20), ("K", 1 << 10):
         if size >= factor:
             return f"{size / factor:.2f}{unit}"
@@ -95,7 +98,7 @@ class _Latencies:
 
 
 def show_latency(session: Session, *, keeps_history: bool) -> None:
-    """Print how long PING takes. Raises like `_polls`.
+    """Print how long PING takes. Raises like `_poll`.
 
     The format for terminals updates one line until Ctrl-C. The others print one line after the interval, and
     return. With `keeps_history`, every sample is printed, and the figures start afresh after each interval.
@@ -103,7 +106,7 @@ def show_latency(session: Session, *, keeps_history: bool) -> None:
     style = session.output.format
     interval_s = session.settings.interval_s or (_HISTORY_S if keeps_history else 1)
     latencies = _Latencies(_now_ms())
-    for _, latency_ms in _polls(session, b"PING", _PING_PAUSE_S):
+    for _, latency_ms in _poll(session, b"PING", _PING_PAUSE_S):
         latencies.add(latency_ms)
         elapsed_s = (_now_ms() - latencies.start_ms) / 1000
         if style == "formatted":
@@ -118,7 +121,7 @@ def show_latency(session: Session, *, keeps_history: bool) -> None:
             latencies = _Latencies(_now_ms())
 
 
-def _polls(session: Session, command: bytes, pause_s: float) -> Iterator[tuple[Reply, int]]:
+def _poll(session: Session, command: bytes, pause_s: float) -> Iterator[tuple[Reply, int]]:
     """Send a command again and again. Yields each reply with the milliseconds it took, outages included.
 
     Raises NoConnectionError if the first request gets no reply, and RefusedError if a later login fails.
@@ -142,7 +145,7 @@ def _ask_after_reconnecting(session: Session, command: bytes) -> Reply:
         _draw(f"{_CLEAR_NOTICE}Reconnecting... {attempt}\r")
         time.sleep(_RECONNECT_PAUSE_S)
         try:
-            if not session.sign_in_afresh():
+            if not session.reconnect():
                 raise RefusedError("Could not reconnect.")
             reply = session.ask(command)
         except NoConnectionError:

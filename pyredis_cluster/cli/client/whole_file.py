@@ -16,8 +16,8 @@ from pyredis_cluster.server.storage.files import force_to_disk, rename
 
 
 @contextlib.contextmanager
-def whole_file(path: str) -> Iterator[BinaryIO]:
-    """A temporary file that replaces `path` if the with-block succeeds, and is deleted otherwise.
+def open_atomically(path: str) -> Iterator[BinaryIO]:
+    """Yield a temporary file that replaces `path` if the block succeeds, and is deleted otherwise.
 
     An existing file keeps its permissions, and a symbolic link its target. Devices and pipes cannot be
     replaced, so they are written directly. Raises OSError.
@@ -31,7 +31,7 @@ def whole_file(path: str) -> Iterator[BinaryIO]:
         raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), path)
     target = os.path.realpath(path)
     partial = os.path.join(os.path.dirname(target), f"temp-{secrets.token_hex(8)}.part")
-    with _unwinding_at_sigterm():
+    with _raise_on_sigterm():
         try:
             with open(partial, "xb") as file:
                 if exists:
@@ -46,7 +46,7 @@ def whole_file(path: str) -> Iterator[BinaryIO]:
 
 
 @contextlib.contextmanager
-def _unwinding_at_sigterm() -> Iterator[None]:
+def _raise_on_sigterm() -> Iterator[None]:
     """Have SIGTERM raise SystemExit during the with-block, so that `finally` clauses run."""
     before = signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     try:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
-from pyredis_cluster.cli.run.suite import Suite, run_once, with_callers
+from pyredis_cluster.cli.run.suite import Suite, enable_call_sites, run_once
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.finders.callers import Locate
@@ -20,7 +20,7 @@ async def run_checked(
     new_checker: Callable[[Locate], Checker], baseline: Baseline, json_path: Path | None, suite: Suite
 ) -> int:
     """Run the command, and print the report. Returns its exit code, or 1 if only the check fails."""
-    with with_callers(suite) as (asking_suite, locate):
+    with enable_call_sites(suite) as (asking_suite, locate):
         checker = new_checker(locate)
         fleet = cast("LocalFleet", suite.nodes.fleet)
         fleet.set_interceptors((checker,))

@@ -58,7 +58,7 @@ class Command:
         and the processes that it starts end with it, except on Windows.
         """
         name, *arguments = self.words
-        words = [_executable(name, environment), *arguments]
+        words = [_find_executable(name, environment), *arguments]
         is_leader = apart and sys.platform != "win32"
         try:
             process = subprocess.Popen(words, env=environment, start_new_session=is_leader, **streams)  # noqa: ASYNC220
@@ -76,8 +76,11 @@ class Command:
                     _signal_group(process, signal.SIGKILL)
 
 
-def _executable(name: str, environment: Mapping[str, str]) -> str:
-    """The program to start. Windows itself finds only `.exe` files, but npm and mvn are `.cmd` files."""
+def _find_executable(name: str, environment: Mapping[str, str]) -> str:
+    """Return the program to start.
+
+    Windows itself finds only `.exe` files, but npm and mvn are `.cmd` files.
+    """
     if sys.platform == "win32":
         path = shutil.which(name, path=environment.get("PATH"))
         if path is not None:
@@ -105,11 +108,10 @@ def _is_in_foreground() -> bool:
     return False
 
 
-def end_as(exit_code: int) -> int:
-    """Return the exit code for this process, so that it ends as the command did.
+def exit_like_command(exit_code: int) -> int:
+    """Return the command's exit code, or if a signal killed the command, die from the same signal.
 
-    If that was by a signal, this process ends by the same signal at once: a shell leaves a loop or a script
-    only if Ctrl-C has ended a command in this way.
+    A shell leaves a loop or a script only if Ctrl-C has killed a command in this way.
     """
     if exit_code >= 0:
         return exit_code

@@ -19,17 +19,17 @@ from pyredis_cluster.finders.strict import Campaign
 async def run_with_faults(runner: Runner, choice: Choice, json_path: Path | None, suite: Suite) -> int:
     """Run the command normally, and then with each fault. Returns the exit code. Raises UpError."""
     _write(json_path, "")  # A wrong path fails now, and no earlier report stays.
-    normal_run, exit_code = await runner.injecting(suite, None, run_once)
+    normal_run, exit_code = await runner.run_with_fault(suite, None, run_once)
     if exit_code:
         complain("The command fails without a fault, so no faults were tried.")
         return exit_code
     campaign = Campaign(choice, normal_run)
 
     async def work(job_suite: Suite, advance: Callable[[], object]) -> None:
-        await campaign.work(partial(runner.quietly, job_suite), advance)
+        await campaign.work(partial(runner.run_quietly, job_suite), advance)
 
     try:
-        await runner.in_jobs(suite, len(campaign.plan), work)
+        await runner.run_in_jobs(suite, len(campaign.plan), work)
     except InterruptedRunError:
         pass  # The findings so far are reported below.
     except Exception:
@@ -55,11 +55,11 @@ def _write(path: Path | None, text: str) -> None:
 
 
 async def replay(runner: Runner, point: Point, suite: Suite) -> int:
-    """Run the command once, with the terminal and the fault at `point`. Returns its exit code.
+    """Run the command once, on the terminal, with the fault at `point`. Return its exit code.
 
-    That is 1 if the command passes because the fault has not happened.
+    Return 1 if the command passes only because the fault did not happen.
     """
-    run, exit_code = await runner.injecting(suite, point, run_once)
+    run, exit_code = await runner.run_with_fault(suite, point, run_once)
     outcome = f"The command {'fails' if exit_code else 'passes'} {condition_of(run)}"
     complain("\n  ".join([outcome, *map(listener_text, run.injection.listeners)]))
     if exit_code == 0 and run.hit is None:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 import click
 
-from pyredis_cluster.cli.run.suite import Suite, copies_of
+from pyredis_cluster.cli.run.suite import Suite, start_copies
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.finders.callers import Locate
 from pyredis_cluster.finders.engine import RunSpec
@@ -42,19 +42,19 @@ _TIMESTAMP: Final = re.compile(
 
 
 class InterruptedRunError(Exception):
-    """A signal has asked this process to end, so the result of the run says nothing."""
+    """A signal interrupted the run, so its result is meaningless."""
 
 
 @dataclass(frozen=True, slots=True)
 class Runner:
-    """How runs are made: `jobs` of them at once, which may end with `allowed_codes`."""
+    """Runs the command with faults, `jobs` runs in parallel. `allowed_codes` do not count as failures."""
 
     outage_s: float
     allowed_codes: Collection[int] = ()
     jobs: int = 1
     is_detailed: bool = False
 
-    async def injecting(
+    async def run_with_fault(
         self,
         suite: Suite,
         point: Point | None,
@@ -86,7 +86,7 @@ class Runner:
             raise injector.own_error
         return injector.record(), exit_code
 
-    async def quietly(self, suite: Suite, spec: RunSpec, usual: Collection[str] | None = None) -> Run:
+    async def run_quietly(self, suite: Suite, spec: RunSpec, usual: Collection[str] | None = None) -> Run:
         """Reset the nodes, and run the command without the terminal. Raises InterruptedRunError.
 
         A failure has the end of the output, or if `usual` lines are given, the lines that differ.
@@ -95,24 +95,29 @@ class Runner:
             await suite.nodes.fleet.perform("reset", ())
         except CommandError as error:
             raise UpError(str(error).removeprefix("ERR ")) from None
-        output = Output(spec.limit_s)
-        run, exit_code = await self.injecting(suite, spec.point, output.run, is_follow_up=spec.is_follow_up)
+        output = CapturedOutput(spec.limit_s)
+        run, exit_code = await self.run_with_fault(
+            suite, spec.point, output.run, is_follow_up=spec.is_follow_up
+        )
         if suite.command.interrupted_by:
             raise InterruptedRunError
-        if output.is_late:
+        if output.has_timed_out:
             text = "\n".join([*output.excerpt(usual), f"(ended after {spec.limit_s:.3g} s)"])
             return replace(run, failure=Failure(Verdict.NO_END, text))
         if exit_code == 0:
             return run
-        failure = _failure_of(run, output, exit_code, usual)
+        failure = _describe_failure(run, output, exit_code, usual)
         return replace(run, failure=failure, is_allowed=exit_code in self.allowed_codes)
 
-    async def in_jobs(
+    async def run_in_jobs(
         self, suite: Suite, count: int, work: Callable[[Suite, Callable[[], object]], Awaitable[None]]
     ) -> None:
-        """Await `work` for each job, with its own nodes and a function that counts one of `count` points."""
-        async with copies_of(suite, min(self.jobs, count) - 1) as copies:
-            with _progress(count) as advance:
+        """Run `work` in parallel jobs, and show the progress through `count` injection points.
+
+        Each job gets its own nodes, and a function to call after each point.
+        """
+        async with start_copies(suite, min(self.jobs, count) - 1) as copies:
+            with _show_progress(count) as advance:
                 tasks = [asyncio.ensure_future(work(job_suite, advance)) for job_suite in (suite, *copies)]
                 try:
                     await asyncio.gather(*tasks)
@@ -122,12 +127,14 @@ class Runner:
                     await asyncio.wait(tasks)
 
 
-def _failure_of(run: Run, output: Output, exit_code: int, usual: Collection[str] | None) -> Failure:
-    """The failure of a command that has exited with an error: some of its output, and the exit code."""
-    uncaught = _without_timestamps(last_error(output.lines))
+def _describe_failure(
+    run: Run, output: CapturedOutput, exit_code: int, usual: Collection[str] | None
+) -> Failure:
+    """Describe a run that exited with an error, by some of its output and the exit code."""
+    uncaught = _strip_timestamps(last_error(output.lines))
     error_line = uncaught
     if not error_line:
-        error_line = _logged_error(run, output, usual)
+        error_line = _find_logged_error(run, output, usual)
     lines = output.excerpt(usual)
     # The search's report may cut out the middle of the text, so its error must come last.
     is_search = usual is not None
@@ -138,18 +145,18 @@ def _failure_of(run: Run, output: Output, exit_code: int, usual: Collection[str]
     return Failure(Verdict.EXIT_CODE, text, classes=classes_in(uncaught), last_error=uncaught)
 
 
-def _logged_error(run: Run, output: Output, usual: Collection[str] | None) -> str:
-    """The last unusual line that names an exception or one of the run's error replies; empty if none does."""
+def _find_logged_error(run: Run, output: CapturedOutput, usual: Collection[str] | None) -> str:
+    """Return the last unusual line that names an exception or an error reply, or an empty text."""
     lines = output.lines
     if usual is not None:
-        lines = [line for line in lines if _steady_part(line) not in usual]
+        lines = [line for line in lines if _strip_varying_parts(line) not in usual]
     codes = {sent.reply.code for sent in run.requests if isinstance(sent.reply, ErrorReply)}
-    return _without_timestamps(last_exception(lines, codes))
+    return _strip_timestamps(last_exception(lines, codes))
 
 
 @contextlib.contextmanager
-def _progress(count: int) -> Iterator[Callable[[], object]]:
-    """Yield a function that counts one of `count` points, in a bar or, without a terminal, in lines."""
+def _show_progress(count: int) -> Iterator[Callable[[], object]]:
+    """Show the progress through `count` injection points. Yield the function to call after each."""
     if not sys.stderr.isatty():
         yield ProgressLines(count, partial(click.echo, err=True)).advance
         return
@@ -157,13 +164,13 @@ def _progress(count: int) -> Iterator[Callable[[], object]]:
         yield partial(bar.update, 1)
 
 
-class Output:
-    """The last `lines` that a command prints in one run, which is ended after `limit_s`."""
+class CapturedOutput:
+    """Runs the command without a terminal, for at most `limit_s`, and keeps its last `lines`."""
 
     def __init__(self, limit_s: float | None) -> None:
         self._limit_s = limit_s
         self.lines: list[str] = []
-        self.is_late = False
+        self.has_timed_out = False
 
     async def run(self, suite: Suite) -> int:
         """Run the command, unless a signal has come. Returns its exit code."""
@@ -175,7 +182,7 @@ class Output:
                 async with asyncio.timeout(self._limit_s):
                     exit_code = await suite.command.run(suite.environment, apart=True, **streams)
             except TimeoutError:
-                self.is_late = True
+                self.has_timed_out = True
                 exit_code = 1
             size = file.seek(0, os.SEEK_END)
             file.seek(max(0, size - _OUTPUT_BYTES))
@@ -186,21 +193,21 @@ class Output:
     @property
     def steady_lines(self) -> set[str]:
         """The lines without times and other parts that vary, as `usual` lines for other runs."""
-        return {_steady_part(line) for line in self.lines}
+        return {_strip_varying_parts(line) for line in self.lines}
 
     def excerpt(self, usual: Collection[str] | None) -> list[str]:
-        """The lines for a report: the last ones, or those that differ from the `usual` lines if given."""
+        """Return the lines for a report: the last ones, or with `usual` those that differ from it."""
         if usual is None:
             return self.lines[-_OUTPUT_LINES:]
-        return self.unlike(usual)
+        return self.unusual_lines(usual)
 
-    def unlike(self, usual: Collection[str]) -> list[str]:
-        """The lines that differ from the `usual` ones and from each other, without their timestamps."""
+    def unusual_lines(self, usual: Collection[str]) -> list[str]:
+        """Return the distinct lines that are not among the `usual` ones, without their timestamps."""
         different: dict[str, str] = {}
         for line in self.lines:
-            steady = _steady_part(line)
+            steady = _strip_varying_parts(line)
             if steady not in usual and any(map(str.isalpha, steady)):
-                different.setdefault(steady, _without_timestamps(line))
+                different.setdefault(steady, _strip_timestamps(line))
         lines = list(different.values())
         if len(lines) <= _OUTPUT_LINES:
             return lines
@@ -208,10 +215,10 @@ class Output:
         return [*lines[:half], *lines[-half:]]  # A traceback names its error first or last.
 
 
-def _steady_part(line: str) -> str:
-    """The line without the parts that vary from run to run, such as times."""
+def _strip_varying_parts(line: str) -> str:
+    """Return the line without the parts that vary from run to run, such as times."""
     return without_varying(line).strip()
 
 
-def _without_timestamps(line: str) -> str:
+def _strip_timestamps(line: str) -> str:
     return _TIMESTAMP.sub("", line).rstrip()

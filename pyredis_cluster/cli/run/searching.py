@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from pyredis_cluster.cli.run.runner import InterruptedRunError, Output, Runner
-from pyredis_cluster.cli.run.suite import Suite, with_callers
+from pyredis_cluster.cli.run.runner import CapturedOutput, InterruptedRunError, Runner
+from pyredis_cluster.cli.run.suite import Suite, enable_call_sites
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.finders.plan.steps import Test
 from pyredis_cluster.finders.plan.time_budget import TimeBudget
@@ -35,9 +35,9 @@ class BugSearch:
         """Run the command normally, and search. Returns the exit code. Raises UpError."""
         if self.json_path is not None:
             self.json_path.write_bytes(b"")  # A wrong path fails now, and no earlier report stays.
-        output = Output(None)
-        with with_callers(suite) as (asking_suite, locate):
-            normal_run, exit_code = await self.runner.injecting(asking_suite, None, output.run, locate)
+        output = CapturedOutput(None)
+        with enable_call_sites(suite) as (asking_suite, locate):
+            normal_run, exit_code = await self.runner.run_with_fault(asking_suite, None, output.run, locate)
         if exit_code:
             complain(
                 "\n".join([*output.lines, "The command fails without a fault, so no faults were tried."])
@@ -45,10 +45,10 @@ class BugSearch:
             return exit_code
         time_budget = self._time_budget(normal_run.duration_s)
         search = Search([Test("", normal_run)], self.request, time_budget, traces=False)
-        await self._work_through(search, suite, output.steady_lines)
+        await self._run_plan(search, suite, output.steady_lines)
         report = Report(
             search.results,
-            _replay,
+            _replay_text,
             for_run=True,
             strict_option=self.request.strict_option,
             is_verbose=self.is_verbose,
@@ -60,22 +60,22 @@ class BugSearch:
         return 1 if report.failures else 0
 
     def _time_budget(self, normal_run_s: float) -> TimeBudget:
-        """The time for the search."""
+        """Return the time budget for the search, which grows with the duration of the normal run."""
         default_s = max(_LEAST_LIMIT_S, _LIMIT_IN_RUNS * normal_run_s)
         return TimeBudget(self.request.choice, self.request.limit_s(default_s))
 
-    async def _work_through(self, search: Search, suite: Suite, usual: set[str]) -> None:
+    async def _run_plan(self, search: Search, suite: Suite, usual: set[str]) -> None:
         """Make the search's runs. `usual` has the lines of the normal run's output.
 
         After a signal or an internal error, the results so far are kept.
         """
 
         async def work(job_suite: Suite, advance: Callable[[], object]) -> None:
-            await search.work(lambda spec: self.runner.quietly(job_suite, spec, usual), advance)
+            await search.work(lambda spec: self.runner.run_quietly(job_suite, spec, usual), advance)
 
         try:
-            await search.complete_plan(lambda spec: self.runner.quietly(suite, spec, usual))
-            await self.runner.in_jobs(suite, len(search.plan), work)
+            await search.complete_plan(lambda spec: self.runner.run_quietly(suite, spec, usual))
+            await self.runner.run_in_jobs(suite, len(search.plan), work)
         except InterruptedRunError:
             search.results.interrupt()
         except Exception as error:
@@ -84,7 +84,7 @@ class BugSearch:
             search.results.abort(error)
 
 
-def _replay(matched: MatchedRun) -> str:
+def _replay_text(matched: MatchedRun) -> str:
     """Say how to replay a run. If the command itself fails in it, the replay needs no search."""
     if matched.shows_in_test:
         return f"the same command line with --fault-at {matched.point} instead of --find-bugs"

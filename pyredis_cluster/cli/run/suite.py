@@ -10,12 +10,12 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mappin
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.run.command import Command, end_as
-from pyredis_cluster.cli.up.directory.node_directories import plan
-from pyredis_cluster.cli.up.hosting import Nodes, with_nodes
+from pyredis_cluster.cli.run.command import Command, exit_like_command
+from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
+from pyredis_cluster.cli.up.hosting import PreparedNodes, host_nodes
 from pyredis_cluster.cli.up.options import UpRequest
-from pyredis_cluster.cli.up.report import complain, endpoints_of, not_ready
-from pyredis_cluster.cli.up.request.free_ports import first_free
+from pyredis_cluster.cli.up.report import client_endpoints, complain, not_ready_message
+from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.events.timeline import Event
 
@@ -30,19 +30,19 @@ class Suite:
     """A command, the nodes that are ready for it, and the templates of further environment variables."""
 
     command: Command
-    nodes: Nodes
+    nodes: PreparedNodes
     templates: Mapping[str, str]
 
     @property
     def environment(self) -> dict[str, str]:
         """The environment in which the command finds the nodes."""
-        endpoints = endpoints_of(self.nodes.options, self.nodes.fleet.reports)
+        endpoints = client_endpoints(self.nodes.options, self.nodes.fleet.reports)
         return endpoints.environment(os.environ, self.templates)
 
 
 @contextlib.contextmanager
-def with_callers(suite: Suite) -> Iterator[tuple[Suite, Locate]]:
-    """Yield a suite whose variables let pytest reveal call sites, and the function that asks it for one."""
+def enable_call_sites(suite: Suite) -> Iterator[tuple[Suite, Locate]]:
+    """Yield a suite in which pytest reports call sites, and the function that asks it for one."""
     from pyredis_cluster.finders.remote_callers import RemoteCallers
 
     with contextlib.closing(RemoteCallers()) as callers:
@@ -50,19 +50,21 @@ def with_callers(suite: Suite) -> Iterator[tuple[Suite, Locate]]:
 
 
 @contextlib.asynccontextmanager
-async def copies_of(suite: Suite, count: int) -> AsyncIterator[list[Suite]]:
-    """A context with the same command on `count` further sets of nodes, on free ports. Raises UpError."""
+async def start_copies(suite: Suite, count: int) -> AsyncIterator[list[Suite]]:
+    """Start `count` more sets of nodes on free ports, and yield a suite for each. Raises UpError."""
     from pyredis_cluster.cli.up.nodes.local import LocalFleet
 
     first = suite.nodes
     copies = []
     async with contextlib.AsyncExitStack() as running:
         for _ in range(count):
-            reserved = first_free(first.options.shape, at_random=True)
+            reserved = reserve_free_ports(first.options.shape, at_random=True)
             running.callback(reserved.close)
             shape = replace(first.options.shape, port=min(reserved.ports))
             options = replace(first.options, shape=shape)
-            fleet = LocalFleet(asyncio.get_running_loop(), options, plan(options, first.directory))
+            fleet = LocalFleet(
+                asyncio.get_running_loop(), options, create_node_directories(options, first.directory)
+            )
             nodes = replace(first, fleet=fleet, options=options)
             await nodes.start()
             running.push_async_callback(nodes.end)
@@ -83,7 +85,7 @@ async def run_once(suite: Suite) -> int:
 
 
 def run_suite(
-    wanted: UpRequest,
+    request: UpRequest,
     words: Sequence[str],
     templates: Mapping[str, str],
     tool: Callable[[Suite], Awaitable[int]] = run_once,
@@ -95,18 +97,20 @@ def run_suite(
     """
     command = Command(words)
 
-    async def with_started(nodes: Nodes) -> int:
+    async def with_started(nodes: PreparedNodes) -> int:
         command.pass_on_signals(otherwise=nodes.stop)
         await nodes.start()
         try:
             if command.interrupted_by:
                 return -command.interrupted_by
             if nodes.fleet.problems:
-                raise UpError(f"{not_ready(nodes.options, nodes.fleet.problems)}\nRepair it under `up`.")
+                raise UpError(
+                    f"{not_ready_message(nodes.options, nodes.fleet.problems)}\nRepair it under `up`."
+                )
             for note in nodes.load_notes:
                 complain(note)
             return await tool(Suite(command, nodes, templates))
         finally:
             await nodes.end()
 
-    return end_as(with_nodes(wanted, with_started))
+    return exit_like_command(host_nodes(request, with_started))

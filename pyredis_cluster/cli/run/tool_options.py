@@ -22,7 +22,7 @@ Tool = Callable[["Suite"], Awaitable[int]]
 
 
 def tool_options(function: Callable[..., int]) -> Callable[..., int]:
-    """A decorator that adds the options to a command. `chosen_tool` reads them."""
+    """A decorator that adds the options to a command. `choose_tool` reads them."""
     for option in reversed(options_in(FrontEnd.RUN)):
         settings: dict[str, Any] = {"metavar": option.metavar, "multiple": option.is_repeatable}
         if option.is_flag:
@@ -59,25 +59,25 @@ def _is_directive_that_needs_value(word: str) -> bool:
     return directive is not None and not isinstance(directive.kind, YesNo)
 
 
-def chosen_tool(arguments: dict[str, Any]) -> Tool:
-    """The function that runs the command as the parsed `arguments` ask. Raises click.UsageError."""
+def choose_tool(arguments: dict[str, Any]) -> Tool:
+    """Return the function that runs the command as the parsed `arguments` ask. Raises click.UsageError."""
     from pyredis_cluster.cli.run.suite import run_once
 
     try:
         values = OptionValues(FrontEnd.RUN, arguments)
         if values.is_search or values.given_in(Group.FAULTS):
             _refuse_conflicts_with_faults(values, arguments)
-            return _fault_tool(values)
+            return _make_fault_tool(values)
         if values.is_check:
-            _refuse_processes(_check_option(values), arguments)
-            return _check_tool(values)
+            _refuse_processes(_check_option_name(values), arguments)
+            return _make_check_tool(values)
     except ValueError as error:
         raise click.UsageError(str(error)) from None
     return run_once
 
 
-def _check_option(values: OptionValues) -> str:
-    """The option by which messages name the check."""
+def _check_option_name(values: OptionValues) -> str:
+    """Return the option that error messages use for the check."""
     return "--check-for" if values.is_set(options.CHECK_FOR) else "--cluster-check"
 
 
@@ -95,7 +95,7 @@ def _refuse_conflicts_with_faults(values: OptionValues, arguments: dict[str, Any
     """Raise ValueError for other options of `run` with which the command cannot be repeated."""
     tool = "--find-bugs" if values.is_search else "--faults"
     if values.is_check:
-        raise ValueError(f"{_check_option(values)} cannot be used with {tool}: run one after the other.")
+        raise ValueError(f"{_check_option_name(values)} cannot be used with {tool}: run one after the other.")
     _refuse_processes(tool, arguments)
     if arguments["directory"]:
         raise ValueError(f"{tool} cannot be used with --dir, because it deletes the data for each run.")
@@ -104,8 +104,8 @@ def _refuse_conflicts_with_faults(values: OptionValues, arguments: dict[str, Any
             raise ValueError(f"--fault-jobs cannot be used with {name}: each run needs ports of its own.")
 
 
-def _check_tool(values: OptionValues) -> Tool:
-    """The cluster check, or the check for a service. Raises ValueError."""
+def _make_check_tool(values: OptionValues) -> Tool:
+    """Return the cluster check, or the check for a service. Raises ValueError."""
     from pyredis_cluster.cli.run.checking import run_checked
     from pyredis_cluster.deployment.profiles.loading import load_profile
     from pyredis_cluster.finders.cluster_check.allow_list import AllowList
@@ -119,8 +119,8 @@ def _check_tool(values: OptionValues) -> Tool:
     return partial(run_checked, new_checker, baseline_of(values), values.get(options.CLUSTER_CHECK_JSON))
 
 
-def _fault_tool(values: OptionValues) -> Tool:
-    """The bug search, the strict fault runs, or the replay of one fault. Raises ValueError."""
+def _make_fault_tool(values: OptionValues) -> Tool:
+    """Return the bug search, the strict fault runs, or the replay of one fault. Raises ValueError."""
     from pyredis_cluster.cli.run.faults import replay, run_with_faults
     from pyredis_cluster.cli.run.runner import Runner
     from pyredis_cluster.cli.run.searching import BugSearch

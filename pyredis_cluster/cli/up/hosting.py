@@ -11,21 +11,21 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.redis_server import run_loop
 from pyredis_cluster.cli.up.config.directives import has_secrets
-from pyredis_cluster.cli.up.config.layers import foreign_addresses, node_config
+from pyredis_cluster.cli.up.config.layers import foreign_address_notes, node_config
 from pyredis_cluster.cli.up.config.sentinels import rename_master
 from pyredis_cluster.cli.up.directory.initial_data import (
     finish_load,
 )
-from pyredis_cluster.cli.up.directory.last_start import LastStart, remember, remembered
-from pyredis_cluster.cli.up.directory.node_directories import plan
-from pyredis_cluster.cli.up.directory.saved_nodes import begin_first_start, end_first_start, saved_nodes
+from pyredis_cluster.cli.up.directory.last_start import LastStart, read_last_start, save_last_start
+from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
+from pyredis_cluster.cli.up.directory.saved_nodes import begin_first_start, end_first_start, find_saved_nodes
 from pyredis_cluster.cli.up.directory.sentinel_backup import (
-    backing_up_sentinels,
+    back_up_sentinels,
     discard_sentinel_backup,
 )
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain
-from pyredis_cluster.cli.up.request.notes import notes_of
+from pyredis_cluster.cli.up.request.notes import option_notes
 from pyredis_cluster.cli.up.request.settling import Settled, settle_options
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.bind import client_host
@@ -41,8 +41,8 @@ Launch = Callable[[UpOptions, Sequence[NodePlan]], MakeFleet]
 
 
 @dataclass(frozen=True, slots=True)
-class Nodes:
-    """Nodes that are prepared. Their files are in `directory`, which is temporary without --dir.
+class PreparedNodes:
+    """Nodes that are ready to be started. Their files are in `directory`, temporary without --dir.
 
     `notes` tell the user the effect of the options. `to_remember` is stored in --dir after the start.
     """
@@ -57,7 +57,7 @@ class Nodes:
 
     @property
     def load_notes(self) -> list[str]:
-        """After the start, which files were loaded, which were not, and which keys were dropped."""
+        """Notes on the files that were loaded or skipped, and on the keys that were dropped."""
         loaded = [self.fleet.load_summary] if self.fleet.load_summary else self.unloaded
         return [*loaded, *self.fleet.dropped_notes]
 
@@ -66,24 +66,24 @@ class Nodes:
 
         If they cannot be started, ends them and raises UpError. Raises OSError.
         """
-        self.fleet.is_restart = remembered(self.options.directory) is not None
+        self.fleet.is_restart = read_last_start(self.options.directory) is not None
         try:
-            failure = await _start(self.fleet)
+            failure = await _start_fleet(self.fleet)
         except InitialDataError as error:
             await self.end()
             raise UpError(str(error)) from None
         if failure:
-            failure = _with_disk_error(failure, self.directory)  # Ending the nodes may free some space.
+            failure = _add_disk_error(failure, self.directory)  # Ending the nodes may free some space.
             await self.end()
-            raise UpError(_explained(failure, self.options, self.directory))
+            raise UpError(_explain_failed_start(failure, self.options, self.directory))
         if not self.fleet.is_stopped:
             finish_load(self.directory)
-            remember(self.options.directory, self.to_remember)
+            save_last_start(self.options.directory, self.to_remember)
             discard_sentinel_backup(self.directory)
             end_first_start(self.directory)
 
     def stop(self) -> None:
-        """Have all nodes end, even those that cannot save their data."""
+        """Ask all nodes to stop, even those that cannot save their data."""
         if not self.fleet.is_stopped:
             self.fleet.stop(force=True)
 
@@ -93,32 +93,34 @@ class Nodes:
         await self.fleet.wait_until_stopped()
 
 
-def with_nodes(wanted: UpRequest, use: Callable[[Nodes], Coroutine[None, None, int]]) -> int:
-    """Prepare the nodes, and run `use` in their event loop. It starts and ends them.
+def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None, None, int]]) -> int:
+    """Prepare the nodes, and run `use`, which starts and stops them, in their event loop.
 
-    Returns the exit code that `use` returns, or 1 after printing an UpError or OSError.
+    Return the exit code of `use`, or 1 after printing an UpError or OSError.
     """
     # This imports the modules that the nodes need. It comes first: if an import fails, there is nothing to
     # clean up yet.
-    launch = _processes() if wanted.processes else _here()
+    launch = _import_process_launcher() if request.processes else _import_local_launcher()
     follow_installation()
     try:
-        with settle_options(wanted) as settled, _prepare_files(settled) as (plans, left_out):
+        with settle_options(request) as settled, _prepare_files(settled) as (plans, left_out):
             options = settled.options
-            notes = left_out + notes_of(options, settled.config, settled.last_start)
+            notes = left_out + option_notes(options, settled.config, settled.last_start)
             make_fleet = launch(options, plans)
 
             def run(loop: asyncio.AbstractEventLoop) -> Coroutine[None, None, int]:
                 fleet = make_fleet(loop)
                 return use(
-                    Nodes(fleet, options, settled.directory, notes, settled.to_remember, settled.unloaded)
+                    PreparedNodes(
+                        fleet, options, settled.directory, notes, settled.to_remember, settled.unloaded
+                    )
                 )
 
             return run_loop(run)
     except UpError as error:
         complain(str(error))
     except OSError as error:
-        complain(_text_of(error))
+        complain(_describe_os_error(error))
     return 1
 
 
@@ -127,26 +129,28 @@ def _prepare_files(settled: Settled) -> Iterator[tuple[list[NodePlan], list[str]
     """Create or update the nodes' files. Yield their plans, and a note for each node that is left out."""
     options, directory, last = settled.options, settled.directory, settled.last_start
     if last is None:
-        plans = plan(options, directory)
+        plans = create_node_directories(options, directory)
         begin_first_start(directory, plans, settled.config.text("cluster-config-file"))
         yield plans, []
         return
-    ports, left_out = saved_nodes(options, directory, settled.config)
-    plans = plan(options, directory, ports)
+    ports, left_out = find_saved_nodes(options, directory, settled.config)
+    plans = create_node_directories(options, directory, ports)
     with contextlib.ExitStack() as stack:
         if settled.to_remember != last:
-            stack.enter_context(backing_up_sentinels(directory, plans))
+            stack.enter_context(back_up_sentinels(directory, plans))
         _update_files(last, options, plans)
         yield plans, left_out
 
 
-def _here() -> Launch:
+def _import_local_launcher() -> Launch:
+    """Import the modules for nodes in this process, and return the function that launches them."""
     from pyredis_cluster.cli.up.nodes.local import LocalFleet
 
     return lambda options, plans: lambda loop: LocalFleet(loop, options, plans)
 
 
-def _processes() -> Launch:
+def _import_process_launcher() -> Launch:
+    """Import the modules for --processes, and return the function that launches the processes."""
     from pyredis_cluster.cli.up.nodes.launch import import_all, launch_all
     from pyredis_cluster.cli.up.nodes.processes import ProcessFleet
 
@@ -182,7 +186,7 @@ def _mark_old_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
             mark_old_aof(node_config(options, node))
 
 
-async def _start(fleet: Fleet) -> str:
+async def _start_fleet(fleet: Fleet) -> str:
     """Start all nodes, and wait until they are ready or were stopped.
 
     Returns why they cannot be started, or an empty text. Raises InitialDataError.
@@ -202,16 +206,16 @@ async def _start(fleet: Fleet) -> str:
     if isinstance(error, (UpError, StartError, RuntimeError)):
         return str(error) or "The nodes cannot be started."
     if isinstance(error, OSError):
-        return _text_of(error)
+        return _describe_os_error(error)
     raise error
 
 
-def _text_of(error: OSError) -> str:
+def _describe_os_error(error: OSError) -> str:
     return f"{error.filename}: {error.strerror}" if error.filename else error.strerror or str(error)
 
 
-def _with_disk_error(failure: str, directory: str) -> str:
-    """Add the reason if `directory` cannot be written. The logs cannot show it, because they are there."""
+def _add_disk_error(failure: str, directory: str) -> str:
+    """Add the disk error to `failure` if `directory` cannot be written, as the logs cannot show it."""
     try:
         with tempfile.TemporaryFile(dir=directory) as probe:
             probe.write(bytes(_PROBE_BYTES))
@@ -221,31 +225,31 @@ def _with_disk_error(failure: str, directory: str) -> str:
     return failure
 
 
-def _explained(failure: str, options: UpOptions, directory: str) -> str:
-    """The message for a failed start: the ports that are taken, or `failure` if all ports are free."""
+def _explain_failed_start(failure: str, options: UpOptions, directory: str) -> str:
+    """Return the message for a failed start: which ports are taken, or else `failure` with hints."""
     # Imported here, because only a failed start needs it.
     from pyredis_cluster.cli.taken_ports import describe_taken, taken
-    from pyredis_cluster.cli.up.background.own_ports import describe_own
+    from pyredis_cluster.cli.up.background.own_ports import describe_own_ports
 
     shape = options.shape
     for host in [client_host([address]) for address in options.addresses]:
         if not (missing := taken(host, sorted({shape.port, *shape.ports, *shape.bus_ports}))):
             continue
-        remedy = "`--port auto` finds free ports, `--port N` names others."
+        advice = "`--port auto` finds free ports, `--port N` names others."
         if set(missing).issubset(shape.bus_ports):
-            remedy = "`--cluster-port N` names other ports for the cluster bus."
+            advice = "`--cluster-port N` names other ports for the cluster bus."
         elif not set(missing).isdisjoint(shape.bus_ports) and shape.cluster_port:
-            remedy += " The cluster bus needs another `--cluster-port`, too."
+            advice += " The cluster bus needs another `--cluster-port`, too."
         if shape.sentinel_port and not set(missing).isdisjoint(shape.sentinel_ports):
-            remedy = "`--sentinel-port N` names other ports for the sentinels."
-        if remembered(options.directory) is not None:
-            remedy = f"The nodes in {options.directory} need the ports of their last start."
-        texts, foreign = describe_own(missing)
+            advice = "`--sentinel-port N` names other ports for the sentinels."
+        if read_last_start(options.directory) is not None:
+            advice = f"The nodes in {options.directory} need the ports of their last start."
+        texts, foreign = describe_own_ports(missing)
         if foreign:
             texts.append(describe_taken(foreign, shape.bus_ports, host, shape.bus_offset))
-        return "\n".join([*texts, f"Nothing was started. {remedy}"])
+        return "\n".join([*texts, f"Nothing was started. {advice}"])
     if "not ready" in failure or "become ready" in failure:
-        failure = "\n".join([failure, *foreign_addresses(options)])
+        failure = "\n".join([failure, *foreign_address_notes(options)])
     if options.directory is not None and not options.load:
         failure += f"\nThe logs are in {directory}/<port>/."
     return failure

@@ -95,10 +95,10 @@ class UpRequest:
 
 @dataclass(frozen=True, slots=True)
 class NodePlan:
-    """A node to start: `home` is its directory, `log_file` is empty if it logs to the terminal."""
+    """A node to start. `log_file` is empty if it logs to the terminal."""
 
     port: int
-    home: str
+    directory: str
     log_file: str
     is_sentinel: bool = False
     tls: bool = False
@@ -106,12 +106,12 @@ class NodePlan:
     @property
     def conf_file(self) -> str:
         """The path of the file in which the node keeps its own settings, and outside a cluster its role."""
-        return os.path.join(self.home, "sentinel.conf" if self.is_sentinel else "redis.conf")
+        return os.path.join(self.directory, "sentinel.conf" if self.is_sentinel else "redis.conf")
 
 
-def after_move(options: UpOptions, node: NodePlan, locate: Locate) -> tuple[UpOptions, NodePlan]:
-    """The options and the plan with their present paths, in case the directory was renamed."""
+def relocate_paths(options: UpOptions, node: NodePlan, locate: Locate) -> tuple[UpOptions, NodePlan]:
+    """Return the options and the plan with their present paths, in case the directory was renamed."""
     return (
         replace(options, certificates=locate(options.certificates)),
-        replace(node, home=locate(node.home), log_file=locate(node.log_file)),
+        replace(node, directory=locate(node.directory), log_file=locate(node.log_file)),
     )

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.up.config.login import CLIENTS, Login, login_after_rewrite
+from pyredis_cluster.cli.up.config.login import CLIENTS, Login, choose_login_after_rewrite
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cluster.bitmap import ranges
 from pyredis_cluster.deployment.environment import Endpoints, url_of
@@ -48,13 +48,13 @@ class NodeReport:
     has_left: bool = False
 
 
-def report_of(server: Server, inherited: Config | None = None) -> NodeReport:
-    """The role and the slots that a running server has now. For `inherited`, see `UpServer`."""
+def make_node_report(server: Server, inherited: Config | None = None) -> NodeReport:
+    """Return the present role and slots of a running server. For `inherited`, see `UpServer`."""
     report = NodeReport(server.config.client_port, PRIMARY, os.getpid())
     if server.sentinel is not None:
         password = server.config.text("requirepass")
         return replace(report, role=SENTINEL, node_id=server.sentinel.my_id.decode(), password=password)
-    login = login_after_rewrite(server.config, inherited or server.config, CLIENTS)
+    login = choose_login_after_rewrite(server.config, inherited or server.config, CLIENTS)
     report = replace(report, user=login.user, password=login.password)
     if server.cluster is not None:
         myself = server.cluster.core.state.myself
@@ -74,19 +74,19 @@ def complain(text: str) -> None:
         print(printable(text), file=sys.stderr, flush=True)
 
 
-def is_watched() -> bool:
-    """Whether standard error is a terminal. If not, a program may read it together with the line of JSON."""
+def is_stderr_a_terminal() -> bool:
+    """Whether standard error is a terminal. If not, a program may read it along with the JSON."""
     return os.isatty(2)
 
 
-def saving(signal_name: str) -> str:
-    """The message for nodes that begin to save their data after this signal."""
+def saving_message(signal_name: str) -> str:
+    """Return the message for nodes that begin to save their data after this signal."""
     interruption = "Another Ctrl-C" if signal_name == "SIGINT" else "Killing the process"
     return f"Saving the data. {interruption} will lose what is not saved yet."
 
 
-def cannot_save(host: str, port: int, reasons: Sequence[str]) -> str:
-    """The message for a node that keeps running after Ctrl-C because its data cannot be saved."""
+def cannot_save_message(host: str, port: int, reasons: Sequence[str]) -> str:
+    """Return the message for a node that keeps running after Ctrl-C because its data cannot be saved."""
     return "\n  ".join(
         [
             f"Node {host}:{port} cannot save its data, so it keeps running.",
@@ -96,24 +96,24 @@ def cannot_save(host: str, port: int, reasons: Sequence[str]) -> str:
     )
 
 
-def not_saved(host: str, port: int, reasons: Sequence[str]) -> str:
-    """The message for a node that has stopped although its data could not be saved."""
+def not_saved_message(host: str, port: int, reasons: Sequence[str]) -> str:
+    """Return the message for a node that has stopped although its data could not be saved."""
     return "\n  ".join(
         [f"Node {host}:{port} cannot save its data, and has stopped: unsaved data is lost.", *reasons]
     )
 
 
-def json_line(
+def format_json(
     options: UpOptions,
     reports: Sequence[NodeReport],
     web: str = "",
     problems: Sequence[str] = (),
     load_notes: Sequence[str] = (),
 ) -> str:
-    """The line that `up --json` prints when all nodes are ready, or run with these `problems`.
+    """Return the line that `up --json` prints when all nodes are ready, or run with these `problems`.
 
-    `url` and `startup_nodes` are for cluster clients, `sentinels` is for clients that use sentinels. `web`
-    is the address of the live page, if there is one.
+    `url` and `startup_nodes` are for cluster clients, `sentinels` is for clients that use sentinels. `web` is
+    the address of the live page, if there is one.
     """
     host = options.host
     nodes = []
@@ -132,7 +132,7 @@ def json_line(
         if options.shape.cluster_port:
             fields["bus_port"] = report.port + options.shape.bus_offset
         nodes.append(fields)
-    login = _login(reports)
+    login = _client_login(reports)
     data = [node for node in nodes if node["role"] != SENTINEL]
     watching = [node for node in nodes if node["role"] == SENTINEL]
     result: dict[str, object] = {
@@ -162,19 +162,19 @@ def json_line(
 
 
 def _members(reports: Sequence[NodeReport]) -> Sequence[NodeReport]:
-    """The nodes that have not left their cluster, or all if none remains."""
+    """Return the nodes that have not left their cluster, or all if none remains."""
     return [report for report in reports if not report.has_left] or reports
 
 
-def endpoints_of(options: UpOptions, reports: Sequence[NodeReport]) -> Endpoints:
-    """How clients reach the nodes."""
+def client_endpoints(options: UpOptions, reports: Sequence[NodeReport]) -> Endpoints:
+    """Return the addresses, credentials and certificates with which clients reach the nodes."""
     servers = sorted(
         [each for each in _members(reports) if each.role != SENTINEL], key=lambda each: each.role != PRIMARY
     )
     sentinels = [(options.host, each.port) for each in reports if each.role == SENTINEL]
     return Endpoints(
         [(options.host, each.port) for each in servers],
-        *_login(reports),
+        *_client_login(reports),
         sentinels=sentinels,
         master_name=options.monitoring.master_name if sentinels else "",
         sentinel_password=_sentinel_password(reports),
@@ -183,8 +183,8 @@ def endpoints_of(options: UpOptions, reports: Sequence[NodeReport]) -> Endpoints
     )
 
 
-def _login(reports: Iterable[NodeReport]) -> Login:
-    """How clients sign in to the servers."""
+def _client_login(reports: Iterable[NodeReport]) -> Login:
+    """Return the user and password with which clients sign in to the servers."""
     return next((Login(each.user, each.password) for each in reports if each.role != SENTINEL), Login())
 
 
@@ -192,7 +192,7 @@ def _sentinel_password(reports: Iterable[NodeReport]) -> str:
     return next((each.password for each in reports if each.role == SENTINEL), "")
 
 
-def table(
+def format_table(
     options: UpOptions,
     reports: Sequence[NodeReport],
     notes: Sequence[str] = (),
@@ -201,26 +201,26 @@ def table(
     web: str = "",
     problems: Sequence[str] = (),
 ) -> str:
-    """The text that `up` prints when all nodes are ready: the nodes, commands to connect, and `notes`.
+    """Return the text that `up` prints when all nodes are ready: the nodes, commands to connect, and `notes`.
 
     `end` says what ends the nodes. `web` is the address of the live page, if there is one. With `problems`,
     the text says that the nodes are not ready, and why.
     """
     members = _members(reports)
     shows_pids = len({report.pid for report in reports}) > 1
-    parts = [not_ready(options, problems) if problems else _headline(options, members), ""]
-    parts += [*_table(options, members, shows_pids=shows_pids), ""]
+    parts = [not_ready_message(options, problems) if problems else _headline(options, members), ""]
+    parts += [*_node_table_lines(options, members, shows_pids=shows_pids), ""]
     for report in reports:
         if report not in members:
             parts += [f"  {options.host}:{report.port} runs alone: it is no longer part of the cluster.", ""]
-    parts += _connecting(options, members, _login(members))
+    parts += _connection_examples(options, members, _client_login(members))
     parts += ["", f"  {'page':<14}{web}"] if web else []
     parts += ["", *notes, f"{end} ends it."]
     return "\n".join(parts)
 
 
-def not_ready(options: UpOptions, problems: Sequence[str]) -> str:
-    """The message for nodes that have started, but have these problems."""
+def not_ready_message(options: UpOptions, problems: Sequence[str]) -> str:
+    """Return the message for nodes that have started, but have these problems."""
     subject = "cluster" if options.shape.is_cluster else "group"
     return "\n! ".join(
         [f"The nodes have started, but the {subject} is not complete:", *map(printable, problems)]
@@ -232,18 +232,21 @@ def _headline(options: UpOptions, reports: Sequence[NodeReport]) -> str:
     if len(shape.ports) == 1 and shape.standalone:
         return "The server is ready."
     replicas = sum(report.role == REPLICA for report in reports)
-    counts = [_count(sum(report.role == PRIMARY for report in reports), "primary", "primaries")]
-    counts += [_count(replicas, "replica", "replicas")] if replicas else []
-    counts += [_count(shape.sentinels, "sentinel", "sentinels")] if shape.sentinels else []
-    counts += ["all slots"] if shape.is_cluster else []
+    counts = [_format_count(sum(report.role == PRIMARY for report in reports), "primary", "primaries")]
+    if replicas:
+        counts.append(_format_count(replicas, "replica", "replicas"))
+    if shape.sentinels:
+        counts.append(_format_count(shape.sentinels, "sentinel", "sentinels"))
+    if shape.is_cluster:
+        counts.append("all slots")
     return f"The {'cluster' if shape.is_cluster else 'group'} is ready: {', '.join(counts)}."
 
 
-def _count(number: int, one: str, many: str) -> str:
+def _format_count(number: int, one: str, many: str) -> str:
     return f"{number} {one if number == 1 else many}"
 
 
-def _table(options: UpOptions, reports: Sequence[NodeReport], *, shows_pids: bool) -> list[str]:
+def _node_table_lines(options: UpOptions, reports: Sequence[NodeReport], *, shows_pids: bool) -> list[str]:
     host = options.host
 
     def name(report: NodeReport) -> str:
@@ -262,7 +265,7 @@ def _table(options: UpOptions, reports: Sequence[NodeReport], *, shows_pids: boo
     hidden = len(rows) - 1 - _MOST_ROWS
     if hidden > 0:
         rows = rows[: _MOST_ROWS + 1]
-    lines = [line.rstrip() for line in _aligned(rows)]
+    lines = [line.rstrip() for line in _align_columns(rows)]
     if hidden > 0:
         lines.append(f"  and {hidden} more")
     if options.shape.endpoint:
@@ -280,7 +283,7 @@ def _table(options: UpOptions, reports: Sequence[NodeReport], *, shows_pids: boo
     return lines
 
 
-def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:
+def _align_columns(rows: Sequence[Sequence[str]]) -> list[str]:
     widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
     return [
         "  " + "".join([cell.ljust(width + 3) for cell, width in zip(row, widths, strict=True) if width])
@@ -288,17 +291,17 @@ def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:
     ]
 
 
-def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login) -> list[str]:
-    """Lines with shell commands and Python expressions that connect to the nodes, for the user to copy."""
+def _connection_examples(options: UpOptions, reports: Sequence[NodeReport], login: Login) -> list[str]:
+    """Return shell commands and Python expressions that connect to the nodes, for the user to copy."""
     host, shape = options.host, options.shape
     port = next((report.port for report in reports if report.role == PRIMARY), reports[0].port)
     port = shape.port if shape.endpoint else port
     status_login = cli_login = py_login = ""
     if login.user:
-        status_login = f" --user {_for_shell(login.user)}"
+        status_login = f" --user {_quote_for_shell(login.user)}"
         py_login = f", username={login.user!r}"
     if login.user or login.password:
-        status_login += f" -a {_for_shell(login.password)}"
+        status_login += f" -a {_quote_for_shell(login.password)}"
         py_login += f", password={login.password!r}"
         # Without `--no-auth-warning`, redis-cli warns about a password on its command line.
         cli_login = f" --no-auth-warning{status_login}"
@@ -307,7 +310,7 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
     if options.tls:
         files = certificates_in(options.certificates)
         names = {"cacert": files.ca, "cert": files.client, "key": files.client_key}
-        tls = " --tls" + "".join([f" --{name} {_for_shell(path)}" for name, path in names.items()])
+        tls = " --tls" + "".join([f" --{name} {_quote_for_shell(path)}" for name, path in names.items()])
         cli_login += tls
         status_login += tls
         py_login += ", **tls"
@@ -319,7 +322,8 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
                 f"ssl_keyfile={files.client_key!r})",
             )
         ]
-    client, cli = "redis-cli" if shutil.which("redis-cli") else "pyredis-cli", f"-h {host} -p"
+    client = "redis-cli" if shutil.which("redis-cli") else "pyredis-cli"
+    cli = f"-h {host} -p"
     if shape.is_cluster:
         rows = [
             (client, f"{client} -c {cli} {port}{cli_login}"),
@@ -337,7 +341,7 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
         sentinel_port, name = shape.sentinel_ports[0], options.monitoring.master_name
         cli_sentinel = tls
         if password := _sentinel_password(reports):
-            cli_sentinel = f" --no-auth-warning -a {_for_shell(password)}{tls}"
+            cli_sentinel = f" --no-auth-warning -a {_quote_for_shell(password)}{tls}"
             py_tls = ", **tls" if options.tls else ""
             py_sentinel = f", sentinel_kwargs=dict(password={password!r}{py_tls}){py_tls}"
         rows = [
@@ -345,7 +349,7 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
             (
                 "sentinel",
                 f"{client} {cli} {sentinel_port}{cli_sentinel}"
-                f" sentinel get-master-addr-by-name {_for_shell(name)}",
+                f" sentinel get-master-addr-by-name {_quote_for_shell(name)}",
             ),
             *tls_row,
             (
@@ -356,5 +360,5 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
     return [f"  {name:<14}{text}" for name, text in rows]
 
 
-def _for_shell(word: str) -> str:
+def _quote_for_shell(word: str) -> str:
     return subprocess.list2cmdline([word]) if sys.platform == "win32" else shlex.quote(word)

@@ -18,7 +18,7 @@ DOWN_AFTER_MS = 5000
 
 
 class UpError(Exception):
-    """`up` cannot do what it was asked for; the text is shown to the user."""
+    """`up` cannot carry out the request. The message is shown to the user."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ class Shape:
     @property
     def server_ports(self) -> range:
         """The ports of the servers, the primaries first."""
-        first = self.port + bool(self.endpoint)
+        first = self.port + 1 if self.endpoint else self.port
         return range(first, first + self.server_count)
 
     @property
@@ -111,5 +111,5 @@ class Monitoring:
 
 
 def option_name(field_name: str) -> str:
-    """The command-line option for a field of `Shape` or `Monitoring`."""
+    """Return the command-line option for a field of `Shape` or `Monitoring`."""
     return "--" + field_name.replace("_", "-")

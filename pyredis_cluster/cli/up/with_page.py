@@ -8,16 +8,16 @@ from dataclasses import replace
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.tls import TlsOptions
-from pyredis_cluster.cli.up.hosting import Nodes
-from pyredis_cluster.cli.up.report import endpoints_of
-from pyredis_cluster.cli.web.page import live_page
+from pyredis_cluster.cli.up.hosting import PreparedNodes
+from pyredis_cluster.cli.up.report import client_endpoints
+from pyredis_cluster.cli.web.page import serve_live_page
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 
 
-def page_of(nodes: Nodes) -> AbstractAsyncContextManager[str]:
-    """A context in which the page of these started nodes is served. It yields the page's address."""
+def serve_page(nodes: PreparedNodes) -> AbstractAsyncContextManager[str]:
+    """Return a context that serves the live page of these started nodes, and yields its address."""
     fleet, options = nodes.fleet, nodes.options
-    endpoints = endpoints_of(options, fleet.reports)
+    endpoints = client_endpoints(options, fleet.reports)
     files = endpoints.certificates
     tls = TlsOptions(files.ca, None, files.client, files.client_key) if files is not None else None
     needs_login = bool(endpoints.username or endpoints.password)
@@ -32,18 +32,20 @@ def page_of(nodes: Nodes) -> AbstractAsyncContextManager[str]:
     if not fleet.is_local:
         startup_addresses = [Address(options.host, node.port, 0) for node in fleet.deployment.nodes]
         note = "With --processes, nodes are polled. Kill or pause them with signals to their processes."
-        return live_page(replace(watched, startup_addresses=startup_addresses, note=note))
+        return serve_live_page(replace(watched, startup_addresses=startup_addresses, note=note))
     keeps_data = options.directory is not None
-    note = "With --dir, the nodes and their data stay: there is no reset, and no new node." * keeps_data
-    return live_page(
+    note = ""
+    if fleet.clock is None:
+        note = "Most actions need FAULT, which these nodes do not allow."
+    elif keeps_data:
+        note = "With --dir, the nodes and their data stay: there is no reset, and no new node."
+    return serve_live_page(
         replace(
             watched,
             members=lambda: fleet.deployment.nodes,
             clock=fleet.clock,
             add_node=fleet.deployment.add_node if options.shape.is_cluster and not keeps_data else None,
             keeps_data=keeps_data,
-            note=note
-            if fleet.clock is not None
-            else "Most actions need FAULT, which these nodes do not allow.",
+            note=note,
         )
     )

@@ -8,15 +8,15 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from pyredis_cluster.cli.web import plans
-from pyredis_cluster.cli.web.client import Client
-from pyredis_cluster.cli.web.plans import Order, Plan, Step
-from pyredis_cluster.cli.web.stepping import next_step
+from pyredis_cluster.cli.web.client import NodeClient
+from pyredis_cluster.cli.web.plans import ActionRequest, Plan, Step
+from pyredis_cluster.cli.web.stepping import plan_next_step
 from pyredis_cluster.cli.web.watched_nodes import RefusalError, WatchedNodes
 from pyredis_cluster.diagnosis.survey import Survey
 
 _JOIN_LIMIT_S: Final = 30.0
-_PLANS: Final[Mapping[str, Callable[[Order], Plan]]] = {
-    **dict.fromkeys(("kill", "start", "pause", "resume"), plans.of_node),
+_PLANS: Final[Mapping[str, Callable[[ActionRequest], Plan]]] = {
+    **dict.fromkeys(("kill", "start", "pause", "resume"), plans.control_node),
     **dict.fromkeys(("failover", "takeover"), plans.fail_over),
     "partition": plans.partition,
     "heal": plans.heal,
@@ -26,37 +26,40 @@ _PLANS: Final[Mapping[str, Callable[[Order], Plan]]] = {
 }
 
 
-def allowed(watched: WatchedNodes) -> list[str]:
-    """The names of all that a page of these nodes may ask for, besides the picture."""
+def allowed_actions(watched: WatchedNodes) -> list[str]:
+    """Return the names of the actions and tools that the page may use with these nodes."""
     if watched.is_read_only:
         return []
     names = ["console", "traffic", "failover", "takeover", "step"]
     if watched.clock is not None:
         names += ["speed", "kill", "start", "pause", "resume", "partition", "heal", "move"]
-        names += [] if watched.keeps_data else ["reset"]
-        names += [] if watched.add_node is None else ["add", "remove"]
+        if not watched.keeps_data:
+            names.append("reset")
+        if watched.add_node is not None:
+            names += ["add", "remove"]
     return names
 
 
 class Actions:
     """Plans and runs actions, one at a time. `survey` returns the present facts of the nodes."""
 
-    def __init__(self, watched: WatchedNodes, survey: Callable[[], Survey], client: Client) -> None:
+    def __init__(self, watched: WatchedNodes, survey: Callable[[], Survey], client: NodeClient) -> None:
         self._watched = watched
         self._survey = survey
         self._client = client
         self._turn = asyncio.Lock()
 
     async def describe(self, fields: Mapping[str, object]) -> tuple[str, list[str]]:
-        """What an action would do now, and its commands. Raises RefusalError."""
-        return self._described(await self._plan(fields), fields)
+        """Return the title and the commands of an action, without running it. Raises RefusalError."""
+        return self._title_and_commands(await self._plan(fields), fields)
 
     async def run(self, fields: Mapping[str, object], announce: Callable[[str, list[str]], object]) -> None:
-        """Call `announce` with what `describe` returns, and carry the action out. Raises RefusalError."""
+        """Pass the action's title and commands to `announce`, and run it. Raises RefusalError."""
         async with self._turn:
             plan = await self._plan(fields)
-            announce(*self._described(plan, fields))
-            for step in await self._add(fields) if fields["action"] == "add" else plan.steps:
+            announce(*self._title_and_commands(plan, fields))
+            steps = await self._add(fields) if fields["action"] == "add" else plan.steps
+            for step in steps:
                 words = [word if isinstance(word, bytes) else os.fsencode(str(word)) for word in step.words]
                 reply = await self._client.call(step.address, words)
                 if reply.is_error:
@@ -66,38 +69,45 @@ class Actions:
         """Close all connections."""
         self._client.close()
 
-    def _order(self, fields: Mapping[str, object]) -> Order:
+    def _parse_request(self, fields: Mapping[str, object]) -> ActionRequest:
         own = [f"{each.host}:{each.port}" for each in self._watched.members()]
-        return Order(fields, self._survey(), own, self._watched.master_name)
+        return ActionRequest(fields, self._survey(), own, self._watched.master_name)
 
     async def _plan(self, fields: Mapping[str, object]) -> Plan:
-        name, order = str(fields.get("action")), self._order(fields)
-        if name not in allowed(self._watched) or name not in (*_PLANS, "step", "add"):
+        name, action = str(fields.get("action")), self._parse_request(fields)
+        if name not in allowed_actions(self._watched) or name not in (*_PLANS, "step", "add"):
             raise RefusalError(f"This page has no action {name}. {self._watched.note}".rstrip())
         if name == "step":
-            return await next_step(order, self._client, self._watched.credentials(order.node("to").address))
+            return await plan_next_step(
+                action, self._client, self._watched.credentials(action.node("to").address)
+            )
         if name == "add":
-            role = f"a replica of {order.primary('node').address}" if "node" in fields else "an empty primary"
+            role = (
+                f"a replica of {action.primary('node').address}" if "node" in fields else "an empty primary"
+            )
             return Plan(f"Add {role}", [])
-        return _PLANS[name](order)
+        return _PLANS[name](action)
 
-    def _described(self, plan: Plan, fields: Mapping[str, object]) -> tuple[str, list[str]]:
+    def _title_and_commands(self, plan: Plan, fields: Mapping[str, object]) -> tuple[str, list[str]]:
         is_add = fields["action"] == "add"
         return plan.title, self._commands_to_add(fields) if is_add else list(map(str, plan.steps))
 
     def _commands_to_add(self, fields: Mapping[str, object]) -> list[str]:
-        """The commands that add a node in a process of its own. The page starts its node in this process."""
-        order, last = self._order(fields), max(self._watched.members(), key=lambda each: each.port)
-        port, known = last.port + 1, order.fault().address
+        """Return the commands that add a node in a process of its own.
+
+        The page starts its node in this process.
+        """
+        action, last = self._parse_request(fields), max(self._watched.members(), key=lambda each: each.port)
+        port, known = last.port + 1, action.fault().address
         add = f"pyredis-cluster cluster add-node {last.host}:{port} {known}"
         if "node" in fields:
-            add += f" --cluster-slave --cluster-master-id {order.node().node_id}"
+            add += f" --cluster-slave --cluster-master-id {action.node().node_id}"
         return [f"pyredis-cluster --port {port} --cluster-enabled yes --cluster-config-file {port}.conf", add]
 
     async def _add(self, fields: Mapping[str, object]) -> list[Step]:
         """Start a node and introduce it to the others. Returns the step that makes it a replica, if any."""
         assert self._watched.add_node is not None
-        primary_id = self._order(fields).node().node_id if "node" in fields else ""
+        primary_id = self._parse_request(fields).node().node_id if "node" in fields else ""
         try:
             async with asyncio.timeout(_JOIN_LIMIT_S):
                 member = await self._watched.add_node()

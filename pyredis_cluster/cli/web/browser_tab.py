@@ -9,8 +9,8 @@ import time
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final
 
-from pyredis_cluster.cli.web.actions import allowed
-from pyredis_cluster.cli.web.console import located, run_line
+from pyredis_cluster.cli.web.actions import allowed_actions
+from pyredis_cluster.cli.web.console import locate_key, run_line
 from pyredis_cluster.cli.web.event_stream import Channel
 from pyredis_cluster.cli.web.frame import Json
 from pyredis_cluster.cli.web.pace import SPEEDS
@@ -46,10 +46,10 @@ class BrowserTab:
         }
 
     def draw(self) -> None:
-        """Make the next frame, unless the page has not taken the last one yet: nothing piles up for it."""
+        """Prepare the next frame, unless the previous one has not been sent yet."""
         if self._has_frame.is_set():
             return
-        entries = self._state.story.entries
+        entries = self._state.timeline.entries
         news = [
             {"number": each.number, "time": each.time_s, "text": each.text, "tone": each.tone}
             | {"commands": each.commands}
@@ -58,7 +58,7 @@ class BrowserTab:
         ]
         self._told = {each.number: each.text for each in entries}
         watched = self._state.watched
-        more = {"story": news, "allowed": allowed(watched), "note": watched.note}
+        more = {"story": news, "allowed": allowed_actions(watched), "note": watched.note}
         self._frame = json.dumps({"frame": self._state.frame(self._selected) | more})
         self._has_frame.set()
 
@@ -83,7 +83,7 @@ class BrowserTab:
             self._has_frame.clear()
 
     async def _answer(self, message: bytes) -> None:
-        request = _parsed(message)
+        request = _parse_request(message)
         kind = str(request.get("kind"))
         answer: Json = {"id": request.get("id")}
         try:
@@ -91,7 +91,7 @@ class BrowserTab:
                 raise RefusalError(
                     f"A request is a JSON object whose kind is one of {', '.join(self._handlers)}."
                 )
-            if kind in ("console", "traffic", "speed") and kind not in allowed(self._state.watched):
+            if kind in ("console", "traffic", "speed") and kind not in allowed_actions(self._state.watched):
                 raise RefusalError(f"This page has no {kind}. {self._state.watched.note}".rstrip())
             answer["result"] = await self._handlers[kind](request)
         except RefusalError as error:
@@ -104,7 +104,7 @@ class BrowserTab:
         self._selected = str(request.get("node"))
 
     async def _locate(self, request: Request) -> object:
-        return located(str(request.get("key")).encode("utf-8", "replace"))
+        return locate_key(str(request.get("key")).encode("utf-8", "replace"))
 
     async def _describe(self, request: Request) -> Json:
         title, commands = await self._state.actions.describe(request)
@@ -116,7 +116,7 @@ class BrowserTab:
             raise RefusalError("Nodes meet only while their clock runs.")
 
         def announce(title: str, commands: list[str]) -> None:
-            state.story.add(time.time(), title, commands=commands)
+            state.timeline.add(time.time(), title, commands=commands)
             if request["action"] == "reset":
                 state.begin_again()
 
@@ -139,7 +139,8 @@ class BrowserTab:
         pace.set(speed)
 
 
-def _parsed(message: bytes) -> Request:
+def _parse_request(message: bytes) -> Request:
+    """Parse a JSON object. Return an empty one for any other message."""
     with contextlib.suppress(ValueError, RecursionError):
         if isinstance(request := json.loads(message), dict):
             return request

@@ -7,9 +7,9 @@ from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
 from pyredis_cluster.admin.link import Credentials
-from pyredis_cluster.cli.client.connection import Connection, Endpoint, NoConnectionError
+from pyredis_cluster.cli.client.connection import Connection, NoConnectionError, ServerAddress
 from pyredis_cluster.cli.client.replies import Kind, Reply
-from pyredis_cluster.cli.client.routing import Redirection, follow, login_request
+from pyredis_cluster.cli.client.routing import Redirection, follow_redirections, login_request
 from pyredis_cluster.protocol.command_stream import encode_request
 
 _GLANCE_S: Final = 0.0001
@@ -23,7 +23,7 @@ class Hop(NamedTuple):
     redirection: str
 
 
-class Client:
+class NodeClient:
     """Sends one request at a time to any node, in a thread. A reply may take `limit_s` seconds.
 
     A failed connection gives an error reply with the code `NOREPLY`. Redirections are only followed to
@@ -42,7 +42,7 @@ class Client:
         """For each address, the requests of its latest transaction."""
 
     async def call(self, address: str, request: Sequence[bytes]) -> Reply:
-        """The reply of the node at `address`."""
+        """Send a request to the node at `address`, and return its reply."""
         async with self._turn:
             return await asyncio.to_thread(self._call, address, request)
 
@@ -61,7 +61,9 @@ class Client:
             return self._call(visited[-1], words)
 
         async with self._turn:
-            reply = await asyncio.to_thread(follow, request, address.rpartition(":")[0], ask, accepts)
+            reply = await asyncio.to_thread(
+                follow_redirections, request, address.rpartition(":")[0], ask, accepts
+            )
         return [*hops, Hop(visited[-1], "")], reply
 
     def close(self) -> None:
@@ -96,7 +98,7 @@ class Client:
         if not port.isdecimal():
             raise NoConnectionError(f"{address} is not the address of a node")
         credentials = self._credentials(address)
-        connection = self._connections[address] = Connection(Endpoint(host, int(port)), credentials.tls)
+        connection = self._connections[address] = Connection(ServerAddress(host, int(port)), credentials.tls)
         if login := login_request(credentials.user, credentials.password):
             self._exchange(connection, login)
         return connection

@@ -6,9 +6,9 @@ import re
 from collections.abc import Sequence
 from typing import Final, TypedDict
 
-from pyredis_cluster.cli.client.formats import formatted, is_report
+from pyredis_cluster.cli.client.formats import format_for_terminal, is_report
 from pyredis_cluster.cli.client.replies import Kind, Reply
-from pyredis_cluster.cli.web.client import Client, Hop
+from pyredis_cluster.cli.web.client import Hop, NodeClient
 from pyredis_cluster.cli.web.watched_nodes import RefusalError
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
@@ -31,7 +31,7 @@ class Key(TypedDict):
 
 
 class Outcome(TypedDict):
-    """What the console shows for a command."""
+    """The result of a command, as the console shows it."""
 
     keys: list[Key]
     hops: list[Hop]
@@ -39,14 +39,14 @@ class Outcome(TypedDict):
     isError: bool
 
 
-def located(key: bytes) -> Key:
-    """The hash tag and the slot of a key."""
+def locate_key(key: bytes) -> Key:
+    """Return the hash tag and the slot of a key."""
     match = _TAGGED.fullmatch(key)
     parts = match.groups() if match else (b"", key, b"")
     return Key(parts=[part.decode("utf-8", "backslashreplace") for part in parts], slot=key_slot(key))
 
 
-async def run_line(client: Client, address: str, line: str) -> Outcome:
+async def run_line(client: NodeClient, address: str, line: str) -> Outcome:
     """Send a typed command to the node at `address`, and follow redirections. Raises RefusalError."""
     try:
         request = split_words(line.encode("utf-8", "replace"))
@@ -59,19 +59,21 @@ async def run_line(client: Client, address: str, line: str) -> Outcome:
     hops, reply = await client.follow(address, request)
     queued = client.queued.get(hops[-1].address, [])
     if request[0].lower() == b"exec" and len(queued) == len(reply.items):
-        reply = reply._replace(items=tuple(map(_as_shown, queued, reply.items)))
+        reply = reply._replace(items=tuple(map(_censor_reply, queued, reply.items)))
     else:
-        reply = _as_shown(request, reply)
-    text = reply.text if is_report(request) and reply.text and not reply.is_error else formatted(reply)
+        reply = _censor_reply(request, reply)
+    text = (
+        reply.text if is_report(request) and reply.text and not reply.is_error else format_for_terminal(reply)
+    )
     shown = text.decode("utf-8", "backslashreplace").replace("\r\n", "\n").rstrip("\n")
     if len(shown) > _MOST_CHARACTERS:
         shown = f"{shown[:_MOST_CHARACTERS]}\n… and {len(shown) - _MOST_CHARACTERS} more characters"
-    keys = [located(key) for key in _keys_of(request)[:_MOST_KEYS]]
+    keys = [locate_key(key) for key in _find_keys(request)[:_MOST_KEYS]]
     return Outcome(keys=keys, hops=hops, text=shown, isError=reply.is_error)
 
 
-def _keys_of(request: list[bytes]) -> Sequence[bytes]:
-    """The keys of a request. The node is not asked, since it may be down, or within MULTI."""
+def _find_keys(request: list[bytes]) -> Sequence[bytes]:
+    """Return the keys of a request. The node is not asked, since it may be down, or within MULTI."""
     # Imported here, because `status --web` needs no part of the server.
     from pyredis_cluster.commands.registry import COMMANDS
     from pyredis_cluster.execution.acl.key_access import key_accesses
@@ -84,21 +86,21 @@ def _keys_of(request: list[bytes]) -> Sequence[bytes]:
     return [request[place] for place, _ in key_accesses(command, request)]
 
 
-def _as_shown(request: Sequence[bytes], reply: Reply) -> Reply:
-    """The reply without passwords. Data is shown as it is, but an unknown command may be a renamed CONFIG."""
+def _censor_reply(request: Sequence[bytes], reply: Reply) -> Reply:
+    """Hide passwords unless the reply is user data. An unknown command may be a renamed CONFIG."""
     from pyredis_cluster.commands.registry import COMMANDS
 
     name = request[0].lower()
     is_data = name not in _WITH_PASSWORDS and (name in COMMANDS or b"." in name)
-    return reply if is_data else without_passwords(reply)
+    return reply if is_data else hide_passwords(reply)
 
 
-def without_passwords(reply: Reply) -> Reply:
-    """The reply with all passwords and their hashes hidden, as CONFIG GET and ACL show them."""
+def hide_passwords(reply: Reply) -> Reply:
+    """Hide all passwords and password hashes in a reply, such as that of CONFIG GET or ACL LIST."""
     items = [
         Reply(Kind.STATUS, _HIDDEN)
         if at % 2 and _SECRET_NAME.fullmatch(reply.items[at - 1].text) and (item.text or item.items)
-        else without_passwords(item)
+        else hide_passwords(item)
         for at, item in enumerate(reply.items)
     ]
     return Reply(reply.kind, _PASSWORD_HASH.sub(b"#" + _HIDDEN, reply.text), tuple(items))

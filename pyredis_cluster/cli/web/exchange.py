@@ -118,7 +118,7 @@ class Exchange:
 
 
 @contextlib.asynccontextmanager
-async def listening(host: str, answer: Callable[[Request, Exchange], Awaitable[None]]) -> AsyncIterator[int]:
+async def serve_http(host: str, answer: Callable[[Request, Exchange], Awaitable[None]]) -> AsyncIterator[int]:
     """Serve on a free port during the block, and yield that port. Raises OSError.
 
     `answer` responds to a request, or raises HttpError.

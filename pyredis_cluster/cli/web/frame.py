@@ -16,7 +16,7 @@ Json = dict[str, Any]
 _MOST_TOLD = 4
 
 
-class Framer:
+class FrameBuilder:
     """Makes frames. Remembers the number of each node, for its letter and colour, and its last role."""
 
     def __init__(self) -> None:
@@ -24,14 +24,16 @@ class Framer:
         self._overview: dict[str, Belief] = {}
 
     def frame(self, survey: Survey, selected: str, moves: Iterable[Move]) -> Json:
-        """The picture as the node at the address `selected` sees it, or else the whole picture."""
-        self._overview = _overview(survey, self._overview)
+        """Build a frame from the view of the node at `selected`, or else from the views of all nodes."""
+        self._overview = _merge_beliefs(survey, self._overview)
         number_nodes(self._numbers, self._overview.items())
         moving = [{"text": str(move), "slots": runs(move.slots)} for move in moves]
-        return _frame(survey, selected, dict(self._overview), self._numbers) | {"moves": moving}
+        return _build_frame(survey, selected, dict(self._overview), self._numbers) | {"moves": moving}
 
 
-def _frame(survey: Survey, selected: str, beliefs: dict[str, Belief], numbers: Mapping[str, int]) -> Json:
+def _build_frame(
+    survey: Survey, selected: str, beliefs: dict[str, Belief], numbers: Mapping[str, int]
+) -> Json:
     viewer = survey.at(selected)
     is_own_view = viewer is not None and bool(viewer.beliefs)
     if viewer is not None and is_own_view:
@@ -48,7 +50,8 @@ def _frame(survey: Survey, selected: str, beliefs: dict[str, Belief], numbers: M
         "viewer": selected if is_own_view else "",
         "reasons": [reason._asdict() for reason in reasons(survey)[:_MOST_TOLD]],
         "nodes": [
-            _node(outlook, name, belief, witnesses, is_own_view=is_own_view) | {"number": numbers[name]}
+            _describe_node(outlook, name, belief, witnesses, is_own_view=is_own_view)
+            | {"number": numbers[name]}
             for name, belief in beliefs.items()
             if name in numbers
         ],
@@ -56,8 +59,8 @@ def _frame(survey: Survey, selected: str, beliefs: dict[str, Belief], numbers: M
     }
 
 
-def _overview(survey: Survey, last: Mapping[str, Belief]) -> dict[str, Belief]:
-    """A belief about each node, by name: that of the best informed node, or else its own, or the last one."""
+def _merge_beliefs(survey: Survey, last: Mapping[str, Belief]) -> dict[str, Belief]:
+    """Return one belief for each node: that of the best informed node, its own, or the `last` one."""
     viewer = survey.viewer or Facts("")
     beliefs = {survey.name(each): each for each in viewer.beliefs.values() if each.doubt != "joining"}
     for node in survey.nodes:
@@ -73,10 +76,10 @@ def _overview(survey: Survey, last: Mapping[str, Belief]) -> dict[str, Belief]:
     return beliefs
 
 
-def _node(
+def _describe_node(
     outlook: Outlook, name: str, belief: Belief, witnesses: Sequence[Facts], *, is_own_view: bool
 ) -> Json:
-    """One node. Its suspicion is the strongest among the `witnesses`."""
+    """Describe one node for the page. It counts as suspected if any of the `witnesses` suspects it."""
     survey = outlook.survey
     facts = survey.facts_of(belief) or Facts(name, state="unreachable")
     seen = [(each, known) for each in witnesses if (known := each.beliefs.get(belief.node_id))]

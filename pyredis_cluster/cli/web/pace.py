@@ -16,7 +16,7 @@ _LONGEST_TICK_S: Final = 0.25
 """If the nodes cannot keep up, their clock runs slower than asked, so that clients are still served."""
 
 
-class Pace:
+class ClockSpeed:
     """Keeps the clock frozen while `speed` is not 1, and advances it in small steps."""
 
     def __init__(self, clock: Clock) -> None:
@@ -25,7 +25,7 @@ class Pace:
         self.speed: float = 1
 
     def set(self, speed: float) -> None:
-        """Set the number of the nodes' seconds that pass in a real second."""
+        """Set how many seconds pass on the nodes' clock in one real second."""
         self.speed = speed
         if speed != 1 and (self._task is None or self._task.done()):
             self._task = asyncio.create_task(self._run())

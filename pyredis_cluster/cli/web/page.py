@@ -11,7 +11,7 @@ from typing import Final
 from pyredis_cluster.cli.web.browser_tab import BrowserTab
 from pyredis_cluster.cli.web.event_stream import Channel
 from pyredis_cluster.cli.web.page_state import PageState
-from pyredis_cluster.cli.web.server import serving
+from pyredis_cluster.cli.web.server import serve_site
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 
 _FRAME_S: Final = 0.2
@@ -21,9 +21,11 @@ _SHARE: Final = 0.03
 
 
 @contextlib.asynccontextmanager
-async def live_page(watched: WatchedNodes) -> AsyncIterator[str]:
+async def serve_live_page(watched: WatchedNodes) -> AsyncIterator[str]:
     """Serve the page during the block, and yield its address. Raises OSError."""
-    state, tabs, is_wanted = PageState(watched), set[BrowserTab](), asyncio.Event()
+    state = PageState(watched)
+    tabs: set[BrowserTab] = set()
+    is_wanted = asyncio.Event()
 
     async def attend(channel: Channel) -> None:
         tabs.add(tab := BrowserTab(state, channel, is_wanted.set))
@@ -47,7 +49,7 @@ async def live_page(watched: WatchedNodes) -> AsyncIterator[str]:
     drawing = asyncio.create_task(draw())
     drawing.add_done_callback(_report_failure)
     try:
-        async with serving(attend) as address:
+        async with serve_site(attend) as address:
             yield address
     finally:
         drawing.cancel()

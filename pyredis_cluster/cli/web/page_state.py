@@ -1,4 +1,4 @@
-"""What all open pages share: the survey, the story, the traffic and the pace of the clock."""
+"""What all open pages share: the survey, the timeline, the traffic and the pace of the clock."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import time
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cli.web.actions import Actions
-from pyredis_cluster.cli.web.client import Client
-from pyredis_cluster.cli.web.frame import Framer, Json
-from pyredis_cluster.cli.web.pace import Pace
-from pyredis_cluster.cli.web.source import Source
-from pyredis_cluster.cli.web.taps import Flight, Taps
+from pyredis_cluster.cli.web.client import NodeClient
+from pyredis_cluster.cli.web.frame import FrameBuilder, Json
+from pyredis_cluster.cli.web.pace import ClockSpeed
+from pyredis_cluster.cli.web.source import Surveyor
+from pyredis_cluster.cli.web.taps import Flight, MessageTaps
 from pyredis_cluster.cli.web.traffic import Traffic
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 from pyredis_cluster.diagnosis.story import Entry, Story
@@ -31,22 +31,24 @@ class PageState:
 
     def __init__(self, watched: WatchedNodes) -> None:
         self.watched = watched
-        self._source = Source(watched)
-        self._taps = Taps()
-        self._framer = Framer()
+        self._source = Surveyor(watched)
+        self._taps = MessageTaps()
+        self._framer = FrameBuilder()
         self._flights: list[Flight] = []
         self._loss: tuple[Entry, int] | None = None
         self.survey = Survey([])
-        self.story = Story()
+        self.timeline = Story()
         self.actions = Actions(watched, self._source.survey, self.client(_ACTION_LIMIT_S))
-        self.traffic = Traffic(self.client(_WRITE_LIMIT_S), lambda: self.survey, self._tell_loss)
-        self.pace = Pace(watched.clock) if watched.clock is not None else None
+        self.traffic = Traffic(self.client(_WRITE_LIMIT_S), lambda: self.survey, self._record_loss)
+        self.pace = ClockSpeed(watched.clock) if watched.clock is not None else None
         if watched.timeline is not None:
-            watched.timeline.listeners.append(self._hear)
+            watched.timeline.listeners.append(self._on_event)
 
-    def client(self, limit_s: float) -> Client:
-        """A new client of the nodes, which waits `limit_s` seconds for each reply."""
-        return Client(self.watched.credentials, limit_s, lambda address: self.survey.at(address) is not None)
+    def client(self, limit_s: float) -> NodeClient:
+        """Return a new client of the nodes, which waits `limit_s` seconds for each reply."""
+        return NodeClient(
+            self.watched.credentials, limit_s, lambda address: self.survey.at(address) is not None
+        )
 
     def look(self, *, is_watched: bool) -> None:
         """Take a new survey. The messages between nodes are only collected while a page is open."""
@@ -54,39 +56,42 @@ class PageState:
         self.survey = survey = self._source.survey()
         reporting = [f"{each.host}:{each.port}" for each in members]
         reporting += map(str, self.watched.startup_addresses) if self.watched.timeline is not None else ()
-        self.story.follow(survey, time.time(), reporting)
+        self.timeline.follow(survey, time.time(), reporting)
         self._taps.attach(members, on=is_watched)
         addresses = {node.node_id: node.address for node in survey.nodes}
         self._flights = [each._replace(sender=addresses.get(each.sender, "")) for each in self._taps.take()]
 
     def frame(self, selected: str) -> Json:
-        """All that a page draws, except for the story."""
+        """Return everything that a page draws, except for the timeline."""
         counts = {name: self.traffic.counts[name] for name in ("acknowledged", "failed", "lost")}
-        return self._framer.frame(self.survey, selected, self.story.moves.running) | {
+        return self._framer.frame(self.survey, selected, self.timeline.moves.running) | {
             "flights": self._flights,
             "traffic": {"isOn": self.traffic.is_on, **counts},
             "speed": self.pace.speed if self.pace is not None else 1,
         }
 
-    def _hear(self, event: Event) -> None:
+    def _on_event(self, event: Event) -> None:
         if event.is_error:
             return
-        self.story.note(event.node, event.kind, event.fields, time.time())
+        self.timeline.note(event.node, event.kind, event.fields, time.time())
         if event.kind == "reset":
             self.begin_again()
 
     def begin_again(self) -> None:
-        """Prepare for a reset of the nodes, which loses no writes, and needs a clock that runs."""
+        """Prepare for a reset: forget the traffic and the timeline, and let the clock run normally."""
         self.traffic.forget()
-        self.story.begin_again()
+        self.timeline.begin_again()
         if self.pace is not None:
             self.pace.set(1)
 
-    def _tell_loss(self, count: int) -> None:
+    def _record_loss(self, count: int) -> None:
+        """Add lost writes to the timeline. Losses in quick succession share one entry."""
         now_s = time.time()
         if self._loss is None or now_s - self._loss[0].time_s > _ONE_LOSS_S:
-            self._loss = self.story.add(now_s, "", "bad"), 0
-        entry, total = self._loss = self._loss[0], self._loss[1] + count
+            self._loss = self.timeline.add(now_s, "", "bad"), 0
+        entry, total = self._loss
+        total += count
+        self._loss = entry, total
         entry.text = f"The client finds {counted(total, 'acknowledged write')} lost."
 
     async def close(self) -> None:

@@ -26,13 +26,14 @@ class Step(NamedTuple):
     def __str__(self) -> str:
         host, _, port = self.address.rpartition(":")
         words = [
-            "PASSWORD" if word == self.secret else _for_shell(word) for word in self.words[:_WORDS_SHOWN]
+            "PASSWORD" if word == self.secret else _quote_for_shell(word)
+            for word in self.words[:_WORDS_SHOWN]
         ]
         words += ["…"] if len(self.words) > _WORDS_SHOWN else []
         return " ".join(["pyredis-cli", *(["-h", host] if host != "127.0.0.1" else []), "-p", port, *words])
 
 
-def _for_shell(word: str | int | bytes) -> str:
+def _quote_for_shell(word: str | int | bytes) -> str:
     text = word.decode("utf-8", "replace") if isinstance(word, bytes) else str(word)
     if isinstance(word, bytes) and (not text.isprintable() or "\ufffd" in text):
         return "$'" + quote_word(word).decode()[1:-1].replace("'", "\\'") + "'"
@@ -46,7 +47,7 @@ class Plan(NamedTuple):
     steps: Sequence[Step]
 
 
-class Order:
+class ActionRequest:
     """A request of the page for an action. All methods raise RefusalError if it does not fit the nodes."""
 
     def __init__(
@@ -59,102 +60,102 @@ class Order:
         self._own = own
 
     def node(self, field: str = "node") -> Facts:
-        """The node whose address is in a field."""
-        return self._at(self.fields.get(field))
+        """Return the node whose address is in a field."""
+        return self._find_node(self.fields.get(field))
 
     def nodes(self) -> list[Facts]:
-        """The nodes whose addresses are in the field `nodes`."""
+        """Return the nodes whose addresses are in the field `nodes`."""
         names = self.fields.get("nodes")
         if not isinstance(names, list) or not names:
             raise RefusalError("Choose at least one node.")
-        return [self._at(name) for name in names]
+        return [self._find_node(name) for name in names]
 
-    def _at(self, name: object) -> Facts:
+    def _find_node(self, name: object) -> Facts:
         node = self.survey.at(name) if isinstance(name, str) else None
         if node is None:
             raise RefusalError(f"There is no node at {name}.")
         return node
 
     def slot(self, field: str) -> int:
-        """The slot whose number is in a field."""
+        """Return the slot whose number is in a field."""
         slot = self.fields.get(field)
         if type(slot) is not int or not 0 <= slot < SLOT_COUNT:
             raise RefusalError(f"A slot is a number from 0 to {SLOT_COUNT - 1}.")
         return slot
 
     def primary(self, field: str) -> Facts:
-        """The running primary whose address is in a field."""
+        """Return the running primary whose address is in a field."""
         node = self.node(field)
         if not node.is_up or node.role != "primary":
             raise RefusalError(f"{node.address} is not a running primary.")
         return node
 
     def port(self, node: Facts) -> str:
-        """The port by which FAULT names a node."""
+        """Return the port by which FAULT names a node."""
         if node.address not in self._own:
             raise RefusalError(f"{node.address} runs in another process: stop or pause it there.")
         return node.address.rpartition(":")[2]
 
     def fault(self, *words: str | int, other_than: Facts | None = None) -> Step:
-        """A command FAULT, for the first node that answers. Sentinels do not have that command."""
+        """Return a FAULT command for the first running server. Sentinels do not have that command."""
         for node in self.survey.running:
             if node.address in self._own and node is not other_than and node.role != "sentinel":
                 return Step(node.address, ("FAULT", *words))
         raise RefusalError("One server must keep running, so that it can restart the others.")
 
 
-def of_node(order: Order) -> Plan:
-    """Kill, start, pause or resume a node."""
-    node, verb = order.node(), str(order.fields["action"])
-    step = order.fault("NODE", order.port(node), verb.upper(), other_than=node)
+def control_node(action: ActionRequest) -> Plan:
+    """Plan to kill, start, pause or resume a node."""
+    node, verb = action.node(), str(action.fields["action"])
+    step = action.fault("NODE", action.port(node), verb.upper(), other_than=node)
     return Plan(f"{verb.capitalize()} {node.address}", [step])
 
 
-def partition(order: Order) -> Plan:
-    """Separate some nodes from all others."""
-    nodes = order.nodes()
-    if all(node in nodes for node in order.survey.nodes if node.beliefs):
+def partition(action: ActionRequest) -> Plan:
+    """Plan to separate some nodes from all others."""
+    nodes = action.nodes()
+    if all(node in nodes for node in action.survey.nodes if node.beliefs):
         raise RefusalError("Leave at least one node on the other side.")
-    step = order.fault("PARTITION", *map(order.port, nodes))
+    step = action.fault("PARTITION", *map(action.port, nodes))
     return Plan(f"Cut off {listed([node.address for node in nodes])}", [step])
 
 
-def heal(order: Order) -> Plan:
-    """End all partitions, pauses and other faults."""
-    return Plan("Heal all partitions and pauses", [order.fault("HEAL", "ALL")])
+def heal(action: ActionRequest) -> Plan:
+    """Plan to end all partitions, pauses and other faults."""
+    return Plan("Heal all partitions and pauses", [action.fault("HEAL", "ALL")])
 
 
-def reset(order: Order) -> Plan:
-    """Return to the state after the start."""
-    return Plan("Reset all nodes, and delete their keys", [order.fault("RESET")])
+def reset(action: ActionRequest) -> Plan:
+    """Plan to reset the nodes to their state after the start."""
+    return Plan("Reset all nodes, and delete their keys", [action.fault("RESET")])
 
 
-def fail_over(order: Order) -> Plan:
-    """Promote a replica of a cluster, or have a sentinel promote one."""
-    node = order.node()
+def fail_over(action: ActionRequest) -> Plan:
+    """Plan to promote a replica of a cluster, or to have a sentinel promote one."""
+    node = action.node()
     if node.role == "sentinel":
-        step = Step(node.address, ("SENTINEL", "FAILOVER", order.master_name))
+        step = Step(node.address, ("SENTINEL", "FAILOVER", action.master_name))
         return Plan(f"Have {node.address} promote a replica", [step])
-    mode = ["TAKEOVER"] if order.fields["action"] == "takeover" else []
+    mode = ["TAKEOVER"] if action.fields["action"] == "takeover" else []
     title = f"Promote {node.address}" + (" without an election" if mode else "")
     return Plan(title, [Step(node.address, ("CLUSTER", "FAILOVER", *mode))])
 
 
-def move(order: Order) -> Plan:
-    """Move a range of slots to a primary."""
-    first, last, target = order.slot("first"), order.slot("last"), order.primary("to")
+def move(action: ActionRequest) -> Plan:
+    """Plan to move a range of slots to a primary."""
+    first, last, target = action.slot("first"), action.slot("last"), action.primary("to")
     if first > last:
         raise RefusalError("The first slot must not be above the last.")
     slots = bits_of([(first, last)])
     if target.itself is not None and not slots & ~target.itself.slots:
         raise RefusalError(f"{target.address} has {slots_text(slots)} already.")
-    step = order.fault("MIGRATE", "SLOT", first, last, "TO", order.port(target))
+    step = action.fault("MIGRATE", "SLOT", first, last, "TO", action.port(target))
     return Plan(f"Move {slots_text(slots)} to {target.address}", [step])
 
 
-def remove(order: Order) -> Plan:
-    """End a cluster node, and have all others forget it."""
-    survey, name = order.survey, order.fields.get("node")
+def remove(action: ActionRequest) -> Plan:
+    """Plan to stop a cluster node, and to have all others forget it."""
+    survey, name = action.survey, action.fields.get("node")
     known: Sequence[Belief] = list(survey.viewer.beliefs.values()) if survey.viewer is not None else []
     belief = next((each for each in known if survey.name(each) == name), None)
     if belief is None:
@@ -165,7 +166,7 @@ def remove(order: Order) -> Plan:
         raise RefusalError(f"{name} still has replicas: remove them first.")
     node = survey.facts_of(belief)
     is_alive = node is not None and bool(node.beliefs)
-    steps = [order.fault("NODE", order.port(node), "KILL", other_than=node)] if node and is_alive else []
+    steps = [action.fault("NODE", action.port(node), "KILL", other_than=node)] if node and is_alive else []
     others = [each for each in survey.running if each is not node and belief.node_id in each.beliefs]
     steps += [Step(each.address, ("CLUSTER", "FORGET", belief.node_id)) for each in others]
     return Plan(f"Remove {name}", steps)

@@ -21,7 +21,7 @@ from importlib import resources
 from typing import Final
 
 from pyredis_cluster.cli.web.event_stream import Attend, EventStream
-from pyredis_cluster.cli.web.exchange import Exchange, HttpError, Request, listening
+from pyredis_cluster.cli.web.exchange import Exchange, HttpError, Request, serve_http
 
 _HOST: Final = "127.0.0.1"
 _STREAM: Final = re.compile(r"streams/([\w-]+)", re.ASCII)
@@ -31,13 +31,13 @@ _TYPES: Final = {"html": "text/html", "css": "text/css", "js": "text/javascript"
 
 
 @contextlib.asynccontextmanager
-async def serving(attend: Attend) -> AsyncIterator[str]:
+async def serve_site(attend: Attend) -> AsyncIterator[str]:
     """Serve on a free port during the block, and yield the page's address. Raises OSError.
 
     `attend` is called with the channel of each tab that is opened.
     """
     secret = secrets.token_urlsafe(16)
-    async with listening(_HOST, _Site(secret, attend).answer) as port:
+    async with serve_http(_HOST, _Site(secret, attend).answer) as port:
         yield f"http://{_HOST}:{port}/{secret}/"
 
 
@@ -52,7 +52,7 @@ class _Site:
     async def answer(self, request: Request, exchange: Exchange) -> None:
         """Respond to a request. Raises HttpError."""
         given, slash, path = request.path.removeprefix("/").partition("/")
-        if not _is_own(request, exchange.port, is_home=not path):
+        if not _is_same_origin(request, exchange.port, is_home=not path):
             raise HttpError(HTTPStatus.FORBIDDEN, "This page answers only under its own address.")
         if not hmac.compare_digest(given.encode(), self._secret.encode()):
             raise HttpError(HTTPStatus.FORBIDDEN, "Open the whole address that pyredis-cluster printed.")
@@ -95,7 +95,7 @@ class _Site:
             stream.close_tab(tab)
 
 
-def _is_own(request: Request, port: int, *, is_home: bool) -> bool:
+def _is_same_origin(request: Request, port: int, *, is_home: bool) -> bool:
     """Whether a request is meant for this server, and does not come from a page of another origin."""
     host = request.headers.get("host")
     # After DNS rebinding, another site's name leads here, and the browser takes its page for ours.

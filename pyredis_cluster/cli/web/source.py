@@ -18,7 +18,7 @@ _LIMIT_S: Final = 1.5
 _AT_ONCE: Final = 32
 
 
-class Source:
+class Surveyor:
     """Makes surveys without waiting for any node."""
 
     def __init__(self, watched: WatchedNodes) -> None:
@@ -29,8 +29,8 @@ class Source:
         self._polled: dict[str, Facts] = {}
 
     def survey(self) -> Survey:
-        """The present facts of the nodes in this process, and the latest of the others."""
-        own = self._own()
+        """Return the present facts of the nodes in this process, and the latest of the others."""
+        own = self._local_facts()
         nodes = [*own.values(), *self._polled.values()]
         asked = [node for node in nodes if node.beliefs]
         known = {node.address for node in nodes}
@@ -45,7 +45,7 @@ class Source:
         nodes = [node for node in nodes if node.beliefs or node.address in known]
         return Survey(nodes)
 
-    def _own(self) -> dict[str, Facts]:
+    def _local_facts(self) -> dict[str, Facts]:
         members = self._watched.members()
         if not members:
             return {}
@@ -55,6 +55,7 @@ class Source:
         return {facts.address: facts for facts in map(collect_node_facts, members)}
 
     def _poll_only(self, addresses: set[str]) -> None:
+        """Poll exactly these addresses: start the missing polls, and cancel the others."""
         for name in self._polls.keys() - addresses:
             self._polls.pop(name).cancel()
             self._polled.pop(name, None)

@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import Final
 
 from pyredis_cluster.admin.link import Credentials
-from pyredis_cluster.cli.web.client import Client
-from pyredis_cluster.cli.web.plans import Order, Plan, Step
+from pyredis_cluster.cli.web.client import NodeClient
+from pyredis_cluster.cli.web.plans import ActionRequest, Plan, Step
 from pyredis_cluster.cli.web.watched_nodes import RefusalError
 from pyredis_cluster.diagnosis.survey import Facts, OpenSlot
 from pyredis_cluster.diagnosis.wording import counted
@@ -18,18 +18,18 @@ _MOST_KEYS: Final = 1000
 _TIMEOUT_MS: Final = 5000
 
 
-async def next_step(order: Order, client: Client, login: Credentials) -> Plan:
-    """The next step of moving the slot `first` to the primary `to`. Raises RefusalError."""
-    slot, target = order.slot("first"), order.primary("to")
-    owners = [node for node in order.survey.running if node.itself and node.itself.slots >> slot & 1]
+async def plan_next_step(action: ActionRequest, client: NodeClient, login: Credentials) -> Plan:
+    """Plan the next step of moving the slot `first` to the primary `to`. Raises RefusalError."""
+    slot, target = action.slot("first"), action.primary("to")
+    owners = [node for node in action.survey.running if node.itself and node.itself.slots >> slot & 1]
     source = next((node for node in owners if node is not target), None)
     if source is None:
         raise RefusalError(
             f"{target.address} has slot {slot} already." if owners else f"No running node owns slot {slot}."
         )
-    importing, migrating = _open(target, slot), _open(source, slot)
+    importing, migrating = _find_open_slot(target, slot), _find_open_slot(source, slot)
     if migrating is not None and migrating.other_id != target.node_id:
-        raise RefusalError(f"Slot {slot} is moving to {order.survey.name_of(migrating.other_id)} already.")
+        raise RefusalError(f"Slot {slot} is moving to {action.survey.name_of(migrating.other_id)} already.")
     if importing is None:
         words = ("CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id)
         return Plan(f"Tell {target.address} to import slot {slot}", [Step(target.address, words)])
@@ -50,5 +50,5 @@ async def next_step(order: Order, client: Client, login: Credentials) -> Plan:
     return Plan(title, [Step(source.address, [*migrate, "KEYS", *keys], login.password)])
 
 
-def _open(node: Facts, slot: int) -> OpenSlot | None:
+def _find_open_slot(node: Facts, slot: int) -> OpenSlot | None:
     return next((each for each in node.open_slots if each.slot == slot), None)

@@ -32,7 +32,7 @@ class Flight(NamedTuple):
     kind: str
 
 
-class Taps:
+class MessageTaps:
     """Keeps the latest messages until `take`. Gossip cannot push the rare ones out."""
 
     def __init__(self) -> None:
@@ -40,16 +40,18 @@ class Taps:
         self._others: deque[Flight] = deque(maxlen=_MOST_OTHERS)
 
     def attach(self, members: Iterable[LocalNode], *, on: bool) -> None:
-        """Listen to these nodes, or stop that. Call it regularly: a node loses its tap when it restarts."""
+        """Start or stop listening to these nodes. Call this regularly, since a restart removes the tap."""
         for member in filter(lambda each: each.is_up, members):
             address, server = f"{member.host}:{member.port}", member.server
             if server.cluster is not None:
-                server.cluster.bus.tap = partial(self._received, address) if on else None
+                server.cluster.bus.tap = partial(self._on_bus_message, address) if on else None
             elif server.sentinel is not None:
-                server.sentinel.tap = partial(self._sent, address, server.sentinel) if on else None
+                server.sentinel.tap = (
+                    partial(self._on_sentinel_command, address, server.sentinel) if on else None
+                )
 
     def take(self) -> list[Flight]:
-        """The messages since the last call."""
+        """Return the messages since the last call, and clear them."""
         flights = [*self._gossip, *self._others]
         self._gossip.clear()
         self._others.clear()
@@ -58,10 +60,12 @@ class Taps:
     def _add(self, flight: Flight) -> None:
         (self._gossip if flight.kind == _GOSSIP else self._others).append(flight)
 
-    def _received(self, receiver: str, header: Header) -> None:
+    def _on_bus_message(self, receiver: str, header: Header) -> None:
         self._add(Flight(header.sender, receiver, _KINDS.get(header.type, _GOSSIP)))
 
-    def _sent(self, sender: str, sentinel: SentinelDriver, link_id: int, argv: tuple[bytes, ...]) -> None:
+    def _on_sentinel_command(
+        self, sender: str, sentinel: SentinelDriver, link_id: int, argv: tuple[bytes, ...]
+    ) -> None:
         if link_id in sentinel.core.state.connections:
             to = sentinel.core.state.connections[link_id][1].instance.address
             # SENTINEL is-master-down-by-addr asks for an opinion, or with a run id for a vote.

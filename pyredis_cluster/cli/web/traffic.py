@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Final
 
 from pyredis_cluster.cli.client.replies import Kind
-from pyredis_cluster.cli.web.client import Client
+from pyredis_cluster.cli.web.client import NodeClient
 from pyredis_cluster.diagnosis.survey import Survey
 from pyredis_cluster.protocol.slots import key_slot
 
@@ -27,7 +27,9 @@ class Traffic:
     `survey` returns the latest survey, and `on_loss` is called with the number of writes found to be lost.
     """
 
-    def __init__(self, client: Client, survey: Callable[[], Survey], on_loss: Callable[[int], None]) -> None:
+    def __init__(
+        self, client: NodeClient, survey: Callable[[], Survey], on_loss: Callable[[int], None]
+    ) -> None:
         self._client = client
         self._survey = survey
         self._on_loss = on_loss
@@ -51,7 +53,7 @@ class Traffic:
             self._client.close()
 
     def forget(self) -> None:
-        """Stop, and start from zero next time: the keys are being deleted on purpose."""
+        """Stop writing and clear the counts, so that a deliberate reset does not count as lost writes."""
         self.switch(on=False)
         self._acknowledged.clear()
         self._routes.clear()
@@ -64,7 +66,7 @@ class Traffic:
 
     async def _write(self, key: bytes) -> None:
         # Like a real client, keep to a node until it fails or redirects. That is how writes get lost.
-        address = self._routes.pop(key, None) or self._primary_for(key)
+        address = self._routes.pop(key, None) or self._find_primary(key)
         hops, reply = await self._client.follow(address, [b"INCR", key])
         if reply.kind is not Kind.INTEGER:
             self.counts["failed"] += 1
@@ -78,10 +80,12 @@ class Traffic:
             self.counts["lost"] += lost
             self._on_loss(lost)
 
-    def _primary_for(self, key: bytes) -> str:
+    def _find_primary(self, key: bytes) -> str:
         survey = self._survey()
         beliefs = survey.viewer.beliefs.values() if survey.viewer is not None else ()
         for each in beliefs:
-            if each.slots >> key_slot(key) & 1 if survey.is_cluster else each.role == "primary":
+            owns_slot = each.slots >> key_slot(key) & 1
+            serves_key = owns_slot if survey.is_cluster else each.role == "primary"
+            if serves_key:
                 return survey.name(each)
         return ""

@@ -103,7 +103,7 @@ async def test_a_slow_later_step_of_an_expiry_cycle_is_a_latency_event():
         await until(lambda: b"expire-cycle" in state.latency.events)
 
 
-async def test_a_scan_goes_on_after_the_first_random_pick():
+async def test_scan_continues_after_the_first_random_key_is_picked():
     async with serving() as server:
         db = filled(server)
         cursor, found = db.scan(0, 100)

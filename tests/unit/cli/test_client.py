@@ -12,7 +12,7 @@ from pyredis_cluster import Cluster, Server
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.cli.client.arguments import run_client
 from pyredis_cluster.cli.client.history import has_secret
-from pyredis_cluster.cli.client.manual import own_manual
+from pyredis_cluster.cli.client.manual import build_own_manual
 from pyredis_cluster.cli.client.replies import Kind, Reply, read_reply
 from pyredis_cluster.cli.node_lookup import find_node
 from pyredis_cluster.printable import printable
@@ -32,21 +32,21 @@ def cli(capsys, monkeypatch):
     return run
 
 
-def test_a_command_is_redirected(redis_cluster, cli):
+def test_redirection_is_followed_only_with_option_c(redis_cluster, cli):
     first, _, last = redis_cluster.primaries
     assert cli("-p", first.port, "-c", "set", "foo", "Grüße") == (0, "OK\n", "")
     assert cli("-p", last.port, "get", "foo") == (0, "Grüße\n", "")
     assert cli("-p", first.port, "-e", "get", "foo") == (1, "", f"MOVED 12182 127.0.0.1:{last.port}\n")
 
 
-def test_endless_redirections_end(redis_cluster, cli):
+def test_redirection_loop_stops_with_the_last_moved_error(redis_cluster, cli):
     first, _, last = redis_cluster.primaries
     last.client().execute_command("CLUSTER", "SETSLOT", 12182, "MIGRATING", first.node_id)
     code, _, error = cli("-p", first.port, "-c", "-e", "get", "foo")
     assert (code, error) == (1, f"MOVED 12182 127.0.0.1:{last.port}\n")
 
 
-def test_lines_keep_their_database_over_a_new_connection(redis_server, cli):
+def test_selected_database_is_kept_after_connect(redis_server, cli):
     lines = b"select 2\nset a 1\nconnect 127.0.0.1 %d\nget a\nconnect here there\n" % redis_server.port
     assert cli("-p", redis_server.port, stdin=lines) == (0, "OK\nOK\n1\n", "Invalid port: there\n")
 
@@ -61,7 +61,7 @@ def test_the_password_of_the_url_comes_before_that_of_the_environment(cli, monke
 
 
 @pytest.mark.slow
-def test_tls(cli):
+def test_tls_connects_only_with_a_trusted_certificate(cli):
     pytest.importorskip("trustme")
     with Server(tls=True) as server:
         files = server.certificates
@@ -74,7 +74,7 @@ def test_tls(cli):
 
 
 @pytest.mark.slow
-def test_cluster_commands_get_the_login(cli):
+def test_cluster_commands_use_the_given_password(cli):
     with Cluster(replicas_per_primary=0, config={"requirepass": "secret"}) as cluster:
         code, shown, _ = cli("-p", 1, "-a", "secret", "--cluster", "check", cluster.primaries[0].address)
     assert code == 0
@@ -103,14 +103,14 @@ def test_a_password_in_a_url_is_taken_as_it_is_and_never_printed(cli):
 @pytest.mark.parametrize(
     ("words", "database"), [("-n 1 -u URL/0", 0), ("-n 1 -u URL/0 -n 2", 2), ("-n 1 -u URL", 1)]
 )
-def test_the_later_option_wins(redis_server, cli, words, database):
+def test_later_option_overrides_an_earlier_one(redis_server, cli, words, database):
     words = words.replace("URL", f"redis://127.0.0.1:{redis_server.port}").split()
     assert f" db={database} " in cli(*words, "client", "info")[1]
     assert cli(*words, "--csv", "--raw", "echo", "a")[1] == "a\n"
 
 
 @pytest.mark.parametrize(("option", "first"), [("-4", "127.0.0.1"), ("-6", "::1")])
-def test_the_preferred_family_is_tried_first(cli, monkeypatch, option, first):
+def test_preferred_address_family_is_tried_first(cli, monkeypatch, option, first):
     def refuse(address, limit_s):
         tried.append((address[0], limit_s))
         raise ConnectionRefusedError
@@ -125,7 +125,7 @@ def test_the_preferred_family_is_tried_first(cli, monkeypatch, option, first):
 @pytest.mark.slow
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="needs a device that is always full")
 @pytest.mark.parametrize("words", ["cli -p PORT echo a", "--version", "status --help"])
-def test_output_that_cannot_be_written_is_one_line(redis_server, words):
+def test_write_error_on_stdout_is_reported_in_one_line(redis_server, words):
     argv = [sys.executable, "-m", "pyredis_cluster", *words.replace("PORT", str(redis_server.port)).split()]
     with open("/dev/full", "wb") as full:
         done = subprocess.run(argv, stdout=full, stderr=subprocess.PIPE, text=True, check=False)
@@ -143,13 +143,13 @@ def test_cluster_is_an_ordinary_argument_after_the_command(redis_server, cli):
 
 
 @pytest.mark.parametrize("value", [b"", b"-a comment\n", b"--help", bytes(range(256))], ids=len)
-def test_a_call_reads_its_last_argument(redis_cluster, cli, value):
+def test_cluster_call_reads_its_last_argument_from_stdin(redis_cluster, cli, value):
     words = "--cluster", "call", redis_cluster.primaries[0].address, "set", "k", "-c", "-p", 1
     assert cli(*words, "-x", stdin=value)[0] == 0
     assert redis_cluster.client().get("k") == value
 
 
-def test_a_call_can_have_arguments_that_look_like_options(redis_cluster, cli):
+def test_cluster_call_accepts_arguments_that_look_like_options(redis_cluster, cli):
     assert cli("--cluster", "call", redis_cluster.primaries[0].address, "rpush", "k", -2, "--", "-c")[0] == 0
     assert redis_cluster.client().lrange("k", 0, -1) == [b"-2", b"-c"]
 
@@ -166,12 +166,12 @@ def test_cluster_commands_get_the_connection_timeout(cli, monkeypatch):
     assert limits == [0.25]
 
 
-def test_shutdown_gets_no_reply(cli):
+def test_shutdown_succeeds_without_a_reply(cli):
     with Server() as server:
         assert cli("-p", server.port, "shutdown", "nosave") == (0, "", "")
 
 
-def test_a_pipe_without_replies_ends(redis_server, cli):
+def test_pipe_mode_times_out_without_replies(redis_server, cli):
     code, shown, error = cli("-p", redis_server.port, "--pipe", "--pipe-timeout", 0.01, stdin=b"blpop a 0")
     assert (code, error) == (1, "No replies for 0.01 seconds: exiting.\n")
     assert shown.endswith("errors: 1, replies: 0\n")
@@ -196,14 +196,14 @@ def test_a_pipe_without_replies_ends(redis_server, cli):
         ("--scan get a", "take no command"),
     ],
 )
-def test_bad_options_are_named(cli, words, cause):
+def test_invalid_option_exits_with_2_and_names_the_cause(cli, words, cause):
     code, shown, error = cli(*words.split())
     assert (code, shown) == (2, "")
     assert cause in error
 
 
 @pytest.mark.slow
-def test_the_program_follows_a_subscription_and_keeps_bytes(redis_server):
+def test_subscribe_prints_messages_byte_for_byte(redis_server):
     argv = [*PYREDIS_CLI, "-p", str(redis_server.port), "subscribe", "news"]
     with subprocess.Popen(argv, stdout=subprocess.PIPE) as process:
         try:
@@ -215,14 +215,14 @@ def test_the_program_follows_a_subscription_and_keeps_bytes(redis_server):
 
 
 @pytest.mark.slow
-def test_a_server_without_command_docs_gets_our_manual(cli):
+def test_help_uses_the_built_in_manual_if_the_server_lacks_command_docs(cli):
     with Server(redis_version="6.2") as server:
         assert "  GETRANGE key start end\n  summary: " in cli("-p", server.port, "help", "getrange")[1]
 
 
 @pytest.mark.slow
-def test_hints_and_next_words():
-    manual = own_manual()
+def test_manual_gives_hints_and_completions_for_a_partial_command():
+    manual = build_own_manual()
     hints = {
         "get": "key",
         "get k": "",
@@ -253,20 +253,20 @@ def test_hints_and_next_words():
         "sentinel config set sentinel-pass secret",
     ],
 )
-def test_lines_with_passwords(line):
+def test_has_secret_detects_lines_with_passwords(line):
     assert has_secret(line)
 
 
 @pytest.mark.parametrize("line", ["get auth", "authors", "hello 3", "config get requirepass", "acl list"])
-def test_lines_without_passwords(line):
+def test_has_secret_ignores_lines_without_passwords(line):
     assert not has_secret(line)
 
 
-def test_attributes_are_dropped():
+def test_read_reply_drops_resp3_attributes():
     assert read_reply(io.BytesIO(b"|1\r\n+a\r\n:1\r\n(12\r\n")) == Reply(Kind.BIG_NUMBER, b"12")
 
 
 @pytest.mark.parametrize("data", [b"HTTP/1.1 400\r\n", b"$x\r\n", b"*-2\r\n", b"*1\r\n" * 300])
-def test_nonsense_is_refused(data):
+def test_read_reply_rejects_malformed_data(data):
     with pytest.raises(BadReplyError):
         read_reply(io.BytesIO(data))

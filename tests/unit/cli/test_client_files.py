@@ -60,7 +60,7 @@ def test_a_broken_download_keeps_the_old_file(port, dump, capsys):
     assert files_beside(dump) == {dump.name: b"old"}
 
 
-def test_a_folder_is_not_replaced(port, dump, capsys):
+def test_download_to_a_directory_fails_and_changes_nothing(port, dump, capsys):
     assert download(port, dump.parent) == 1
     assert "Error opening" in capsys.readouterr().err
     assert files_beside(dump) == {dump.name: b"old"}

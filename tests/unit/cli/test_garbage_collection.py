@@ -64,7 +64,7 @@ def test_objects_are_exempted_after_a_long_full_collection(
     assert _collect(collector, monkeypatch, generation=2, ms=9) == ["freeze"]
 
 
-def test_all_objects_are_looked_at_when_many_exempted_clients_stay_in_memory(
+def test_full_collection_runs_when_many_exempted_clients_stay_in_memory(
     collector: FakeCollector, loop: asyncio.AbstractEventLoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     in_memory = [FakeConnection() for _ in range(10_000)]
@@ -83,7 +83,7 @@ def test_all_objects_are_looked_at_when_many_exempted_clients_stay_in_memory(
     assert collector.calls == ["freeze", "unfreeze", "collect"]
 
 
-def test_it_ends_with_the_event_loop(
+def test_gc_callback_is_removed_when_the_event_loop_closes(
     collector: FakeCollector, loop: asyncio.AbstractEventLoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     garbage_collection.ShortCollections(loop, []).begin()

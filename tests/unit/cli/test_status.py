@@ -21,7 +21,9 @@ from tests.support.ports import free_port, release_port
 
 
 @pytest.mark.slow
-def test_a_cluster(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_status_shows_a_cluster_and_exits_with_1_for_an_open_slot(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("COLUMNS", "120")
     with Cluster(primaries=2, replicas_per_primary=0) as cluster:
         host, port = cluster.addresses[0]
@@ -40,7 +42,7 @@ def test_a_cluster(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.Monke
 
 
 @pytest.mark.slow
-def test_a_url_with_tls_takes_certificates() -> None:
+def test_status_accepts_certificate_options_with_a_rediss_url() -> None:
     pytest.importorskip("trustme")
     with Cluster(primaries=1, replicas_per_primary=0, tls=True) as cluster:
         files, url = cluster.nodes[0].certificates, cluster.nodes[0].url
@@ -50,7 +52,7 @@ def test_a_url_with_tls_takes_certificates() -> None:
         assert run_subcommand(["status", *map(str, options), url]) == 0
 
 
-def test_a_pipe_that_takes_only_cp1252(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_status_draws_in_ascii_on_a_cp1252_pipe(monkeypatch: pytest.MonkeyPatch) -> None:
     """That is what a program gets on Windows."""
     pipe = io.BytesIO()
     monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(pipe, "cp1252", write_through=True))
@@ -62,7 +64,7 @@ def test_a_pipe_that_takes_only_cp1252(monkeypatch: pytest.MonkeyPatch) -> None:
     assert b"\\u65e5" in pipe.getvalue()
 
 
-def test_nobody_there(capsys: pytest.CaptureFixture[str]) -> None:
+def test_status_reports_a_refused_connection(capsys: pytest.CaptureFixture[str]) -> None:
     port = free_port()
     try:
         assert run_subcommand(["status", f"127.0.0.1:{port}", "--json"]) == 1
@@ -73,7 +75,7 @@ def test_nobody_there(capsys: pytest.CaptureFixture[str]) -> None:
     assert json.loads(captured.out) == {"ok": False, "error": captured.err.strip()}
 
 
-def test_watching_when_all_nodes_end(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_shows_the_last_known_state_when_all_nodes_stop(monkeypatch: pytest.MonkeyPatch) -> None:
     """The last known state stays visible, marked as old and without colours."""
     screen = Console(
         file=io.StringIO(), force_terminal=True, width=100, height=40, _environ={"TERM": "xterm"}
@@ -86,7 +88,7 @@ def test_watching_when_all_nodes_end(monkeypatch: pytest.MonkeyPatch) -> None:
             cluster.nodes[0].kill()
             return "q" if len(frames) == 2 else ""
 
-        monkeypatch.setattr(status, "_console", lambda: screen)
+        monkeypatch.setattr(status, "_new_console", lambda: screen)
         monkeypatch.setattr(status, "pressed_keys", lambda: contextlib.nullcontext(wait))
         monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
         host, port = cluster.addresses[0]
@@ -103,7 +105,7 @@ def test_watching_when_all_nodes_end(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.slow
-def test_watching_tells_the_story_and_the_reason(
+def test_watch_shows_the_timeline_and_why_the_cluster_is_down(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with Cluster(node_timeout_ms=1000) as cluster:
@@ -135,7 +137,7 @@ def test_watching_tells_the_story_and_the_reason(
         assert "DDD!!!" in down
 
 
-def test_a_missing_password(capsys: pytest.CaptureFixture[str]) -> None:
+def test_status_says_how_to_give_a_missing_password(capsys: pytest.CaptureFixture[str]) -> None:
     with Cluster(primaries=1, replicas_per_primary=0, config={"requirepass": "x"}) as cluster:
         host, port = cluster.addresses[0]
         assert run_subcommand(["status", f"{host}:{port}"]) == 1
@@ -145,7 +147,7 @@ def test_a_missing_password(capsys: pytest.CaptureFixture[str]) -> None:
         )
 
 
-def test_a_server_of_another_kind(
+def test_status_reports_a_server_that_is_not_redis(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(sys, "platform", "darwin")
@@ -167,7 +169,7 @@ def test_a_server_of_another_kind(
         assert "If the port is 5000 or 7000: macOS uses it for AirPlay" in error
 
 
-def test_errors_have_one_code(capsys: pytest.CaptureFixture[str]) -> None:
+def test_cluster_call_prints_an_error_with_its_own_code_only(capsys: pytest.CaptureFixture[str]) -> None:
     with Cluster(primaries=1, replicas_per_primary=0) as cluster:
         host, port = cluster.addresses[0]
         assert run_subcommand(["cluster", "call", f"{host}:{port}", "SET", "k", "v"]) == 0
@@ -182,7 +184,7 @@ def test_status_rejects_an_incomplete_address(capsys: pytest.CaptureFixture[str]
 
 
 @pytest.mark.skipif(os.name != "posix", reason="needs a pseudo-terminal")
-def test_keys_of_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pressed_keys_reads_a_key_and_restores_the_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     import termios
 
     outer, inner = os.openpty()
@@ -198,7 +200,7 @@ def test_keys_of_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     os.close(outer)
 
 
-def test_no_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pressed_keys_returns_no_key_without_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     near, far = socket.socketpair()
     with near, far, near.makefile() as stdin:
         monkeypatch.setattr(sys, "stdin", stdin)

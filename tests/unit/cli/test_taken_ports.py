@@ -14,7 +14,7 @@ from pyredis_cluster.cli.taken_ports import Owner, describe_taken, owner_of, tak
 from tests.support.ports import free_port, release_port
 
 
-def test_a_port_of_this_process() -> None:
+def test_listening_port_is_reported_as_taken_by_its_process() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         owner = owner_of(port)
@@ -26,7 +26,7 @@ def test_a_port_of_this_process() -> None:
             assert owner.name.startswith("python")
 
 
-def test_a_port_of_nobody() -> None:
+def test_free_port_is_not_taken_and_has_no_owner() -> None:
     port = free_port()
     try:
         assert taken("127.0.0.1", [port]) == []
@@ -35,7 +35,7 @@ def test_a_port_of_nobody() -> None:
         release_port(port)
 
 
-def test_the_mac_has_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_port_7000_on_macos_gets_the_airplay_hint(monkeypatch: pytest.MonkeyPatch) -> None:
     owners = {7000: Owner(77, "ControlCenter")}
     monkeypatch.setattr(sys, "platform", "darwin")
     monkeypatch.setattr(taken_ports, "owner_of", owners.get)
@@ -46,7 +46,7 @@ def test_the_mac_has_it(monkeypatch: pytest.MonkeyPatch) -> None:
     )
 
 
-def test_ports_that_the_system_keeps(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_denied_port_is_explained_for_each_platform(monkeypatch: pytest.MonkeyPatch) -> None:
     """Ports can be unavailable without a process: reserved ranges on Windows, low ports on POSIX."""
 
     def refuse(self: socket.socket, address: tuple[str, int]) -> None:

@@ -18,8 +18,8 @@ from pyredis_cluster import Cluster, SentinelGroup, virtual_time
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.cli.web.browser_tab import BrowserTab
-from pyredis_cluster.cli.web.console import located
-from pyredis_cluster.cli.web.page import live_page
+from pyredis_cluster.cli.web.console import locate_key
+from pyredis_cluster.cli.web.page import serve_live_page
 from pyredis_cluster.cli.web.page_state import PageState
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 from pyredis_cluster.diagnosis.story import ENTRIES_KEPT
@@ -47,14 +47,16 @@ class Page:
 
     def __init__(self, tab: Tab) -> None:
         self._tab = tab
-        self.story: dict[int, str] = {}
+        self.timeline: dict[int, str] = {}
 
     async def _next(self, field: str) -> dict[str, Any]:
         while True:
             text = await asyncio.to_thread(self._tab.receive)
             assert PASSWORD not in text
             message = json.loads(text)
-            self.story |= {each["number"]: each["text"] for each in message.get("frame", {}).get("story", ())}
+            self.timeline |= {
+                each["number"]: each["text"] for each in message.get("frame", {}).get("story", ())
+            }
             if field in message:
                 return dict(message)
 
@@ -75,12 +77,12 @@ class Page:
 
 @contextlib.asynccontextmanager
 async def opened(watched: WatchedNodes) -> AsyncIterator[Page]:
-    async with asyncio.timeout(30), live_page(watched) as web:
+    async with asyncio.timeout(30), serve_live_page(watched) as web:
         with contextlib.closing(await asyncio.to_thread(Tab, web)) as tab:
             yield Page(tab)
 
 
-def test_without_the_option_no_web_server_is_imported() -> None:
+def test_web_server_is_not_imported_without_option_web() -> None:
     modules = "pyredis_cluster.cli.commands, pyredis_cluster.cli.status, pyredis_cluster.cli.up.run"
     program = f"import sys, {modules}, pyredis_cluster.cli.up.nodes.local; print(*sys.modules)"
     loaded = subprocess.run(
@@ -130,8 +132,8 @@ async def test_the_console_hides_passwords_and_names_its_limits() -> None:
         (b"{{\xff}}", ["{", "{\\xff", "}}"]),
     ],
 )
-def test_the_marked_part_of_a_key_is_the_hashed_one(key: bytes, parts: list[str]) -> None:
-    assert located(key)["parts"] == parts
+def test_console_highlights_the_hashed_part_of_a_key(key: bytes, parts: list[str]) -> None:
+    assert locate_key(key)["parts"] == parts
 
 
 async def test_bad_requests_are_refused_with_their_cause() -> None:
@@ -166,7 +168,7 @@ async def test_bad_requests_are_refused_with_their_cause() -> None:
             assert (await page.ask("console", node="127.0.0.1:1", line="PING")).startswith("There is no node")
 
 
-async def test_a_replica_is_added_promoted_and_its_old_primary_removed() -> None:
+async def test_page_adds_and_promotes_a_replica_and_removes_the_old_primary() -> None:
     async with (
         Cluster(replicas_per_primary=0, node_timeout_ms=1000, config=CONFIG) as cluster,
         opened(watched_nodes_of(cluster)) as page,
@@ -179,10 +181,10 @@ async def test_a_replica_is_added_promoted_and_its_old_primary_removed() -> None
         assert await page.ask("act", action="failover", node=new) is None
         await cluster.wait_ready()
         assert await page.ask("act", action="remove", node=old) is None
-        frame = await page.frame(lambda _: f"{old} leaves the cluster." in page.story.values())
+        frame = await page.frame(lambda _: f"{old} leaves the cluster." in page.timeline.values())
         del numbers[old]
         assert {node["name"]: node["number"] for node in frame["nodes"]} == {**numbers, new: 3}
-        assert not any("moved" in text for text in page.story.values())
+        assert not any("moved" in text for text in page.timeline.values())
 
 
 async def test_a_node_of_another_process_is_polled_and_can_be_forgotten() -> None:
@@ -204,7 +206,7 @@ async def test_a_node_of_another_process_is_polled_and_can_be_forgotten() -> Non
             await page.frame(lambda frame: not states(frame))
 
 
-async def test_the_clock_stops_and_runs_faster() -> None:
+async def test_page_can_stop_slow_down_and_speed_up_the_clock() -> None:
     async with Cluster(primaries=1, config=CONFIG) as cluster, opened(watched_nodes_of(cluster)) as page:
 
         async def passed_s(speed: float) -> float:
@@ -231,7 +233,7 @@ async def test_faults_are_not_sent_to_sentinels() -> None:
         assert not sentinel.is_up
 
 
-async def test_a_polled_group_is_read_only() -> None:
+async def test_page_of_a_polled_sentinel_group_is_read_only() -> None:
     async with SentinelGroup(replicas=1, config={"requirepass": PASSWORD}) as group:
         startup_address = Address(group.sentinels[0].host, group.sentinels[0].port, 0)
         watched = WatchedNodes(
@@ -277,5 +279,5 @@ async def test_memory_is_bounded_even_for_a_page_that_reads_nothing() -> None:
                     state.look(is_watched=True)
                     tab.draw()
             sizes.append(size_of(tab, without=state.watched))
-        assert len(state.story.entries) == ENTRIES_KEPT
+        assert len(state.timeline.entries) == ENTRIES_KEPT
         assert 50_000 < sizes[2] < 1.05 * sizes[0]

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from pyredis_cluster.cli.web.event_stream import Channel
-from pyredis_cluster.cli.web.server import serving
+from pyredis_cluster.cli.web.server import serve_site
 from tests.support.page_client import Tab
 
 
@@ -55,7 +55,7 @@ class Site:
 @pytest.fixture
 async def site() -> AsyncIterator[Site]:
     site = Site()
-    async with serving(site.attend) as site.web:
+    async with serve_site(site.attend) as site.web:
         with contextlib.closing(await asyncio.to_thread(Tab, site.web)) as site.tab:
             yield site
 
@@ -96,7 +96,7 @@ async def test_requests_of_another_origin_or_for_another_host_are_refused(site: 
     await site.assert_nothing_was_delivered()
 
 
-async def test_bad_requests_are_refused_and_the_tab_goes_on(site: Site) -> None:
+async def test_bad_requests_are_refused_without_closing_the_tab(site: Site) -> None:
     _, host, home, _, _ = urlsplit(site.web)
     assert await site.send(b"*1\r\n$4\r\nPING\r\n\r\n") == 400
     assert await site.status("HEAD", home) == 404
@@ -107,7 +107,7 @@ async def test_bad_requests_are_refused_and_the_tab_goes_on(site: Site) -> None:
     await site.assert_nothing_was_delivered()
 
 
-async def test_few_messages_wait_for_a_busy_tab(site: Site) -> None:
+async def test_busy_tab_answers_429_when_its_queue_is_full(site: Site) -> None:
     assert [await site.post("ask", "stall") for _ in range(34)] == [202] * 33 + [429]
 
 

@@ -8,7 +8,7 @@ import click
 import pytest
 
 from pyredis_cluster.cli import commands
-from pyredis_cluster.cli.run.tool_options import chosen_tool, tool_options
+from pyredis_cluster.cli.run.tool_options import choose_tool, tool_options
 from pyredis_cluster.finders import options
 from pyredis_cluster.finders.options import FrontEnd, Group, Option, OptionValues
 from pyredis_cluster.testing.finding.choices import option_values
@@ -64,7 +64,7 @@ def parse_run(line):
 @pytest.mark.parametrize("line", ACCEPTED)
 def test_both_front_ends_accept(configure_pytest, line):
     arguments = parse_run(line).params
-    chosen_tool(arguments)
+    choose_tool(arguments)
     in_run = OptionValues(FrontEnd.RUN, arguments)
     in_pytest = option_values(configure_pytest(line))
     for option in options.OPTIONS:
@@ -77,7 +77,7 @@ def test_both_front_ends_accept(configure_pytest, line):
 @pytest.mark.parametrize("line", REFUSED)
 def test_both_front_ends_refuse(configure_pytest, line):
     with pytest.raises(click.UsageError, match=REFUSED[line]):
-        chosen_tool(parse_run(line).params)
+        choose_tool(parse_run(line).params)
     with pytest.raises(pytest.UsageError, match=for_pytest(REFUSED[line])):
         configure_pytest(line)
 
@@ -86,7 +86,7 @@ def test_both_front_ends_refuse(configure_pytest, line):
 def test_an_empty_value_overrides_addopts_but_never_turns_run_off(configure_pytest, option):
     assert not option_values(configure_pytest(f"--{option.name}=")).is_set(option)
     with pytest.raises(click.UsageError, match="must not be empty"):
-        chosen_tool(parse_run(f"--{option.name}=").params)
+        choose_tool(parse_run(f"--{option.name}=").params)
 
 
 @pytest.fixture(params=[True, False], ids=["replayed", "not replayed"])
@@ -128,15 +128,15 @@ def test_a_new_option_needs_one_declaration(configure_pytest, depth):
 )
 def test_verbose_takes_nothing_from_the_command_or_from_values(line, is_verbose, directives):
     context = parse_run(f"--find-bugs {line}")
-    assert chosen_tool(context.params).__self__.is_verbose is is_verbose
+    assert choose_tool(context.params).__self__.is_verbose is is_verbose
     assert context.args == directives.split()
     assert context.params["command"] == ["pytest", "-v"]
 
 
 def test_verbose_is_never_silently_ignored(capsys):
     with pytest.raises(click.UsageError, match="--verbose needs --find-bugs"):
-        chosen_tool(parse_run("--faults -v").params)
-    chosen_tool(parse_run("--fault-at=kill:get:1 -v").params)
+        choose_tool(parse_run("--faults -v").params)
+    choose_tool(parse_run("--fault-at=kill:get:1 -v").params)
     assert "--verbose has no effect in a replay" in capsys.readouterr().err
 
 

@@ -128,7 +128,7 @@ def test_similar_reasons_do_not_hide_a_rare_one(results):
 
 
 def test_run_prints_progress_now_and_then(monkeypatch, capsys):
-    with runner._progress(5) as advance:
+    with runner._show_progress(5) as advance:
         advance()
         monkeypatch.setattr(progress_lines, "_INTERVAL_S", 0)
         advance()

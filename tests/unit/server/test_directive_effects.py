@@ -377,15 +377,15 @@ async def test_how_signals_end_the_server(name: str) -> None:
 @effect_of("syslog-enabled", "syslog-ident", "syslog-facility")
 def test_system_log(monkeypatch: pytest.MonkeyPatch) -> None:
     system = pytest.importorskip("syslog")
-    from pyredis_cluster.cli.redis_server import _enter
+    from pyredis_cluster.cli.redis_server import _prepare_process
 
     opened: list[tuple[str, int]] = []
     monkeypatch.setattr(system, "openlog", lambda ident, _, facility: opened.append((ident, facility)))
     log = SimpleNamespace(notice=str, warning=str, debug=str, system_logger=None)
-    _enter(make_config(7000), log)  # type: ignore[arg-type]
+    _prepare_process(make_config(7000), log)  # type: ignore[arg-type]
     assert log.system_logger is None
     options = {"syslog_enabled": True, "syslog_ident": "mine", "syslog_facility": "local3"}
-    _enter(make_config(7000, **options), log)  # type: ignore[arg-type]
+    _prepare_process(make_config(7000, **options), log)  # type: ignore[arg-type]
     assert log.system_logger is not None
     assert opened == [("mine", system.LOG_LOCAL3)]
 

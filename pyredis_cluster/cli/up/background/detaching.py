@@ -13,10 +13,17 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from pyredis_cluster.cli.exit_codes import NOT_READY
-from pyredis_cluster.cli.up.background.home import HOME_VARIABLE, POLL_S, Choice, Detached, Home, all_detached
+from pyredis_cluster.cli.up.background.home import (
+    HOME_VARIABLE,
+    POLL_S,
+    ClusterSelector,
+    DetachedCluster,
+    Home,
+    list_detached_clusters,
+)
 from pyredis_cluster.cli.up.nodes.launch import start_background_process
 from pyredis_cluster.cli.up.private_file import write_privately
-from pyredis_cluster.cli.up.report import complain, is_watched
+from pyredis_cluster.cli.up.report import complain, is_stderr_a_terminal
 from pyredis_cluster.cli.up.shape import UpError
 
 _ANSWER_S: Final = 30.0
@@ -28,7 +35,7 @@ _MAY_BE_LOST: Final = "Changes since its last save may be lost."
 
 
 @contextlib.contextmanager
-def explaining() -> Iterator[None]:
+def explain_os_errors() -> Iterator[None]:
     """Turn an OSError into an UpError that says how to choose another place for the files."""
     try:
         yield
@@ -42,49 +49,55 @@ def explaining() -> Iterator[None]:
         ) from None
 
 
-@explaining()
+@explain_os_errors()
 def detach(words: Sequence[str], options: str, name: str, *, as_json: bool, files: Sequence[str] = ()) -> int:
-    """Start the cluster unless it runs, and print how to reach it. Returns the exit code.
+    """Start the cluster unless it runs, and print how to reach it. Return the exit code.
 
-    `words` are the arguments of `up` for the cluster's own process. `options` is a text that is the same for
-    the same options. `files` are those that the cluster loads. Raises UpError.
+    `words` are the arguments of `up` for the background process. `options` is a canonical text of the
+    options, by which a running cluster is compared. `files` are those of --load. Raises UpError.
     """
-    home = Home.of(name)
+    home = Home.for_name(name)
     digest = hashlib.sha256(options.encode()).hexdigest()
-    with home.turn():
+    with home.exclusive_access():
         if not home.is_occupied():
             home.clear()
             write_privately(str(home.options), digest)
-            cluster = _start(home, words, files, shows_progress=not as_json or is_watched())
+            cluster = _start_and_wait(
+                home, words, files, shows_progress=not as_json or is_stderr_a_terminal()
+            )
         elif (found := home.find()) is None:
             raise UpError(f"The cluster is starting or stopping. Its output is in {home.log}.")
         elif home.options.read_text() != digest:
             raise UpError(
-                f"{_sentence(found)} is already running with other options. `{down_command(name)}` ends it."
-                " To run both, give each its own --name."
+                f"{_cluster_title(found)} is already running with other options."
+                f" `{down_command(name)}` ends it. To run both, give each its own --name."
             )
         else:
             cluster = found
-            complain(f"{_sentence(cluster)} is already running.")
-            if "load" in cluster.told:
+            complain(f"{_cluster_title(cluster)} is already running.")
+            if "load" in cluster.details:
                 complain("Its data was not loaded again.")
     text = cluster.json_line if as_json else cluster.table
     sys.stdout.write(f"{text}\n")  # One write succeeds even if the reader leaves after the first line.
-    return 0 if cluster.told.get("ready", True) else NOT_READY
+    return 0 if cluster.details.get("ready", True) else NOT_READY
 
 
-def _start(home: Home, words: Sequence[str], files: Sequence[str], *, shows_progress: bool) -> Detached:
+def _start_and_wait(
+    home: Home, words: Sequence[str], files: Sequence[str], *, shows_progress: bool
+) -> DetachedCluster:
     """Start the process of the cluster, and wait until that is ready. Raises UpError with its output."""
     home.log.unlink(missing_ok=True)
     with home.log.open("ab") as log:
         process = start_background_process(
-            "pyredis_cluster", words, stdout=log, stderr=subprocess.STDOUT, **_inputs_for(files)
+            "pyredis_cluster", words, stdout=log, stderr=subprocess.STDOUT, **_popen_input_arguments(files)
         )
-    output = _Output(home)
+    output = _ClusterOutput(home)
     try:
         while (cluster := home.find()) is None:
             if process.poll() is not None:
-                raise UpError(output.rest() or f"The cluster has ended with exit code {process.returncode}.")
+                raise UpError(
+                    output.other_lines() or f"The cluster has ended with exit code {process.returncode}."
+                )
             if shows_progress:
                 output.show_progress()
             time.sleep(POLL_S)
@@ -95,8 +108,8 @@ def _start(home: Home, words: Sequence[str], files: Sequence[str], *, shows_prog
     return cluster
 
 
-def _inputs_for(files: Sequence[str]) -> dict[str, Any]:
-    """The arguments of `Popen` that pass on the pipes among `files`, such as those of a shell's `<(...)`."""
+def _popen_input_arguments(files: Sequence[str]) -> dict[str, Any]:
+    """Return the `Popen` arguments that pass on the pipes among `files`, such as a shell's `<(...)`."""
     descriptors = {int(found[1]) for path in files if (found := _DESCRIPTOR.fullmatch(path))}
     reads_stdin = 0 in descriptors or "-" in files or "/dev/stdin" in files
     return {
@@ -105,38 +118,38 @@ def _inputs_for(files: Sequence[str]) -> dict[str, Any]:
     }
 
 
-@explaining()
-def down(choice: Choice) -> int:
-    """End a detached cluster, and wait until its ports are free. Returns the exit code.
+@explain_os_errors()
+def down(selector: ClusterSelector) -> int:
+    """Stop a detached cluster, and wait until its ports are free. Return the exit code.
 
-    Raises UpError, also if the cluster ends without having saved its data.
+    Raises UpError, also if the cluster stops without having saved its data.
     """
-    home = choice.home()
+    home = selector.home()
     if home is None:
-        complain(not_running(choice))
+        complain(not_running_message(selector))
         return 0
     home.wait_until_restored()
-    if (cluster := home.unlocked()) is not None:
+    if (cluster := home.find_without_lock()) is not None:
         home.stop.touch()
         raise UpError(
             f"The lock file of the cluster is lost, and its process (pid {cluster.pid}) does not respond. It"
             f" will stop as soon as it resumes. If it no longer exists, delete {home.path}."
         )
     if not home.is_occupied():
-        complain(not_running(choice))
+        complain(not_running_message(selector))
         if home.has_left_data_unsaved():
             complain(f"The last one did not end cleanly. {_MAY_BE_LOST}")
         return 0
-    with home.turn():
-        cluster, output = home.find(), _Output(home, len(_log(home)))
-        home.goes_on.unlink(missing_ok=True)
+    with home.exclusive_access():
+        cluster, output = home.find(), _ClusterOutput(home, len(_read_log(home)))
+        home.keeps_running.unlink(missing_ok=True)
         home.stop.touch()
         end_s = time.monotonic() + _ANSWER_S
         # A cluster that had lost its lock to this one takes it back, and publishes its own process id.
         while home.is_occupied() and (cluster is None or home.find() in (cluster, None)):
-            if home.goes_on.exists():
-                command = down_command(choice.name, choice.directory)
-                raise UpError(f"{output.rest()}\nHere `{command}` takes the place of Ctrl-C.")
+            if home.keeps_running.exists():
+                command = down_command(selector.name, selector.directory)
+                raise UpError(f"{output.other_lines()}\nHere `{command}` takes the place of Ctrl-C.")
             if time.monotonic() > end_s and home.stop.exists():
                 whose = f" (pid {cluster.pid})" if cluster is not None else ""
                 raise UpError(
@@ -146,36 +159,42 @@ def down(choice: Choice) -> int:
             time.sleep(POLL_S)
         output.show_progress()
         if home.has_left_data_unsaved():
-            raise UpError(f"{output.rest()}\nThe cluster has ended, but not cleanly. {_MAY_BE_LOST}".lstrip())
+            raise UpError(
+                f"{output.other_lines()}\nThe cluster has ended, but not cleanly. {_MAY_BE_LOST}".lstrip()
+            )
         home.clear()
-    print(output.rest() or "The cluster has ended.")
+    print(output.other_lines() or "The cluster has ended.")
     return 0
 
 
-def not_running(choice: Choice) -> str:
-    """The message that the chosen cluster does not run, with a list of those that do. Raises OSError."""
-    others = all_detached()
+def not_running_message(selector: ClusterSelector) -> str:
+    """Return the message that the chosen cluster does not run, with a list of those that do.
+
+    Raises OSError.
+    """
+    others = list_detached_clusters()
     if not others:
-        return f"No cluster {choice} is running."
-    lines = [f"  {each.name or each.started_in}: {each.told['startup_nodes'][0]}" for each in others]
-    if choice.name or choice.directory or not any(each.name for each in others):
-        return "\n".join([f"No cluster {choice} is running. These are:", *lines])
+        return f"No cluster {selector} is running."
+    lines = [f"  {each.name or each.started_in}: {each.details['startup_nodes'][0]}" for each in others]
+    if selector.name or selector.directory or not any(each.name for each in others):
+        return "\n".join([f"No cluster {selector} is running. These are:", *lines])
     headline = "No cluster without a name is running for this directory. These are running:"
     return "\n".join([headline, *lines, "Choose one with --name NAME."])
 
 
 def down_command(name: str, directory: str = "") -> str:
-    """The command line that ends the cluster with this name or --dir, or that of the current directory."""
+    """Return the command line that stops the cluster with this name or --dir."""
     if directory:
         return f"pyredis-cluster down --dir {directory}"
     return f"pyredis-cluster down {name}".rstrip()
 
 
-def _sentence(cluster: Detached) -> str:
+def _cluster_title(cluster: DetachedCluster) -> str:
+    """Return the words with which a sentence about this cluster begins."""
     return f"The cluster {cluster.name}" if cluster.name else "The cluster of this directory"
 
 
-class _Output:
+class _ClusterOutput:
     """The lines that the process of the cluster prints, from the byte `start` of its log on."""
 
     def __init__(self, home: Home, start: int = 0) -> None:
@@ -191,15 +210,15 @@ class _Output:
                 complain(line.rstrip())
         self._shown = len(complete)
 
-    def rest(self) -> str:
-        """All other lines."""
+    def other_lines(self) -> str:
+        """Return all lines except those that show progress."""
         return "\n".join([line for line in self._lines() if not line.startswith(_PROGRESS)]).strip()
 
     def _lines(self) -> list[str]:
-        return _log(self._home)[self._start :].decode(errors="replace").split("\n")
+        return _read_log(self._home)[self._start :].decode(errors="replace").split("\n")
 
 
-def _log(home: Home) -> bytes:
+def _read_log(home: Home) -> bytes:
     try:
         return home.log.read_bytes()
     except FileNotFoundError:

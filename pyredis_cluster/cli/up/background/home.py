@@ -36,7 +36,7 @@ _NAME: Final = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}", re.IGNORECASE)
 
 
 @dataclass(frozen=True, slots=True)
-class Detached:
+class DetachedCluster:
     """A detached cluster that is ready. `up` prints its `table`, or with --json its `json_line`."""
 
     name: str
@@ -46,34 +46,34 @@ class Detached:
     json_line: str
 
     @property
-    def told(self) -> dict[str, Any]:
+    def details(self) -> dict[str, Any]:
         """The fields of `json_line`."""
         return dict(json.loads(self.json_line))
 
     @property
     def directory(self) -> Path | None:
         """Its --dir, if it has one."""
-        directory = self.told.get("directory")
+        directory = self.details.get("directory")
         return None if directory is None else Path(self.started_in, directory)
 
 
 @dataclass(frozen=True, slots=True)
-class Choice:
-    """Means a detached cluster: by its name, by its --dir, or else the one of the current directory."""
+class ClusterSelector:
+    """Selects a detached cluster by name or by --dir. The default is that of the current directory."""
 
     name: str = ""
     directory: str = ""
 
     def __str__(self) -> str:
-        """The words that follow `cluster` in a message."""
+        """Return the words that follow `cluster` in a message."""
         if self.directory:
             return f"with --dir {self.directory}"
         return f"named {self.name}" if self.name else "that was started from this directory"
 
     def home(self) -> Home | None:
-        """The home of the cluster; None if no cluster has the --dir. Raises UpError and OSError."""
+        """Return the home of the cluster; None if no cluster has the --dir. Raises UpError and OSError."""
         if not self.directory:
-            return Home.of(self.name)
+            return Home.for_name(self.name)
         homes = [home for home in _all_homes() if home.has_directory(self.directory)]
         # A cluster that was killed has left its files, and another may have its directory by now.
         return max(homes, key=Home.is_occupied, default=None)
@@ -85,13 +85,13 @@ class Home:
     def __init__(self, path: Path) -> None:
         self.path = path
         self.log = path / "log"
-        """What the cluster's process prints: the story of its nodes, and errors."""
+        """The output of the cluster's process: the events of its nodes, and errors."""
         self.options = path / "options"
         """A digest of the options with which it was started."""
         self.stop = path / "stop"
-        """Asks it to end. It deletes this file when it has seen it."""
-        self.goes_on = path / "goes-on"
-        """Tells that it has not ended, because a node cannot save its data."""
+        """`down` creates this file to stop the cluster, whose process then deletes it."""
+        self.keeps_running = path / "goes-on"
+        """The process creates this file if it keeps running because a node cannot save its data."""
         self._ready = path / "ready.json"
         self._running = path / "running"
         self._held: tuple[SystemLockedFile, os.stat_result] | None = None
@@ -100,26 +100,26 @@ class Home:
         """In the cluster's own process: the files that `restore` keeps."""
 
     @classmethod
-    def of(cls, name: str) -> Home:
-        """The home of the cluster with this name, or else of the current directory's. Raises UpError."""
+    def for_name(cls, name: str) -> Home:
+        """Return the home of the named cluster, or of the current directory's cluster. Raises UpError."""
         if not name:
             directory = os.path.normcase(os.path.realpath(os.getcwd()))
-            return cls(_root() / f"of-{hashlib.sha256(os.fsencode(directory)).hexdigest()[:16]}")
+            return cls(_root_directory() / f"of-{hashlib.sha256(os.fsencode(directory)).hexdigest()[:16]}")
         if not is_valid_name(name):
             raise UpError(
                 f"{name!r} is not a valid cluster name: use up to 64 letters, digits, `.`, `_` and `-`."
             )
-        return cls(_root() / f"named-{name}")
+        return cls(_root_directory() / f"named-{name}")
 
     @contextlib.contextmanager
-    def turn(self) -> Iterator[None]:
+    def exclusive_access(self) -> Iterator[None]:
         """Wait until no other program starts or ends this cluster, and keep them out during the block."""
         self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
         with contextlib.closing(self._wait_for_lock("turn")):
             yield
 
     @contextlib.contextmanager
-    def occupied(self) -> Iterator[None]:
+    def mark_running(self) -> Iterator[None]:
         """Mark the cluster as running during the block. This is for its own process.
 
         The block calls `record_clean_end` if it has lost no data.
@@ -133,27 +133,28 @@ class Home:
             self._held[0].close()
 
     def record_clean_end(self) -> None:
-        """Delete the files of the cluster, unless another has its place. This is for its own process."""
+        """Delete the cluster's files, unless another cluster has replaced it. Call this in its process."""
         end_s = time.monotonic() + _DELETING_S
-        while self._is_own():
+        while self._holds_lock():
             self.clear()
             if not self._ready.exists() or time.monotonic() > end_s:
                 return
             time.sleep(POLL_S)
 
-    def _is_own(self) -> bool:
+    def _holds_lock(self) -> bool:
+        """Whether this process holds the lock on the present file `running`."""
         try:
             return self._held is not None and os.path.samestat(self._held[1], self._running.stat())
         except FileNotFoundError:
             return False
 
     def restore(self) -> bool:
-        """Restore the lock and the files of the cluster. This is for its own process, within `occupied`.
+        """Restore the lock and the files of the cluster. This is for its own process, within `mark_running`.
 
         Returns False if another cluster has been started in its place.
         """
         assert self._held is not None
-        if not self._is_own():
+        if not self._holds_lock():
             self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
             if (lock := self._lock("running")) is None:
                 return False
@@ -176,6 +177,7 @@ class Home:
         return lock
 
     def _lock(self, name: str) -> SystemLockedFile | None:
+        """Lock a file of this directory. Return None if another process holds the lock."""
         try:
             return SystemLockedFile(str(self.path / name), lambda function: function())
         except BlockingIOError:
@@ -192,39 +194,40 @@ class Home:
 
     def clear(self) -> None:
         """Delete the files that only make sense while the cluster runs."""
-        for path in (self._ready, self.options, self.stop, self.goes_on):
+        for path in (self._ready, self.options, self.stop, self.keeps_running):
             with contextlib.suppress(OSError):  # Windows refuses while another program reads the file.
                 path.unlink()
 
-    def publish(self, cluster: Detached) -> None:
+    def publish(self, cluster: DetachedCluster) -> None:
         """Tell other programs that the cluster is ready."""
         text = json.dumps(asdict(cluster))
         self._contents[self._ready] = text.encode()
         write_privately(str(self._ready), text)
 
-    def find(self) -> Detached | None:
-        """The cluster, if it runs and has become ready."""
-        return self._published() if self.is_occupied() else None
+    def find(self) -> DetachedCluster | None:
+        """Return the cluster, if it runs and has become ready."""
+        return self._read_ready_file() if self.is_occupied() else None
 
     def has_left_data_unsaved(self) -> bool:
-        """Whether the last cluster had a directory for its data, and has ended, but not cleanly."""
-        cluster = None if self.is_occupied() else self._published()
-        return cluster is not None and cluster.told.get("directory") is not None
+        """Whether the last cluster had a --dir and did not stop cleanly."""
+        cluster = None if self.is_occupied() else self._read_ready_file()
+        return cluster is not None and cluster.details.get("directory") is not None
 
     def has_directory(self, directory: str) -> bool:
         """Whether this is the --dir of the cluster, which runs or has not ended cleanly."""
-        cluster = self._published()
+        cluster = self._read_ready_file()
         if cluster is None or cluster.directory is None:
             return False
         return cluster.directory.resolve() == Path(directory).resolve()
 
-    def unlocked(self) -> Detached | None:
-        """The cluster, if its lock file was deleted, so that nobody can tell whether it still runs."""
-        return None if self._running.exists() else self._published()
+    def find_without_lock(self) -> DetachedCluster | None:
+        """Return the cluster if its lock file was deleted. It is unknown whether it still runs."""
+        return None if self._running.exists() else self._read_ready_file()
 
-    def _published(self) -> Detached | None:
+    def _read_ready_file(self) -> DetachedCluster | None:
+        """Return the cluster that `ready.json` describes, or None if the file is missing or damaged."""
         try:
-            return Detached(**json.loads(self._ready.read_bytes()))
+            return DetachedCluster(**json.loads(self._ready.read_bytes()))
         except (FileNotFoundError, ValueError, TypeError):
             return None
 
@@ -234,16 +237,16 @@ def is_valid_name(name: str) -> bool:
     return _NAME.fullmatch(name) is not None
 
 
-def all_detached() -> list[Detached]:
-    """All detached clusters of this user. Raises OSError."""
+def list_detached_clusters() -> list[DetachedCluster]:
+    """Return all running detached clusters of this user. Raises OSError."""
     return [found for home in _all_homes() if (found := home.find())]
 
 
 def _all_homes() -> list[Home]:
-    return [Home(path) for path in sorted(_root().glob("*")) if path.is_dir()]
+    return [Home(path) for path in sorted(_root_directory().glob("*")) if path.is_dir()]
 
 
-def _root() -> Path:
+def _root_directory() -> Path:
     return Path(
         os.environ.get(HOME_VARIABLE) or click.get_app_dir("pyredis-cluster", roaming=False)
     ).absolute()

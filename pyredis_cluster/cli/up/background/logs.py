@@ -6,8 +6,8 @@ import os
 import time
 from pathlib import Path
 
-from pyredis_cluster.cli.up.background.detaching import explaining, not_running
-from pyredis_cluster.cli.up.background.home import POLL_S, Choice
+from pyredis_cluster.cli.up.background.detaching import explain_os_errors, not_running_message
+from pyredis_cluster.cli.up.background.home import POLL_S, ClusterSelector
 from pyredis_cluster.cli.up.options import LOG_FILE
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.shape import UpError
@@ -18,17 +18,17 @@ _NOTHING_LOGGED = (
 )
 
 
-def show_logs(choice: Choice, *, follow: bool) -> None:
+def show_logs(selector: ClusterSelector, *, follow: bool) -> None:
     """Print the logs so far, and with `follow` all further lines until the cluster ends. Raises UpError."""
-    with explaining():
-        home = choice.home()
+    with explain_os_errors():
+        home = selector.home()
         if home is None or not (home.log.exists() or home.is_occupied()):
-            raise UpError(not_running(choice))
+            raise UpError(not_running_message(selector))
     directory = None
     logs = _Logs()
     is_first_pass = True
     while True:
-        with explaining():
+        with explain_os_errors():
             is_running = home.is_occupied()  # Asked first, so that the last lines are not missed.
             if (cluster := home.find()) is not None:
                 directory = cluster.directory
@@ -43,7 +43,7 @@ def show_logs(choice: Choice, *, follow: bool) -> None:
         is_first_pass = False
         time.sleep(2 * POLL_S)
     if not is_running:
-        complain(f"The cluster {choice} has ended.")
+        complain(f"The cluster {selector} has ended.")
 
 
 class _Logs:

@@ -6,21 +6,21 @@ import contextlib
 from collections.abc import Iterable, Sequence
 from urllib.parse import urlsplit
 
-from pyredis_cluster.cli.taken_ports import own_program, owner_of
+from pyredis_cluster.cli.taken_ports import find_own_program, owner_of
 from pyredis_cluster.cli.up.background.detaching import down_command
-from pyredis_cluster.cli.up.background.home import Detached, all_detached
+from pyredis_cluster.cli.up.background.home import DetachedCluster, list_detached_clusters
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 
-def describe_own(ports: Iterable[int]) -> tuple[list[str], list[int]]:
-    """Return a text for each of our clusters that has some of these taken ports, and the other ports."""
+def describe_own_ports(ports: Iterable[int]) -> tuple[list[str], list[int]]:
+    """Return a message for each of our clusters that holds some of `ports`, and the remaining ports."""
     detached = []
     with contextlib.suppress(OSError):
-        detached = all_detached()
+        detached = list_detached_clusters()
     by_holder: dict[tuple[str, str], list[int]] = {}
     others = []
     for port in ports:
-        if (holder := _holder_of(port, detached)) is None:
+        if (holder := _find_holder(port, detached)) is None:
             others.append(port)
         else:
             by_holder.setdefault(holder, []).append(port)
@@ -31,22 +31,22 @@ def describe_own(ports: Iterable[int]) -> tuple[list[str], list[int]]:
     return texts, others
 
 
-def _holder_of(port: int, detached: Sequence[Detached]) -> tuple[str, str] | None:
-    """The name of our cluster that has this port, and how to stop it. None for another program."""
+def _find_holder(port: int, detached: Sequence[DetachedCluster]) -> tuple[str, str] | None:
+    """Return the name of our cluster on this port and how to stop it, or None for another program."""
     owner = owner_of(port)
     if owner is None:
-        return next((_describe(each) for each in detached if port in _ports_of(each)), None)
-    program = own_program(owner.pid)
+        return next((_name_and_stop_advice(each) for each in detached if port in _initial_ports(each)), None)
+    program = find_own_program(owner.pid)
     pid = owner.pid if program is None else program.pid
     for cluster in detached:
         if cluster.pid == pid:
-            return _describe(cluster)
+            return _name_and_stop_advice(cluster)
     if program is None:
         return None
     return str(program), f"To stop it cleanly, press Ctrl-C in its terminal, or send SIGTERM: `kill {pid}`."
 
 
-def _describe(cluster: Detached) -> tuple[str, str]:
+def _name_and_stop_advice(cluster: DetachedCluster) -> tuple[str, str]:
     command = down_command(cluster.name)
     if cluster.name:
         return f"the detached cluster {cluster.name}", f"`{command}` stops it."
@@ -56,9 +56,9 @@ def _describe(cluster: Detached) -> tuple[str, str]:
     )
 
 
-def _ports_of(cluster: Detached) -> set[int | None]:
-    """The ports that the cluster had at its start."""
-    told = cluster.told
-    ports = {node["port"] for node in told["nodes"] + told.get("sentinels", [])}
-    ports |= {node.get("bus_port", node["port"] + BUS_PORT_OFFSET) for node in told["nodes"] if node["id"]}
-    return ports | {urlsplit(told["url"]).port}
+def _initial_ports(cluster: DetachedCluster) -> set[int | None]:
+    """Return the ports that the cluster had at its start."""
+    details = cluster.details
+    ports = {node["port"] for node in details["nodes"] + details.get("sentinels", [])}
+    ports |= {node.get("bus_port", node["port"] + BUS_PORT_OFFSET) for node in details["nodes"] if node["id"]}
+    return ports | {urlsplit(details["url"]).port}

@@ -41,7 +41,7 @@ VERSION_DIRECTIVES = frozenset(("redis-version", "valkey-version"))
 
 
 class RefusedLineError(UpError):
-    """The configuration is refused. `text` is the line that is the cause; empty if there is none."""
+    """The configuration was refused. `text` is the offending line, or empty if none is known."""
 
     def __init__(self, error: ConfigFileError) -> None:
         super().__init__(explain_config_error(error))
@@ -57,12 +57,14 @@ def has_secrets(options: UpOptions) -> bool:
 
 
 def directive_name(line: bytes) -> str:
+    """Return the canonical name of the directive in a configuration line."""
     name = (split_words(line) or [b""])[0]
     directive = find(name)
     return directive.name if directive is not None else name.decode("utf-8", "replace")
 
 
 def explain_config_error(error: ConfigFileError) -> str:
+    """Return the message for a refused configuration, with the line that caused it."""
     if error.line is None:
         return error.reason
     reason = f"{error.reason}. {error.hint}" if error.hint else error.reason
@@ -70,6 +72,7 @@ def explain_config_error(error: ConfigFileError) -> str:
 
 
 def describe_line(line: SourceLine) -> str:
+    """Return a configuration line as the user wrote it: as an option, or with its file and line number."""
     text = line.text.decode("utf-8", "replace")
     if line.source == "the command line":
         return f"--{text}"

@@ -20,7 +20,10 @@ INPUT_FILES = (
 
 
 def current_directory() -> str:
-    """The working directory, or the root if that was deleted. A node that restarts has its own `dir`."""
+    """Return the working directory, or the root if that was deleted.
+
+    A node that restarts has its own `dir`.
+    """
     try:
         return os.getcwd()
     except FileNotFoundError:
@@ -41,7 +44,7 @@ def locate_files(config: Config, config_file: str | None) -> None:
 
 
 def share_files(shared: Config, node: Config) -> None:
-    """Give a node the files of the shared configuration, unless its own directory has one of that name."""
+    """Point a node to the shared input files, unless its own directory has a file of the same name."""
     for name in filter(shared.text, INPUT_FILES):
         if not os.path.exists(node.path(name)):
             node.put(name, shared.text(name))

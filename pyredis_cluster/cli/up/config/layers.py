@@ -23,7 +23,7 @@ from pyredis_cluster.cli.up.config.directives import (
     directive_name,
 )
 from pyredis_cluster.cli.up.config.files import current_directory, locate_files, share_files
-from pyredis_cluster.cli.up.config.login import REPLICAS, login_for, with_acl_file
+from pyredis_cluster.cli.up.config.login import REPLICAS, choose_login, include_acl_file
 from pyredis_cluster.cli.up.config.own_file import has_only_changes
 from pyredis_cluster.cli.up.options import (
     NodePlan,
@@ -64,20 +64,20 @@ _OTHERS_FOR_SENTINELS = (
 
 
 def shared_config(options: UpOptions) -> Config:
-    """The configuration that all nodes have in common. Raises UpError for the first wrong line."""
+    """Return the configuration that all nodes have in common. Raises UpError for the first wrong line."""
     mode = b"cluster-enabled yes" if options.shape.is_cluster else b""
-    config = _load(options, None, b"\n".join([options.directives, _NO_PRIMARY, mode]))
+    config = _load_layers(options, None, b"\n".join([options.directives, _NO_PRIMARY, mode]))
     locate_files(config, options.config_file)
     return config
 
 
-def profile_of(options: UpOptions) -> Profile | None:
-    """The profile of --hosted, or else of --check-for, with the user's choice of version. Raises UpError."""
+def load_chosen_profile(options: UpOptions) -> Profile | None:
+    """Load the profile of --hosted or --check-for, with the version that the user chose. Raises UpError."""
     profile = replace(options.shape, hosted=options.shape.hosted or options.check_for or None).profile()
     if profile is None:
         return None
     try:
-        config = _load(options, None, _version_lines(options), defaults=b"")
+        config = _load_layers(options, None, _version_lines(options), defaults=b"")
     except RefusedLineError:  # The file may need the profile's version. If not, it is refused again later.
         return profile
     return profile.with_version_from(
@@ -91,26 +91,31 @@ def _version_lines(options: UpOptions) -> bytes:
     )
 
 
-def _lines(settings: dict[str, str]) -> bytes:
+def _format_settings(settings: dict[str, str]) -> bytes:
     return b"\n".join(
         b"%b %b" % (name.encode(), quote_word(text.encode())) for name, text in settings.items()
     )
 
 
-def ignored_names(options: UpOptions) -> list[str]:
-    """Directives of the configuration file that `up` sets itself, sorted. Raises UpError."""
+def ignored_directives(options: UpOptions) -> list[str]:
+    """Return the sorted directives of the --config file that `up` overrides. Raises UpError."""
     if not options.config_file:
         return []
-    profile = profile_of(options)
-    config = _load(
-        options, None, _version_lines(options), defaults=_lines(profile.additions if profile else {})
+    profile = load_chosen_profile(options)
+    config = _load_layers(
+        options,
+        None,
+        _version_lines(options),
+        defaults=_format_settings(profile.additions if profile else {}),
     )
-    ignored = SET_BY_UP - {"bind", "slaveof"} | ({"databases"} if options.shape.is_cluster else set())
+    ignored = SET_BY_UP - {"bind", "slaveof"}
+    if options.shape.is_cluster:
+        ignored |= {"databases"}
     return sorted(name for name in ignored if config.is_set(name))
 
 
 def node_config(options: UpOptions, node: NodePlan) -> Config:
-    """The configuration of a node that has data, which means any but a sentinel. Raises UpError."""
+    """Build the configuration of a server, including its own redis.conf. Raises UpError."""
     inherited = inherited_config(options, node)
     if not exists(node.conf_file):
         return inherited
@@ -136,7 +141,7 @@ def node_config(options: UpOptions, node: NodePlan) -> Config:
 
 
 def inherited_config(options: UpOptions, node: NodePlan) -> Config:
-    """The configuration of a server without its own redis.conf. Raises UpError."""
+    """Return the configuration of a server without its own redis.conf. Raises UpError."""
     config = _load_for_node(options, node, None)
     # No node may rewrite the user's file, which all of them share.
     has_own_file = options.directory is not None or not options.shape.is_cluster
@@ -147,6 +152,7 @@ def inherited_config(options: UpOptions, node: NodePlan) -> Config:
 
 
 def _load_for_node(options: UpOptions, node: NodePlan, own_file: str | None) -> Config:
+    """Load the configuration of one server, with its own redis.conf if `own_file` is given."""
     overrides = [options.directives] if options.directives else []
     if options.bind:
         overrides.append(b"bind " + " ".join(options.bind).encode())
@@ -156,7 +162,7 @@ def _load_for_node(options: UpOptions, node: NodePlan, own_file: str | None) -> 
     ]
     if own_file is None:
         overrides.append(_NO_PRIMARY)
-    config = _load(options, own_file, b"\n".join(overrides))
+    config = _load_layers(options, own_file, b"\n".join(overrides))
     for port in _PORTS:
         config.put(port, 0)
     if options.shape.cluster_port:
@@ -171,16 +177,16 @@ def _choose_replica_login(options: UpOptions, config: Config, user: str) -> None
 
     All nodes have the same users, so a replica finds user and password in its own configuration.
     """
-    candidates = with_acl_file(config)
+    candidates = include_acl_file(config)
     if user and candidates.users:
-        candidates = _with_only_user(candidates, user.encode("utf-8", "surrogateescape"))
-    login = login_for(candidates, REPLICAS, "replicas" if options.shape.replicas else "")
+        candidates = _copy_with_only_user(candidates, user.encode("utf-8", "surrogateescape"))
+    login = choose_login(candidates, REPLICAS, "replicas" if options.shape.replicas else "")
     config.put("masterauth", login.password)
     config.put("masteruser", user or login.user)
 
 
-def _with_only_user(config: Config, name: bytes) -> Config:
-    """A copy of the configuration in which nobody but the user `name` can sign in."""
+def _copy_with_only_user(config: Config, name: bytes) -> Config:
+    """Return a copy of the configuration in which nobody but the user `name` can sign in."""
     copy = config.copy()
     copy.put("aclfile", "")
     copy.users = [user for user in config.users if user[0] == name]
@@ -190,10 +196,10 @@ def _with_only_user(config: Config, name: bytes) -> Config:
 
 
 def fixed_lines(node: NodePlan) -> list[bytes]:
-    """Configuration lines that `up` sets for every node, sentinels too."""
+    """Return the configuration lines that `up` sets for every server and sentinel."""
     return [
         *((b"port 0", b"tls-port %d" % node.port) if node.tls else (b"port %d" % node.port, b"tls-port 0")),
-        b"dir " + quote_word(os.fsencode(node.home)),
+        b"dir " + quote_word(os.fsencode(node.directory)),
         *(name + b' ""' for name in (b"pidfile", b"logfile", b"unixsocket")),
         b"daemonize no",
         b"supervised no",
@@ -201,7 +207,7 @@ def fixed_lines(node: NodePlan) -> list[bytes]:
 
 
 def sentinel_lines(options: UpOptions) -> list[bytes]:
-    """The shared configuration lines of the nodes that also apply to a sentinel. Raises UpError."""
+    """Return the shared configuration lines of the nodes that also apply to a sentinel. Raises UpError."""
     config = shared_config(options)
     names = [directive.name for section in _SENTINEL_SECTIONS for directive in SECTIONS[section]]
     # A sentinel refuses to start if its file has a directive that its version does not know.
@@ -215,11 +221,12 @@ def sentinel_lines(options: UpOptions) -> list[bytes]:
     return [*lines, b"bind " + " ".join(options.addresses).encode()]
 
 
-def _load(
+def _load_layers(
     options: UpOptions, own_file: str | None, overrides: bytes, defaults: bytes | None = None
 ) -> Config:
+    """Load `defaults`, the --config file, `own_file` and `overrides`, in this order. Raises UpError."""
     if defaults is None:
-        defaults = _defaults(options)
+        defaults = _default_lines(options)
     config_file = options.config_file or None
     if own_file is not None:
         if config_file is not None:
@@ -244,7 +251,8 @@ def _load(
         raise UpError(f"{error.path}: {error.reason}") from None
 
 
-def _defaults(options: UpOptions) -> bytes:
+def _default_lines(options: UpOptions) -> bytes:
+    """Return the configuration lines in which `up` differs from the defaults of Redis."""
     lines = [
         "bind " + " ".join(options.addresses),
         # Start full syncs at once. All replicas connect at the same time, so there is no need to wait for
@@ -269,23 +277,28 @@ def _defaults(options: UpOptions) -> bytes:
         # The nodes listen on an address that other machines reach, so that clients there can connect.
         # Protected mode would refuse these clients.
         lines.append("protected-mode no")
-    if (profile := profile_of(options)) is not None:
-        lines.append(_lines(profile.settings if options.shape.hosted else profile.additions).decode())
+    if (profile := load_chosen_profile(options)) is not None:
+        lines.append(
+            _format_settings(profile.settings if options.shape.hosted else profile.additions).decode()
+        )
     return "\n".join(lines).encode()
 
 
 def announce_rules(options: UpOptions) -> str:
-    """The value that nodes get for `cluster-announce-to-clients` if no directive sets it."""
+    """Return the value that nodes get for `cluster-announce-to-clients` if no directive sets it."""
     if options.announce:
         shift = options.announce_port - options.shape.port if options.announce_port else 0
-        told = options.announce + (f":{shift:+}" if shift else "")
-        return f"127.0.0.1 same ::1 same * {told}"
+        announced = options.announce + (f":{shift:+}" if shift else "")
+        return f"127.0.0.1 same ::1 same * {announced}"
     has_one = len(options.bind) <= 1 and options.addresses[0] not in ALL_ADDRESSES
     return '""' if has_one else "* same"
 
 
-def foreign_addresses(options: UpOptions) -> list[str]:
-    """A note for each line that gives the nodes another address than their own. Raises UpError."""
+def foreign_address_notes(options: UpOptions) -> list[str]:
+    """Return a note for each line that makes the nodes use an address on which they do not listen.
+
+    Raises UpError.
+    """
     config = shared_config(options)
     names = ("cluster-announce-ip" if options.shape.is_cluster else "replica-announce-ip", "bind-source-addr")
     return [

@@ -40,7 +40,7 @@ class Login(NamedTuple):
     password: str = ""
 
 
-def login_for(config: Config, commands: Sequence[str], needed_by: str = "") -> Login:
+def choose_login(config: Config, commands: Sequence[str], needed_by: str = "") -> Login:
     """Choose the user who may run the most of `commands`, among the users whose password is known.
 
     In a tie, the default user is preferred, then the first in the configuration. `needed_by` names the nodes,
@@ -48,7 +48,7 @@ def login_for(config: Config, commands: Sequence[str], needed_by: str = "") -> L
     is given and nobody may run them all, or if the default user is enabled but only a hash of its password is
     known.
     """
-    config = with_acl_file(config)
+    config = include_acl_file(config)
     if not config.users:
         return Login("", config.text("requirepass"))
     best, most = Login(), 0
@@ -61,21 +61,21 @@ def login_for(config: Config, commands: Sequence[str], needed_by: str = "") -> L
     return best
 
 
-def login_after_rewrite(
+def choose_login_after_rewrite(
     config: Config, inherited: Config, commands: Sequence[str], needed_by: str = ""
 ) -> Login:
-    """Like `login_for`, for a node with its own file. That has only hashes of the passwords of its users.
+    """Choose a user like `choose_login`, for a node whose own file has only password hashes.
 
-    So if no user of `config` will do, one is chosen from `inherited`, the configuration without that file.
+    If no user of `config` qualifies, choose one from `inherited`, the configuration without that file.
     """
     try:
-        return login_for(config, commands, "clients")
+        return choose_login(config, commands, "clients")
     except UpError:
-        return login_for(inherited, commands, needed_by)
+        return choose_login(inherited, commands, needed_by)
 
 
-def with_acl_file(config: Config) -> Config:
-    """A copy of `config` with the users of its `aclfile` as `user` lines; `config` itself if it has none.
+def include_acl_file(config: Config) -> Config:
+    """Return `config`, or if it has an `aclfile`, a copy with that file's users as `user` lines.
 
     A file that cannot be read counts as empty: the start of the server reports it.
     """
@@ -94,26 +94,29 @@ def with_acl_file(config: Config) -> Config:
 
 
 def _known_users(config: Config) -> Iterator[tuple[Login, User]]:
-    """The enabled users with known passwords, the default user first."""
-    users = _users(config)
+    """Yield the enabled users whose passwords are known, the default user first."""
+    users = _users_by_name(config)
     if users[_DEFAULT].is_enabled:
-        yield Login("", password_of(config)), users.pop(_DEFAULT)
+        yield Login("", default_user_password(config)), users.pop(_DEFAULT)
     for name, user in users.items():
-        password = _password(config, user)
+        password = _find_password(config, user)
         if password is not None:
             yield Login(name.decode("utf-8", "surrogateescape"), password), user
 
 
-def _users(config: Config) -> dict[bytes, User]:
-    """All users that a server has at its start, by name. Ignores invalid rules: the server refuses them."""
+def _users_by_name(config: Config) -> dict[bytes, User]:
+    """Return all users that a server has at its start, by name.
+
+    Ignores invalid rules: the server refuses them.
+    """
     # Imported here, because few configurations have `user` lines.
     from pyredis_cluster.commands.acl.user_lines import configured_users
 
     return configured_users(config, skip_invalid=True)
 
 
-def _password(config: Config, user: User) -> str | None:
-    """A password that `user` accepts, empty if none is needed.
+def _find_password(config: Config, user: User) -> str | None:
+    """Return a password that `user` accepts, empty if none is needed.
 
     None if the user is off, or if only a hash of the password is known.
     """
@@ -135,23 +138,23 @@ def _may_run(user: User, command: str) -> bool:
     return user.denial(declared, argv) is None
 
 
-def password_of(config: Config) -> str:
-    """The password of the default user; empty if it needs none or is off.
+def default_user_password(config: Config) -> str:
+    """Return the password of the default user; empty if it needs none or is off.
 
     A `user default` line overrides `requirepass`. If that line has only a hash, the password is taken from
     `masterauth` or `requirepass`. Raises UpError if neither matches the hash.
     """
-    config = with_acl_file(config)
+    config = include_acl_file(config)
     if all(name != _DEFAULT for name, *_ in config.users):
         return config.text("requirepass")
-    default = _users(config)[_DEFAULT]
-    password = _password(config, default)
+    default = _users_by_name(config)[_DEFAULT]
+    password = _find_password(config, default)
     if password is None and default.is_enabled:
         raise UpError("user default: give the password of this hash to --masterauth, too.")
     return password or ""
 
 
-def is_open(config: Config) -> bool:
+def needs_no_password(config: Config) -> bool:
     """Whether clients need no password."""
-    config = with_acl_file(config)
-    return _users(config)[_DEFAULT].is_anonymous if config.users else not config.text("requirepass")
+    config = include_acl_file(config)
+    return _users_by_name(config)[_DEFAULT].is_anonymous if config.users else not config.text("requirepass")

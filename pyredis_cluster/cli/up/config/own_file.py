@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 _HEADING: Final = b"# The settings of this node that differ from the options of `pyredis-cluster up`."
 
 
-def only_changes(content: bytes, config: Config, users: Sequence[bytes], inherited: Config) -> bytes:
+def keep_only_changes(content: bytes, config: Config, users: Sequence[bytes], inherited: Config) -> bytes:
     """Reduce a rewritten file to the directives and `users` that differ from `inherited`."""
     # Imported here, because it needs all commands, which a server otherwise imports on first use.
     from pyredis_cluster.commands.acl.user_lines import configured_users
@@ -30,6 +30,6 @@ def only_changes(content: bytes, config: Config, users: Sequence[bytes], inherit
 
 
 def has_only_changes(path: str) -> bool:
-    """Whether `only_changes` has written this file. Earlier versions saved all settings. Raises OSError."""
+    """Whether `keep_only_changes` wrote this file. Earlier versions saved all settings. Raises OSError."""
     with open(path, "rb") as file:
         return _HEADING in file.read()

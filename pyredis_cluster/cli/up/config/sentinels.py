@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.cli.configuration import load_config
 from pyredis_cluster.cli.up.config.directives import RefusedLineError
 from pyredis_cluster.cli.up.config.layers import fixed_lines, inherited_config, node_config, sentinel_lines
-from pyredis_cluster.cli.up.config.login import SENTINELS, Login, login_after_rewrite
+from pyredis_cluster.cli.up.config.login import SENTINELS, Login, choose_login_after_rewrite
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
@@ -34,7 +34,7 @@ _ID_COUNT = 16**40
 _MONITOR = ("sentinel", "monitor")
 
 
-def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
+def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     """Create or update the configuration file of each server and sentinel.
 
     In existing files, sentinels get the present user and password, and servers get their roles from the
@@ -42,8 +42,8 @@ def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     """
     servers = [node for node in plans if not node.is_sentinel]
     sentinels = [node for node in plans if node.is_sentinel]
-    is_agreed = bool(_agreed_primary(sentinels, options.monitoring.master_name))
-    primary_port = saved_primary(options, plans)
+    is_agreed = bool(_read_agreed_primary_port(sentinels, options.monitoring.master_name))
+    primary_port = read_primary_port(options, plans)
     for node in servers:
         # Correct the role in each file: if a failover happened just before the nodes ended, the file of the
         # old primary may still lack its `replicaof` line.
@@ -53,7 +53,7 @@ def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     if not sentinels:
         return
     config, inherited = node_config(options, servers[0]), inherited_config(options, servers[0])
-    login = login_after_rewrite(config, inherited, SENTINELS, "sentinels")
+    login = choose_login_after_rewrite(config, inherited, SENTINELS, "sentinels")
     ids = {node.port: f"{random.randrange(_ID_COUNT):040x}" for node in sentinels}
     for node in sentinels:
         if not exists(node.conf_file):
@@ -84,17 +84,17 @@ def _apply_options(options: UpOptions, path: str, login: Login) -> None:
     if not _is_ip_address(options.host):
         _set_line(path, ("sentinel", "resolve-hostnames"), "yes")
     if wanted.sentinel_password is not None:
-        _set_line(path, ("requirepass",), _quoted(wanted.sentinel_password))
+        _set_line(path, ("requirepass",), _quote(wanted.sentinel_password))
         _set_line(path, ("user", "default"), "")  # That line has the hash of the previous password.
-    monitored = _values(path, (*_MONITOR, name))
+    monitored = _read_values(path, (*_MONITOR, name))
     if not monitored:  # after SENTINEL REMOVE
         return
     if wanted.quorum is not None:
         _set_line(path, (*_MONITOR, name), " ".join([*monitored[:2], str(wanted.quorum)]))
     if wanted.down_after_ms is not None:
         _set_line(path, ("sentinel", "down-after-milliseconds", name), str(wanted.down_after_ms))
-    _set_line(path, ("sentinel", "auth-user", name), _quoted(login.user))
-    _set_line(path, ("sentinel", "auth-pass", name), _quoted(login.password))
+    _set_line(path, ("sentinel", "auth-user", name), _quote(login.user))
+    _set_line(path, ("sentinel", "auth-pass", name), _quote(login.password))
 
 
 def _is_ip_address(host: str) -> bool:
@@ -110,49 +110,49 @@ def rename_master(plans: Sequence[NodePlan], old: str, new: str) -> None:
     with_old_name = re.compile(rf"^(sentinel \S+ ){re.escape(old)}(?= )", re.MULTILINE)
     for node in plans:
         if node.is_sentinel and exists(node.conf_file):
-            text = "".join(_read(node.conf_file))
+            text = "".join(_read_lines(node.conf_file))
             write_privately(node.conf_file, with_old_name.sub(lambda found: found[1] + new, text))
 
 
-def saved_primary(options: UpOptions, plans: Sequence[NodePlan]) -> int:
-    """The port of the primary according to the files of the nodes; without any, that of the first server."""
+def read_primary_port(options: UpOptions, plans: Sequence[NodePlan]) -> int:
+    """Read the primary's port from the nodes' files. Without files, return the first server's port."""
     sentinels = [node for node in plans if node.is_sentinel]
-    if port := _agreed_primary(sentinels, options.monitoring.master_name):
+    if port := _read_agreed_primary_port(sentinels, options.monitoring.master_name):
         return port
     saved = [node for node in plans if not node.is_sentinel and exists(node.conf_file)]
-    followed = {node.port: _values(node.conf_file, ("replicaof",)) for node in saved}
+    followed = {node.port: _read_values(node.conf_file, ("replicaof",)) for node in saved}
     ports = [port for port, address in followed.items() if not address]
     ports += [int(address[-1]) for address in followed.values() if address and address[-1].isdecimal()]
     return ports[0] if ports else options.shape.server_ports[0]
 
 
-def _agreed_primary(sentinels: Sequence[NodePlan], name: str) -> int:
-    """The port of the primary that the sentinels have agreed on last; 0 if they have no files yet.
+def _read_agreed_primary_port(sentinels: Sequence[NodePlan], name: str) -> int:
+    """Return the port of the primary that the sentinels have agreed on last; 0 if they have no files yet.
 
     Each sentinel's configuration file names a primary. The file with the highest epoch is the newest.
     """
     newest, port = -1, 0
     for node in sentinels:
-        monitored = _values(node.conf_file, (*_MONITOR, name))
-        epoch, *_ = _values(node.conf_file, ("sentinel", "config-epoch", name)) or ["0"]
+        monitored = _read_values(node.conf_file, (*_MONITOR, name))
+        epoch, *_ = _read_values(node.conf_file, ("sentinel", "config-epoch", name)) or ["0"]
         if monitored and int(epoch) > newest:
             newest, port = int(epoch), int(monitored[1])
     return port
 
 
 def sentinel_config(options: UpOptions, node: NodePlan) -> Config:
-    """The configuration of one sentinel. Raises UpError."""
+    """Return the configuration of one sentinel. Raises UpError."""
     overrides = b"\n".join([*sentinel_lines(options), *fixed_lines(node)])
     try:
         command_line = CommandLine(config_file=node.conf_file, overrides=overrides, sentinel=True)
-        return load_config(command_line, directory=node.home)
+        return load_config(command_line, directory=node.directory)
     except ConfigFileError as error:
         raise RefusedLineError(error) from None
 
 
-def _values(path: str, name: tuple[str, ...]) -> list[str]:
-    """The words after `name` in the last line of that directive in a file; none if there is no such line."""
-    for words in map(_words, reversed(_read(path))):
+def _read_values(path: str, name: tuple[str, ...]) -> list[str]:
+    """Return the words after `name` in the last such line of a file, or an empty list."""
+    for words in map(_split_line, reversed(_read_lines(path))):
         if tuple(words[: len(name)]) == name:
             return words[len(name) :]
     return []
@@ -163,20 +163,20 @@ def _set_line(path: str, name: tuple[str, ...], value: str) -> None:
 
     Raises OSError.
     """
-    old = _read(path)
-    lines = [line for line in old if tuple(_words(line)[: len(name)]) != name]
+    old = _read_lines(path)
+    lines = [line for line in old if tuple(_split_line(line)[: len(name)]) != name]
     if value:
         lines.append(f"{' '.join(name)} {value}\n")
     if lines != old or not exists(path):
         write_privately(path, "".join(lines))
 
 
-def _quoted(word: str) -> str:
+def _quote(word: str) -> str:
     return quote_word(word.encode("utf-8", "surrogateescape")).decode("ascii") if word else ""
 
 
-def _read(path: str) -> list[str]:
-    """The lines of a file with their line ends; none if there is no file.
+def _read_lines(path: str) -> list[str]:
+    """Return the lines of a file with their line ends; none if there is no file.
 
     Raises OSError if the file cannot be read, and UpError if its text is not in the encoding that its
     byte-order mark names.
@@ -190,7 +190,8 @@ def _read(path: str) -> list[str]:
         raise UpError(f"{path}: {error}") from None
 
 
-def _words(line: str) -> list[str]:
+def _split_line(line: str) -> list[str]:
+    """Split a configuration line into words. Return an empty list if a quote is not closed."""
     try:
         words = split_words(line.encode("utf-8", "surrogateescape"))
     except UnbalancedQuotes:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
-from pyredis_cluster.cli.up.directory.last_start import remembered
+from pyredis_cluster.cli.up.directory.last_start import read_last_start
 from pyredis_cluster.cli.up.directory.saved_nodes import end_first_start
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.private_file import write_privately
@@ -22,11 +22,11 @@ _LOCK: Final = "load.lock"
 """The process that has begun a load holds this lock, so that another does not take it for dead."""
 
 
-def is_new(options: UpOptions) -> bool:
+def has_no_data(options: UpOptions) -> bool:
     """Whether the nodes have no data yet. A failed start may have left logs and configuration files."""
     if options.directory is None:
         return True
-    if remembered(options.directory) is not None:
+    if read_last_start(options.directory) is not None:
         return False
     root = Path(options.directory)
     files = [path for port in options.shape.ports for path in (root / str(port)).rglob("*")]
@@ -34,8 +34,11 @@ def is_new(options: UpOptions) -> bool:
 
 
 @contextlib.contextmanager
-def loading_into(options: UpOptions) -> Iterator[None]:
-    """A context for the whole life of nodes that load initial data. Raises OSError and UpError."""
+def undo_load_on_failure(options: UpOptions) -> Iterator[None]:
+    """Lock --dir during the block, and delete the new files unless `finish_load` was called.
+
+    Does nothing without --dir or --load. Raises OSError and UpError.
+    """
     if options.directory is None or not options.load:
         yield
         return
@@ -43,13 +46,15 @@ def loading_into(options: UpOptions) -> Iterator[None]:
     existed = root.exists()
     root.mkdir(parents=True, exist_ok=True)
     try:
-        with _locked(root):
+        with _hold_load_lock(root):
             ports = list(options.shape.ports)
-            write_privately(str(root / _MARK), json.dumps({"ports": ports, "kept": _paths_in(root, ports)}))
+            write_privately(
+                str(root / _MARK), json.dumps({"ports": ports, "kept": _list_node_paths(root, ports)})
+            )
             try:
                 yield
             finally:
-                _undo(root)
+                _delete_loaded_files(root)
     finally:
         if not existed:
             with contextlib.suppress(OSError):  # It is not empty.
@@ -57,7 +62,7 @@ def loading_into(options: UpOptions) -> Iterator[None]:
 
 
 def finish_load(directory: str) -> None:
-    """Keep the nodes' files from now on. Raises OSError."""
+    """Mark the load as complete, so that the nodes' files are kept. Raises OSError."""
     Path(directory, _MARK).unlink(missing_ok=True)
 
 
@@ -65,12 +70,12 @@ def undo_unfinished_load(directory: str) -> None:
     """Delete the files of a load that was killed, if there was one. Raises OSError and UpError."""
     root = Path(directory)
     if (root / _MARK).exists():
-        with _locked(root):
-            _undo(root)
+        with _hold_load_lock(root):
+            _delete_loaded_files(root)
 
 
 @contextlib.contextmanager
-def _locked(root: Path) -> Iterator[None]:
+def _hold_load_lock(root: Path) -> Iterator[None]:
     try:
         lock = SystemLockedFile(str(root / _LOCK), lambda function: function())
     except BlockingIOError:
@@ -82,11 +87,14 @@ def _locked(root: Path) -> Iterator[None]:
         (root / _LOCK).unlink(missing_ok=True)
 
 
-def _undo(root: Path) -> None:
+def _delete_loaded_files(root: Path) -> None:
+    """Delete the files that an unfinished load has created, if there was one."""
     if not (root / _MARK).exists():
         return
     mark = json.loads((root / _MARK).read_bytes())
-    for name in sorted(set(_paths_in(root, map(int, mark["ports"]))) - set(mark["kept"]), reverse=True):
+    for name in sorted(
+        set(_list_node_paths(root, map(int, mark["ports"]))) - set(mark["kept"]), reverse=True
+    ):
         if (root / name).is_dir():
             (root / name).rmdir()
         else:
@@ -96,8 +104,8 @@ def _undo(root: Path) -> None:
 
 
 def unused_dump_notes(options: UpOptions) -> list[str]:
-    """At the first start, a note for each dump that lies where a single Redis server would find it."""
-    if options.directory is None or remembered(options.directory) is not None:
+    """Return a note for each dump at the top of a new --dir, where no node would find it."""
+    if options.directory is None or read_last_start(options.directory) is not None:
         return []
     root = Path(options.directory)
     return [
@@ -106,8 +114,8 @@ def unused_dump_notes(options: UpOptions) -> list[str]:
     ]
 
 
-def _paths_in(root: Path, ports: Iterable[int]) -> list[str]:
-    """The folders of these nodes and of their certificates, with all their content."""
+def _list_node_paths(root: Path, ports: Iterable[int]) -> list[str]:
+    """List the directories of these nodes and of their certificates, with all their content."""
     folders = [*map(str, ports), "tls"]
     existing = [root / name for name in folders if (root / name).exists()]
     return [os.path.relpath(path, root) for folder in existing for path in (folder, *folder.rglob("*"))]

@@ -38,7 +38,7 @@ class LastStart:
     monitoring: Monitoring = field(default_factory=Monitoring)
 
 
-def remembered(directory: str | None) -> LastStart | None:
+def read_last_start(directory: str | None) -> LastStart | None:
     """Read the options of the last start from a directory; None for a new directory. Raises UpError."""
     if directory is None:
         return None
@@ -46,7 +46,7 @@ def remembered(directory: str | None) -> LastStart | None:
     try:
         # Read as bytes, because `json` then detects the encoding.
         with open(path, "rb") as file:
-            return _from_json(json.load(file))
+            return _parse_last_start(json.load(file))
     except (FileNotFoundError, NotADirectoryError):
         return None
     except OSError as error:
@@ -55,7 +55,7 @@ def remembered(directory: str | None) -> LastStart | None:
         raise UpError(f"{path} does not say what nodes there are; it was not written by `up`.") from None
 
 
-def _from_json(found: Any) -> LastStart:
+def _parse_last_start(found: Any) -> LastStart:
     primaries, replicas, sentinels, port = map(
         int, itemgetter("primaries", "replicas", "sentinels", "port")(found)
     )
@@ -79,7 +79,7 @@ def _from_json(found: Any) -> LastStart:
     return LastStart(shape, **options)
 
 
-def remember(directory: str | None, start: LastStart) -> None:
+def save_last_start(directory: str | None, start: LastStart) -> None:
     """Save the options `start` in `directory`; do nothing if that is None. Raises OSError."""
     if directory is None:
         return
@@ -91,7 +91,7 @@ def remember(directory: str | None, start: LastStart) -> None:
     write_privately(path, json.dumps(shape | {"options": options}) + "\n")
 
 
-def as_before(shape: Shape, before: Shape, given: Collection[str]) -> Shape:
+def require_same_shape(shape: Shape, before: Shape, given: Collection[str]) -> Shape:
     """Check the requested node counts and port (`shape`) against the last start, and return `before`.
 
     `before` has the values of that start. Only the options named in `given`, which were set on the command

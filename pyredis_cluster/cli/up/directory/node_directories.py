@@ -12,26 +12,28 @@ from pyredis_cluster.cli.up.options import (
 )
 
 
-def plan(options: UpOptions, directory: str, ports: Sequence[int] = ()) -> list[NodePlan]:
-    """Plan the nodes on `ports`, by default all, and make their directories.
+def create_node_directories(options: UpOptions, directory: str, ports: Sequence[int] = ()) -> list[NodePlan]:
+    """Create the directory of each node on `ports` (by default all), and return the nodes' plans.
 
-    Raises OSError if one is not writable.
+    Raises OSError if a directory is not writable.
     """
     plans = []
     for port in ports or options.shape.ports:
-        home = os.path.join(directory, str(port))
-        os.makedirs(home, exist_ok=True)
-        _require_writable(home)
-        log_file = os.path.join(home, LOG_FILE) if options.directory is not None else ""
-        plans.append(NodePlan(port, home, log_file, port in options.shape.sentinel_ports, options.tls))
+        node_directory = os.path.join(directory, str(port))
+        os.makedirs(node_directory, exist_ok=True)
+        _require_writable(node_directory)
+        log_file = os.path.join(node_directory, LOG_FILE) if options.directory is not None else ""
+        plans.append(
+            NodePlan(port, node_directory, log_file, port in options.shape.sentinel_ports, options.tls)
+        )
     return plans
 
 
-def _require_writable(home: str) -> None:
+def _require_writable(node_directory: str) -> None:
     # Try to write a file, because permissions do not show read-only disks, quotas and access lists.
-    path = os.path.join(home, ".writable")
+    path = os.path.join(node_directory, ".writable")
     try:
         os.close(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600))
         os.unlink(path)
     except OSError as error:
-        raise OSError(error.errno, error.strerror, home) from None
+        raise OSError(error.errno, error.strerror, node_directory) from None

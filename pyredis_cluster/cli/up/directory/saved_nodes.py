@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from pyredis_cluster.cli.up.config.sentinels import saved_primary
+from pyredis_cluster.cli.up.config.sentinels import read_primary_port
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions
 from pyredis_cluster.server.storage.files import exists
 
@@ -26,14 +26,17 @@ class SavedNodes(NamedTuple):
     notes: list[str]
 
 
-def saved_nodes(options: UpOptions, directory: str, config: Config) -> SavedNodes:
-    """The nodes in `directory`. `config` is the configuration that they share. Raises OSError and UpError."""
+def find_saved_nodes(options: UpOptions, directory: str, config: Config) -> SavedNodes:
+    """Find the nodes that `directory` has. `config` is their shared configuration.
+
+    Raises OSError and UpError.
+    """
     first_ports = options.shape.ports
     deleted = [port for port in first_ports if not exists(os.path.join(directory, str(port)))]
     if set(deleted).issuperset(options.shape.server_ports):  # No data is left, so all start as new nodes.
         return SavedNodes(list(first_ports), [])
     if options.shape.is_cluster:
-        added = _added_ports(options, directory, config.text("cluster-config-file"))
+        added = _find_added_ports(options, directory, config.text("cluster-config-file"))
         left_out = deleted
         advice = ""
     else:
@@ -49,12 +52,12 @@ def saved_nodes(options: UpOptions, directory: str, config: Config) -> SavedNode
     return SavedNodes([port for port in first_ports if port not in left_out] + added, notes)
 
 
-def _added_ports(options: UpOptions, directory: str, nodes_conf: str) -> list[int]:
-    """The ports of further cluster nodes that have a folder here, unless they are running already."""
+def _find_added_ports(options: UpOptions, directory: str, nodes_conf: str) -> list[int]:
+    """Find the ports of nodes that were added to the cluster later, and are not running already."""
     ports = [
         int(name)
         for name in os.listdir(directory)
-        if name.isdecimal() and _is_of_port(Path(directory, name, nodes_conf), name)
+        if name.isdecimal() and _was_written_by_port(Path(directory, name, nodes_conf), name)
     ]
     added = {port for port in ports if 0 < port <= HIGHEST_PORT and port not in options.shape.ports}
     if not added:
@@ -64,8 +67,8 @@ def _added_ports(options: UpOptions, directory: str, nodes_conf: str) -> list[in
     return sorted(added.difference(taken(options.host, added)))
 
 
-def _is_of_port(nodes_conf: Path, port: str) -> bool:
-    """Whether a node on this port has written the file. A copy of another node's folder must not start."""
+def _was_written_by_port(nodes_conf: Path, port: str) -> bool:
+    """Whether the node on `port` wrote this nodes.conf, so that its folder is no copy of another."""
     with contextlib.suppress(OSError):
         for line in nodes_conf.read_text("latin-1").splitlines():
             if " myself," in line:
@@ -74,13 +77,13 @@ def _is_of_port(nodes_conf: Path, port: str) -> bool:
 
 
 def begin_first_start(directory: str, plans: Sequence[NodePlan], nodes_conf: str) -> None:
-    """Mark a new directory until `end_first_start`. Raises OSError.
+    """Mark the first start in a directory as unfinished, until `end_first_start`. Raises OSError.
 
-    If it has that mark already, a first start was killed, and only some nodes may know their cluster. All
-    forget it then.
+    If an earlier first start was killed, only some nodes may have a nodes.conf. Delete those files, so that
+    all nodes form a new cluster.
     """
     mark = Path(directory, _FOUNDING)
-    files = [Path(node.home, nodes_conf) for node in plans]
+    files = [Path(node.directory, nodes_conf) for node in plans]
     written = [file.exists() and file.stat().st_size > 0 for file in files]
     if not any(written):
         mark.touch()
@@ -100,4 +103,4 @@ def _primary_port(options: UpOptions, directory: str) -> int:
         NodePlan(port, os.path.join(directory, str(port)), "", is_sentinel=port in shape.sentinel_ports)
         for port in shape.ports
     ]
-    return saved_primary(options, plans)
+    return read_primary_port(options, plans)

@@ -24,16 +24,16 @@ _NAME = "pyredis-cluster-nodes"
 
 @contextlib.contextmanager
 def scratch_directory() -> Iterator[str]:
-    """A context with a new directory, which is deleted at its end. Raises OSError."""
+    """Yield a new directory, and delete it when the block exits. Raises OSError."""
     with contextlib.ExitStack() as held:
         try:
-            directory = _make_own(_root(), held)
+            directory = _create_locked_directory(_root_directory(), held)
         except (OSError, RuntimeError):  # The user has no home directory, or cannot write to it.
             directory = held.enter_context(tempfile.TemporaryDirectory(prefix="pyredis-cluster-"))
         yield directory
 
 
-def _root() -> Path:
+def _root_directory() -> Path:
     if state := os.environ.get("XDG_STATE_HOME"):
         return Path(state, _NAME).absolute()
     if sys.platform in ("win32", "darwin"):
@@ -41,8 +41,8 @@ def _root() -> Path:
     return Path.home() / ".local" / "state" / _NAME
 
 
-def _make_own(root: Path, held: contextlib.ExitStack) -> str:
-    """Make a directory in `root` that lasts until `held` is closed, and delete those without an owner."""
+def _create_locked_directory(root: Path, held: contextlib.ExitStack) -> str:
+    """Create a directory in `root` that lasts until `held` is closed. Delete those of dead processes."""
     root.mkdir(mode=0o700, parents=True, exist_ok=True)
     for path in root.glob("*.lock"):
         with contextlib.suppress(OSError):

@@ -21,8 +21,8 @@ _BACKUP: Final = "sentinels-before-start.json"
 
 
 @contextlib.contextmanager
-def backing_up_sentinels(directory: str, plans: Sequence[NodePlan]) -> Iterator[None]:
-    """A context whose end restores the sentinels' files, unless other options were remembered meanwhile."""
+def back_up_sentinels(directory: str, plans: Sequence[NodePlan]) -> Iterator[None]:
+    """Back up the sentinels' files, and restore them after the block unless the start succeeded."""
     root = Path(directory)
     paths = [Path(node.conf_file) for node in plans if node.is_sentinel and exists(node.conf_file)]
     if paths:
@@ -48,7 +48,7 @@ def restore_sentinels(directory: str) -> None:
 
 
 def discard_sentinel_backup(directory: str) -> None:
-    """Keep the sentinels' files as they are from now on. Raises OSError."""
+    """Delete the backup, so that the sentinels' present files are kept. Raises OSError."""
     Path(directory, _BACKUP).unlink(missing_ok=True)
 
 

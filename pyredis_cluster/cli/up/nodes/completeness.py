@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from pyredis_cluster.cli.up.nodes.obstacles import hindered_text
+from pyredis_cluster.cli.up.nodes.obstacles import obstacle_message
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.deployment.node import get_cluster_driver
 from pyredis_cluster.deployment.readiness import are_serving, collect_states, exclude_removed_nodes
@@ -15,14 +15,14 @@ from pyredis_cluster.diagnosis.survey import Survey
 
 
 class Completeness(NamedTuple):
-    """`problems` keep the nodes from being ready, and `notes` do not. Both are texts for the user."""
+    """Messages for the user: `problems` keep the nodes from being ready, and `notes` do not."""
 
     problems: list[str]
     notes: list[str]
 
 
-async def completeness_of(nodes: Sequence[Any]) -> Completeness:
-    """Examine the running nodes. O(nodes²)."""
+async def check_completeness(nodes: Sequence[Any]) -> Completeness:
+    """Check whether the running nodes form a complete cluster or group. O(nodes²)."""
     states = exclude_removed_nodes(await collect_states(nodes))
     if not states:
         return Completeness(["No node answers."], [])
@@ -32,24 +32,25 @@ async def completeness_of(nodes: Sequence[Any]) -> Completeness:
     notes: list[str] = []
     if states[0].view:
         survey = Survey([facts for node in members if (facts := await node.query(collect_node_facts))])
-        heard = {node_id for node in members for node_id in await node.query(_heard_ids) or ()}
+        heard = {node_id for node in members for node_id in await node.query(_connected_node_ids) or ()}
         problems += gaps(survey, heard)
         notes += remarks(survey, heard)
     if not problems and not are_serving(states):
-        problems = await _why_not_serving(members)
+        problems = await _explain_not_serving(members)
     return Completeness(problems, notes)
 
 
-def _heard_ids(node: UpNode) -> list[str]:
-    """The ids of the nodes that have connected to this one over the cluster bus."""
+def _connected_node_ids(node: UpNode) -> list[str]:
+    """Return the ids of the nodes that have connected to this one over the cluster bus."""
     known = get_cluster_driver(node).core.state.nodes.values()
     return [each.node_id for each in known if each.inbound_link is not None]
 
 
-async def _why_not_serving(nodes: Sequence[Any]) -> list[str]:
+async def _explain_not_serving(nodes: Sequence[Any]) -> list[str]:
+    """Return at least one reason why these nodes do not serve clients."""
     hindered = []
     for node in nodes:
         status = await node.query(UpNode.status)
         if status is not None and status.obstacle and not status.is_serving:
-            hindered.append(hindered_text(f"{node.host}:{node.port}", status))
+            hindered.append(obstacle_message(f"{node.host}:{node.port}", status))
     return hindered or await describe_problems(nodes) or ["The nodes do not agree on their roles yet."]

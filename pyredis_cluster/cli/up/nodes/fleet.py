@@ -15,13 +15,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.cli.up.config.layers import node_config
-from pyredis_cluster.cli.up.config.sentinels import found_group
-from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartWatch, Status
+from pyredis_cluster.cli.up.config.sentinels import write_group_files
+from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
 from pyredis_cluster.cli.up.nodes.progress import StartProgress, StopProgress
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions
 from pyredis_cluster.cli.up.private_file import write_privately
-from pyredis_cluster.cli.up.report import NodeReport, complain, saving
+from pyredis_cluster.cli.up.report import NodeReport, complain, saving_message
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
 from pyredis_cluster.deployment.control.operations import Operations
 from pyredis_cluster.deployment.endpoint import Endpoint
@@ -44,12 +44,12 @@ _CHECK_PAUSE_S: Final = 0.5
 
 
 class Fleet(NodeHost[Any]):
-    """Subclasses run the nodes in this process, or each in its own. Either way each is an `UpNode` there."""
+    """All nodes of one `up` or `run`. Subclasses run them in this process, or each in its own."""
 
     def __init__(self, options: UpOptions, plans: Sequence[NodePlan], timeline: Timeline) -> None:
         self.options = options
         self._plans = plans
-        self._directory = MovingDirectory(os.path.dirname(plans[0].home))
+        self._directory = MovingDirectory(os.path.dirname(plans[0].directory))
         self.timeline = timeline
         """The events of the nodes since they became ready."""
         self.random = random.Random()
@@ -69,7 +69,7 @@ class Fleet(NodeHost[Any]):
         """Which saved keys the start has dropped, and where copies are."""
         self._stop_progress: StopProgress | None = None
         self.is_stopped = False
-        self.goes_on = False
+        self.keeps_running = False
         """Whether a node still runs after `stop` because it cannot save its data."""
         self._refusals: list[str] = []
         """The messages of such nodes, while others are still saving."""
@@ -81,7 +81,7 @@ class Fleet(NodeHost[Any]):
         self._is_loading = bool(options.load)
         """Whether the start with --load is unfinished. If it ends now, the nodes' files are deleted."""
         self._reserved = contextlib.ExitStack()
-        self.deployment = self._deployment_of(list(map(self._node_of, plans)))
+        self.deployment = self._create_deployment(list(map(self._create_node, plans)))
         if (shape := options.shape).endpoint:
             down_after_ms = options.monitoring.down_after_ms or DOWN_AFTER_MS
             self.deployment.endpoint = Endpoint(self, shape.port, shape.endpoint, down_after_ms / 1000)
@@ -89,17 +89,17 @@ class Fleet(NodeHost[Any]):
         self._operations_under_way = 0
 
     @abstractmethod
-    def _node_of(self, plan: NodePlan) -> Any:
-        """A node that is not started yet."""
+    def _create_node(self, plan: NodePlan) -> Any:
+        """Create a node, without starting it."""
 
     @abstractmethod
-    def _end_all(self, signal_name: str, force: bool) -> None:
-        """Begin to end all nodes by `_shut_down`. Call `_report_refusals` after the last one."""
+    def _stop_all(self, signal_name: str, force: bool) -> None:
+        """Begin to stop all nodes with `_shut_down`. Call `_report_refusals` after the last one."""
 
     def kill(self) -> None:
-        """End the nodes at once, without saving, if they would outlive this process."""
+        """Kill the nodes without saving, if they run in other processes."""
 
-    def _deployment_of(self, nodes: list[Any]) -> Deployment[Any]:
+    def _create_deployment(self, nodes: list[Any]) -> Deployment[Any]:
         shape = self.options.shape
         if shape.is_cluster:
             return Clustered(self, nodes, shape.primaries)
@@ -119,16 +119,16 @@ class Fleet(NodeHost[Any]):
             bus_offset=shape.bus_offset,
         )
         port = self._reserved.enter_context(contextlib.closing(reservation)).ports[0]
-        home = os.path.join(os.path.dirname(self._plans[0].home), str(port))
-        shutil.rmtree(home, ignore_errors=True)  # An earlier node may have had this port.
-        os.makedirs(home)
-        plan = NodePlan(port, home, "", tls=self.options.tls)
+        node_directory = os.path.join(os.path.dirname(self._plans[0].directory), str(port))
+        shutil.rmtree(node_directory, ignore_errors=True)  # An earlier node may have had this port.
+        os.makedirs(node_directory)
+        plan = NodePlan(port, node_directory, "", tls=self.options.tls)
         if not self.options.shape.is_cluster:
             write_privately(plan.conf_file, "")
-        return self._node_of(plan)
+        return self._create_node(plan)
 
     def _spare_ports(self) -> range:
-        """The ports for a new node. It must not take a port of a node that is down, nor must its bus."""
+        """Return the ports for a new node, above the client and bus ports that stopped nodes may need."""
         offset = self.options.shape.bus_offset
         ports = {node.port for node in self.deployment.nodes}
         used = ports | {port + offset for port in ports}
@@ -139,7 +139,7 @@ class Fleet(NodeHost[Any]):
 
     def write_files(self) -> None:
         if not self.options.shape.is_cluster:
-            found_group(self.options, self._plans)
+            write_group_files(self.options, self._plans)
 
     async def perform(self, operation: Operation, arguments: Sequence[object]) -> Any:
         """Carry out an operation of FAULT. Raises CommandError."""
@@ -168,7 +168,7 @@ class Fleet(NodeHost[Any]):
 
             self.dropped_notes = await review_moved_keys(self.deployment.running)
         self.timeline.begin()
-        await self._examine()
+        await self._update_reports()
         self._is_loading = False
 
     async def _read_initial_data(self) -> None:
@@ -189,32 +189,34 @@ class Fleet(NodeHost[Any]):
         while self.problems:
             await asyncio.sleep(_CHECK_PAUSE_S)
             with contextlib.suppress(StateError):  # A node has just ended.
-                await self._examine()
+                await self._update_reports()
 
-    async def _examine(self) -> None:
+    async def _update_reports(self) -> None:
+        """Update `reports`, and with --dir also `problems` and `notes`."""
         nodes = self.deployment.running
         self.reports = [await node.call(UpNode.report) for node in nodes]
         if self.is_kept:
-            from pyredis_cluster.cli.up.nodes.completeness import completeness_of
+            from pyredis_cluster.cli.up.nodes.completeness import check_completeness
 
-            self.problems, self.notes = await completeness_of(nodes)
+            self.problems, self.notes = await check_completeness(nodes)
 
     async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
         self._reserved.close()
         nodes = self.deployment.nodes
         self._is_starting = True
-        for node in nodes if self.is_local else self.deployment.running:
-            await node.call(UpNode.fall_silent)
+        reachable = nodes if self.is_local else self.deployment.running
+        for node in reachable:
+            await node.call(UpNode.hold_output)
 
         async def start_and_keep() -> None:
             await start()
             for node in nodes:
                 # After a restart, the AOF of a replica may take long, and its primary has the same data.
                 if not (self.is_restart and await node.call(is_replica)):
-                    await until(partial(node.call, UpNode.is_kept), math.inf, "the AOF is complete")
+                    await until(partial(node.call, UpNode.can_keep_all_data), math.inf, "the AOF is complete")
 
         try:
-            await StartWatch(StartProgress(self.tell_progress)).wait(start_and_keep(), self._statuses)
+            await StartWatch(StartProgress(self.tell_progress)).wait(start_and_keep(), self._poll_statuses)
         except NotReadyError:
             if not self.is_restart:
                 raise
@@ -222,9 +224,9 @@ class Fleet(NodeHost[Any]):
                 await node.call(UpNode.start_if_waiting)
         self._is_starting = False
         for node in nodes:
-            await node.call(UpNode.speak)
+            await node.call(UpNode.release_output)
 
-    async def _statuses(self) -> dict[str, Status]:
+    async def _poll_statuses(self) -> dict[str, StartStatus]:
         statuses = {}
         for node in self.deployment.nodes:
             if (status := await node.query(UpNode.status)) is not None:
@@ -235,16 +237,16 @@ class Fleet(NodeHost[Any]):
         """Save the data and end all nodes, as `shutdown-on-sigint` or `-sigterm` says for that signal.
 
         A node that cannot save its data keeps running, and a message says so, unless `force` is set. Once
-        `goes_on` is set, another call tries again.
+        `keeps_running` is set, another call tries again.
         """
         self.is_stopped = True
-        self.goes_on = False
+        self.keeps_running = False
         self.deployment.end()
         self.timeline.listeners.clear()
-        self._end_all(signal_name, force)
+        self._stop_all(signal_name, force)
 
-    async def _in_order_of_ending(self) -> list[list[Any]]:
-        """The nodes in groups that end one after the other.
+    async def _groups_in_stop_order(self) -> list[list[Any]]:
+        """Return the nodes in groups that end one after the other.
 
         Sentinels come first, so that they begin no failover. Primaries save before their replicas, in case
         the process is killed meanwhile. If nothing is kept they come last, or replicas would log their loss.
@@ -260,28 +262,28 @@ class Fleet(NodeHost[Any]):
         return [sentinels, primaries, replicas] if self.is_kept else [sentinels, replicas, primaries]
 
     async def _announce_saving(self, signal_name: str) -> None:
-        """If there is data to save, warn against an interruption, and begin to show the progress."""
+        """If there is data to save, warn against interrupting, and start to show the progress."""
         if not self.is_kept or self._is_loading:
             return
         nodes = self.deployment.nodes
         will_save = partial(UpNode.will_save, signal_name=signal_name)
         if any([await node.query(will_save) for node in nodes]):
-            complain(saving(signal_name))
-            homes = [self._directory.locate(plan.home) for plan in self._plans]
-            self._stop_progress = StopProgress(homes, lambda: sum(node.has_ended for node in nodes))
+            complain(saving_message(signal_name))
+            directories = [self._directory.locate(plan.directory) for plan in self._plans]
+            self._stop_progress = StopProgress(directories, lambda: sum(node.has_ended for node in nodes))
 
     def _end_progress(self) -> None:
         if self._stop_progress is not None:
             self._stop_progress.end()
 
     async def _shut_down(self, node: Any, signal_name: str, force: bool) -> bool:
-        """End a node. Returns False if it keeps running, because it cannot save its data."""
+        """Stop a node. Return False if it keeps running because it cannot save its data."""
         if self._is_loading:
-            await node.call(UpNode.forgo_saving)
+            await node.call(UpNode.disable_saving)
         failure = await node.call(UpNode.shut_down, signal_name, force)
         if failure is None:
             return True
-        if failure.goes_on:
+        if failure.keeps_running:
             self._refusals.append(failure.text)
             return False
         self._is_data_lost = True
@@ -289,12 +291,12 @@ class Fleet(NodeHost[Any]):
         return True
 
     def _report_refusals(self) -> None:
-        """Say which nodes keep running. Their advice to try again holds only after the others have saved."""
+        """Print which nodes keep running because they cannot save. Call this after the others have saved."""
         if self._refusals:
             self._end_progress()
             text = "\n".join(self._refusals)
             self._refusals.clear()
-            self.goes_on = True
+            self.keeps_running = True
             complain(text)
 
     async def wait_until_stopped(self) -> int:

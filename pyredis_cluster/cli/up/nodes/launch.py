@@ -54,7 +54,7 @@ def launch_all(names: Sequence[str], *, has_secrets: bool = False) -> list[Launc
 def start_background_process(
     module: str, arguments: Sequence[str], **streams: Any
 ) -> subprocess.Popen[bytes]:
-    """Run a module in a new process, which neither Ctrl-C nor the end of the terminal reaches.
+    """Run a module in a new process that survives Ctrl-C and the closing of the terminal.
 
     `streams` are `stdin`, `stdout` and `stderr` of `subprocess.Popen`. Raises OSError.
     """
@@ -102,7 +102,7 @@ def _fork(name: str, others: Sequence[Launched]) -> Launched:
             # gets EOF only when all copies of the pipe's write end are closed.
             other.requests.close()
             other.answers.close()
-        _be_node(name, requests, answers)
+        _run_forked_node(name, requests, answers)
     os.close(requests[0])
     os.close(answers[1])
     return Launched(
@@ -114,7 +114,8 @@ def _fork(name: str, others: Sequence[Launched]) -> Launched:
     )
 
 
-def _be_node(name: str, requests: tuple[int, int], answers: tuple[int, int]) -> NoReturn:
+def _run_forked_node(name: str, requests: tuple[int, int], answers: tuple[int, int]) -> NoReturn:
+    """Run a node in a forked process, with the pipes as its standard streams, and exit."""
     code = 1
     try:
         os.setsid()
@@ -122,7 +123,7 @@ def _be_node(name: str, requests: tuple[int, int], answers: tuple[int, int]) -> 
         os.dup2(answers[1], 1)
         for fd in (*requests, *answers):
             os.close(fd)
-        _call_process(name)
+        _set_process_name(name)
         from pyredis_cluster.cli.up.nodes.process_main import main
 
         code = main()
@@ -134,7 +135,7 @@ def _be_node(name: str, requests: tuple[int, int], answers: tuple[int, int]) -> 
         os._exit(code)
 
 
-def _call_process(name: str) -> None:
+def _set_process_name(name: str) -> None:
     """Show this process as `node:PORT` in `ps` and `top`. PORT is what follows the last colon in `name`."""
     try:
         with open("/proc/self/comm", "w", encoding="ascii") as file:

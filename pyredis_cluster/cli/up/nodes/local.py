@@ -10,7 +10,7 @@ from pyredis_cluster.cli.garbage_collection import ShortCollections
 from pyredis_cluster.cli.preload import preload_soon
 from pyredis_cluster.cli.redis_server import limit_clients
 from pyredis_cluster.cli.up.config.layers import node_config
-from pyredis_cluster.cli.up.config.sentinels import found_group
+from pyredis_cluster.cli.up.config.sentinels import write_group_files
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.nodes.up_server import UpServer
@@ -43,15 +43,16 @@ class LocalFleet(Fleet):
         self._interceptors: tuple[Interceptor, ...] = ()
         self._has_logged_limit = False
         if not options.shape.is_cluster:
-            found_group(options, plans)
+            write_group_files(options, plans)
         if node_config(options, plans[0]).text("enable-fault-command") != "no":
-            self._make_movable(loop)
+            self._install_movable_clock(loop)
         super().__init__(options, plans, Timeline(self._network.loop.time))
         self._requests = ControlRequests(self.perform, lambda: self.deployment.nodes, is_local=True)
         self._collections = ShortCollections(loop, self._servers)
         self._collections.begin()
 
-    def _make_movable(self, loop: asyncio.AbstractEventLoop) -> None:
+    def _install_movable_clock(self, loop: asyncio.AbstractEventLoop) -> None:
+        """Give the nodes a clock and an event loop whose time FAULT CLOCK can change."""
         # Imported here, because a clock that can be moved is only for nodes with faults enabled.
         from pyredis_cluster.deployment.time.clock import Clock
         from pyredis_cluster.deployment.time.movable_loop import MovableClock, MovableLoop
@@ -62,16 +63,16 @@ class LocalFleet(Fleet):
         self.clock = Clock(self.movable, self._server_clock, self._servers)
 
     def set_interceptors(self, interceptors: tuple[Interceptor, ...]) -> None:
-        """Show the requests of all nodes to `interceptors`, also after a node is started again."""
+        """Pass the requests of all nodes to `interceptors`, including nodes that restart later."""
         self._interceptors = interceptors
         for server in self._servers:
             server.state.set_interceptors(interceptors)
 
-    def _node_of(self, plan: NodePlan) -> UpNode:
+    def _create_node(self, plan: NodePlan) -> UpNode:
         node = UpNode(self.options, plan, self.timeline, self._new_server, self._server_clock)
         node.locate = self._directory.locate
         if not self._is_starting:
-            node.speak()
+            node.release_output()
         return node
 
     def _new_server(self, config: Config, log: Log) -> UpServer:
@@ -79,7 +80,9 @@ class LocalFleet(Fleet):
             raise StateError("the nodes are ending")
         # All nodes share the limit of open files of this process, so only the first node logs the limit.
         limit_clients(config, Log(SystemClock(), write_nowhere) if self._has_logged_limit else log)
-        self._has_logged_limit, network, may_fail = True, self._network, self.clock is not None
+        self._has_logged_limit = True
+        network = self._network
+        may_fail = self.clock is not None
         server = UpServer(
             config, network.loop, network=network, log=log, clock=self._server_clock, may_fail=may_fail
         )
@@ -92,10 +95,10 @@ class LocalFleet(Fleet):
             server.state.faults.control = self._requests
         return server
 
-    def _end_all(self, signal_name: str, force: bool) -> None:
+    def _stop_all(self, signal_name: str, force: bool) -> None:
         self._requests.cancel()
         at_once(self._announce_saving(signal_name))
-        for group in at_once(self._in_order_of_ending()):
+        for group in at_once(self._groups_in_stop_order()):
             for node in group:
                 at_once(self._shut_down(node, signal_name, force))
         self._report_refusals()

@@ -25,10 +25,10 @@ _OF_ANY_FAILOVER: Final = re.compile(
     rb"|Error condition on socket for SYNC|Timeout connecting to the MASTER|Error reply to PING from master"
     rb"|Failed to read response from the server|Master did not re)"
 )
-"""Matches the warnings that every failover causes. The story of the nodes tells these events better."""
+"""Matches the warnings that every failover causes. The timeline shows these events better."""
 
 
-class Lines:
+class LogBuffer:
     """The log lines of nodes without a log file: held back while the nodes start, then printed to stderr."""
 
     def __init__(self) -> None:
@@ -55,12 +55,12 @@ class Lines:
             self.write(data)
 
     def keep_only(self, count: int) -> None:
-        """Of the log lines that wait for `release`, keep the first `count`, and never print the others."""
+        """Discard all buffered log lines except the first `count`."""
         if self._kept is not None:
             del self._kept[count:]
 
     def text(self) -> str:
-        """The log lines that wait for `release` to print them, as one text."""
+        """Return the buffered log lines as one text."""
         return b"".join(self._kept or ()).decode(errors="replace").rstrip()
 
 
@@ -87,13 +87,13 @@ class RecentWarnings:
         return list(dict.fromkeys(self._recent))
 
     def take(self) -> list[str]:
-        """The warnings since the last call, the oldest first."""
+        """Return the warnings, the oldest first, and clear them."""
         taken = list(self._recent)
         self._recent.clear()
         return taken
 
 
-def start_log(config: Config, node: NodePlan, lines: Lines, clock: ServerClock | None = None) -> NodeLog:
+def start_log(config: Config, node: NodePlan, lines: LogBuffer, clock: ServerClock | None = None) -> NodeLog:
     """Open the log of one node. Raises UpError if syslog is enabled but not available."""
     # All nodes have the same process id, so each log line starts with the port of its node.
     mark = b"%d " % node.port

@@ -2,7 +2,7 @@
 
 A node saves its slots at once, and its keys only at the next save point. So the new owner of a slot restores
 the keys from its `ImportLog`, and the old owner sets its outdated copies aside. When all nodes run, a copy
-stays only of the keys that no node has, and the user is told.
+stays only of the keys that no node has, and the user is details.
 """
 
 from __future__ import annotations
@@ -68,7 +68,10 @@ def _read_set_aside(server: Server) -> list[DumpedKey]:
 
 
 async def review_moved_keys(nodes: Sequence[Member]) -> list[str]:
-    """Discard the keys that were set aside if a node has them. Return notes on the others. Raises OSError."""
+    """Discard each key that was set aside if some node has it. Return notes on the rest.
+
+    Raises OSError.
+    """
     notes = []
     for node in nodes:
         missing = await node.call(_list_set_aside)
@@ -76,7 +79,7 @@ async def review_moved_keys(nodes: Sequence[Member]) -> list[str]:
             continue
         for other in nodes:
             missing = await other.call(_find_missing, missing)
-        if path := await node.call(_keep_only, missing):
+        if path := await node.call(_archive_missing_keys, missing):
             notes.append(
                 f"Node {node.host}:{node.port} has dropped {counted(len(missing), 'key')} of slots that have"
                 f" moved, and the new owner lacks them. `up --load` reads the copy in {path}."
@@ -96,8 +99,8 @@ def _find_missing(node: LocalNode, locations: set[Location]) -> set[Location]:
     return {(number, key) for number, key in locations if key not in databases[number].values}
 
 
-def _keep_only(node: LocalNode, missing: set[Location]) -> str:
-    """Replace the keys that were set aside by a lasting copy of the missing ones. Return its path, if any."""
+def _archive_missing_keys(node: LocalNode, missing: set[Location]) -> str:
+    """Copy the `missing` keys to a lasting file, and delete the keys set aside. Return its path, if any."""
     server = node.server
     path = ""
     if missing:

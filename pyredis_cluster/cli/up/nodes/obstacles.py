@@ -26,7 +26,7 @@ class NotReadyError(UpError):
     """The nodes run, but do not become ready."""
 
 
-class Status(NamedTuple):
+class StartStatus(NamedTuple):
     """A starting node at one moment. `obstacle` is a text such as `gets no answer from …`, or empty."""
 
     is_serving: bool = False
@@ -36,8 +36,8 @@ class Status(NamedTuple):
     is_loading: bool = False
 
 
-def obstacle_of(server: Server) -> str:
-    """What fails for `server` now; empty if nothing does, or if it only has to wait, as for a full sync."""
+def find_obstacle(server: Server) -> str:
+    """Return why `server` cannot become ready, or an empty text if it only has to wait."""
     # Imported here, because most starts are over before anybody asks.
     from pyredis_cluster.deployment.surveying import collect_server_facts
     from pyredis_cluster.diagnosis.reasons import hindrance
@@ -45,8 +45,8 @@ def obstacle_of(server: Server) -> str:
     return hindrance(collect_server_facts(server))
 
 
-def hindered_text(address: str, status: Status) -> str:
-    """The message for a node that has an obstacle, with the last warnings from its log."""
+def obstacle_message(address: str, status: StartStatus) -> str:
+    """Return the message for a node that has an obstacle, with the last warnings from its log."""
     return "\n  ".join([f"Node {address} is not ready: it {status.obstacle}.", *status.warnings])
 
 
@@ -60,7 +60,9 @@ class StartWatch:
         """How far each node has come with each kind of work. Repeating failed work is no advance."""
         self._idle_polls = 0
 
-    async def wait(self, ready: Awaitable[None], poll: Callable[[], Awaitable[Mapping[str, Status]]]) -> None:
+    async def wait(
+        self, ready: Awaitable[None], poll: Callable[[], Awaitable[Mapping[str, StartStatus]]]
+    ) -> None:
         """Wait for `ready`. `poll` gives each node's status, by address. Raises NotReadyError."""
         waiting = asyncio.ensure_future(ready)
         try:
@@ -70,10 +72,10 @@ class StartWatch:
         finally:
             waiting.cancel()
 
-    def check(self, nodes: Mapping[str, Status]) -> None:
-        """Take the result of one poll. Raises NotReadyError."""
+    def check(self, nodes: Mapping[str, StartStatus]) -> None:
+        """Evaluate one poll of the nodes. Raise NotReadyError if the start is stuck."""
         work = {address: status.work for address, status in nodes.items() if status.work}
-        if self._advances(work):
+        if self._record_progress(work):
             self._idle_polls = 0
             self._obstacles.clear()
             self._progress.show_work(work)
@@ -88,13 +90,15 @@ class StartWatch:
         if self._idle_polls > _POLLS:
             self._progress.show_waiting(len(nodes) - len(late), len(nodes))
 
-    def _advances(self, work: Mapping[str, Work]) -> bool:
+    def _record_progress(self, work: Mapping[str, Work]) -> bool:
+        """Record how far each node is with its work. Return whether any has come further than before."""
         reached = Counter({(address, each.text): each.done for address, each in work.items()})
         advances = not reached <= self._furthest
         self._furthest |= reached
         return advances
 
-    def _check_obstacles(self, nodes: Mapping[str, Status]) -> None:
+    def _check_obstacles(self, nodes: Mapping[str, StartStatus]) -> None:
+        """Raise NotReadyError if a node has had the same obstacle for too many polls."""
         seen = [(address, status.obstacle) for address, status in nodes.items() if status.obstacle]
         # An obstacle that a poll misses keeps most of its count: each new attempt hides it briefly.
         self._obstacles -= Counter(dict.fromkeys(self._obstacles.keys() - seen, 3))
@@ -102,4 +106,4 @@ class StartWatch:
         lasting = [address for address, text in seen if self._obstacles[address, text] > _POLLS + len(nodes)]
         if lasting:
             address = max(lasting, key=lambda address: bool(nodes[address].warnings))
-            raise NotReadyError(hindered_text(address, nodes[address]))
+            raise NotReadyError(obstacle_message(address, nodes[address]))

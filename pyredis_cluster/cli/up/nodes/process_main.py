@@ -25,7 +25,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.log import Log
 
 
-async def _run(loop: asyncio.AbstractEventLoop) -> int:
+async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
+    """Read the options from standard input, and run the node until it or `up` stops."""
     incoming, outgoing = open(0, "rb", closefd=False), open(1, "wb", closefd=False)  # noqa: ASYNC230, SIM115
     try:
         options, plan, is_joining = pickle.load(incoming)
@@ -45,12 +46,12 @@ async def _run(loop: asyncio.AbstractEventLoop) -> int:
         if (failure := node.shut_down(signal_name)) is None:
             return True
         complain(failure.text)
-        return not failure.goes_on
+        return not failure.keeps_running
 
     timeline = Timeline(loop.time)
     node = UpNode(options, plan, timeline, new_server)
     if is_joining:
-        node.speak()
+        node.release_output()
     channel = Channel(loop, incoming, outgoing, node, lambda: "`up` has ended")
     timeline.listeners.append(lambda event: channel.tell(Fleet.note, event))
     requests = ControlRequests(
@@ -59,12 +60,14 @@ async def _run(loop: asyncio.AbstractEventLoop) -> int:
     ended = loop.create_task(node.wait_until_ended())
     await asyncio.wait((ended, channel.ended), return_when=asyncio.FIRST_COMPLETED)
     # Without `up`, end even if the data cannot be saved: nobody can ask for another try.
-    return await ended if ended.done() or stop() else 1
+    if ended.done() or stop():
+        return await ended
+    return 1
 
 
 def main() -> int:
     """Run a node. Returns the exit code."""
-    return run_loop(_run)
+    return run_loop(_run_node)
 
 
 if __name__ == "__main__":

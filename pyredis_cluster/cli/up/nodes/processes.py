@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.launch import spawn
-from pyredis_cluster.cli.up.options import after_move
+from pyredis_cluster.cli.up.options import relocate_paths
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.processes.node import Launched, ProcessNode
@@ -25,7 +25,7 @@ _PATIENCE_S: Final = 5.0
 
 
 class ProcessFleet(Fleet):
-    """`launched` has the first process of each node, by its port."""
+    """Nodes that run in a process each. `launched` has the first process of each node, by port."""
 
     is_local = False
 
@@ -43,22 +43,23 @@ class ProcessFleet(Fleet):
         """The nodes whose last process has died before `stop`, other than by FAULT."""
         super().__init__(options, plans, Timeline(loop.time))
 
-    def _node_of(self, plan: NodePlan) -> ProcessNode:
+    def _create_node(self, plan: NodePlan) -> ProcessNode:
         return ProcessNode(
-            self._loop, self.options.host, plan.port, partial(self._launch, plan), self, self._has_ended
+            self._loop, self.options.host, plan.port, partial(self._launch, plan), self, self._report_exit
         )
 
     def _launch(self, plan: NodePlan) -> Launched:
         if self.is_stopped:
             raise StateError("the nodes are ending")
         process = self._launched.pop(plan.port, None) or spawn(f"{self.options.host}:{plan.port}")
-        options, plan = after_move(self.options, plan, self._directory.locate)
+        options, plan = relocate_paths(self.options, plan, self._directory.locate)
         with contextlib.suppress(OSError):  # If the process has ended, its channel reports that.
             process.requests.write(pickle.dumps((options, plan, not self._is_starting)))
             process.requests.flush()
         return process
 
-    def _has_ended(self, node: ProcessNode, is_killed: bool) -> None:
+    def _report_exit(self, node: ProcessNode, is_killed: bool) -> None:
+        """Report that the process of a node has exited."""
         self._crashed.discard(node)
         if self.is_stopped:
             if self.is_kept and node.exit_code != 0:
@@ -86,20 +87,21 @@ class ProcessFleet(Fleet):
         for node in self.deployment.nodes:
             node.kill()
 
-    def _end_all(self, signal_name: str, force: bool) -> None:
-        self._ending = asyncio.ensure_future(self._end_in_order(signal_name, force))
+    def _stop_all(self, signal_name: str, force: bool) -> None:
+        self._ending = asyncio.ensure_future(self._stop_in_order(signal_name, force))
 
-    async def _end_in_order(self, signal_name: str, force: bool) -> None:
-        groups = await self._in_order_of_ending()
+    async def _stop_in_order(self, signal_name: str, force: bool) -> None:
+        groups = await self._groups_in_stop_order()
         if self.is_kept:
             _, non_replicas, _ = groups
             self._report_crashes(non_replicas)
         await self._announce_saving(signal_name)
         for group in groups:
-            await asyncio.gather(*[self._end(node, signal_name, force) for node in group if node.is_up])
+            await asyncio.gather(*[self._stop_node(node, signal_name, force) for node in group if node.is_up])
         self._report_refusals()
 
-    async def _end(self, node: ProcessNode, signal_name: str, force: bool) -> None:
+    async def _stop_node(self, node: ProcessNode, signal_name: str, force: bool) -> None:
+        """Stop one node. Without --dir, kill its process if that takes too long."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(None if self.is_kept else _PATIENCE_S):
                 with contextlib.suppress(RuntimeError):  # The process has ended meanwhile.

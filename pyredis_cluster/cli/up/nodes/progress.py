@@ -38,8 +38,8 @@ class Work(NamedTuple):
         return f"{self.text} ({100 * self.done // self.total} %)" if self.total else self.text
 
 
-def work_of(server: Server) -> Work | None:
-    """The data that a server is loading, writing or receiving; None if there is none."""
+def current_work(server: Server) -> Work | None:
+    """Return the server's progress in loading, writing or receiving data, or None if it is idle."""
     if loading := server.loading.fields():
         # A replica may load twice, and the second count begins at 0 again.
         is_syncing = server.replication_roles.link_state == "sync"
@@ -55,7 +55,7 @@ def work_of(server: Server) -> Work | None:
 
 
 class StartProgress:
-    """Passes a line to `tell` now and then while nodes start."""
+    """Reports the progress of a slow start to `tell`, at most every two seconds."""
 
     def __init__(self, tell: Callable[[str], None], now_s: Callable[[], float] = time.monotonic) -> None:
         self._tell = tell
@@ -83,6 +83,7 @@ class StartProgress:
         self._show(f"waiting for the nodes to agree, {serving} of {total} serving")
 
     def _show(self, text: str) -> bool:
+        """Report a line unless it is too early or the same as the last. Return whether it was reported."""
         line = f"Starting: {text}."
         if self._now_s() < self._due_s or line == self._last_line:
             return False
@@ -92,6 +93,7 @@ class StartProgress:
         return True
 
     def _advise(self) -> None:
+        """Tell the user once how to speed up loading, if there is a way."""
         from pyredis_cluster.persistence.rdb.lzf import slow_load_advice
 
         if not self._has_advised and (advice := slow_load_advice()):
@@ -100,13 +102,13 @@ class StartProgress:
 
 
 class StopProgress:
-    """Prints a line now and then until `end`, from a thread, because saving blocks the event loop.
+    """Prints the progress of saving until `end`. Uses a thread, as saving blocks the event loop.
 
-    `homes` are the directories of the nodes, and `count_ended` returns how many of them have ended.
+    `directories` are the directories of the nodes, and `count_ended` returns how many of them have stopped.
     """
 
-    def __init__(self, homes: Iterable[str], count_ended: Callable[[], int]) -> None:
-        self._homes = list(homes)
+    def __init__(self, directories: Iterable[str], count_ended: Callable[[], int]) -> None:
+        self._directories = list(directories)
         self._count_ended = count_ended
         self._is_over = threading.Event()
         threading.Thread(target=self._run, daemon=True).start()
@@ -119,14 +121,14 @@ class StopProgress:
         pause_s = _FIRST_LINE_S
         while not self._is_over.wait(pause_s):
             pause_s = _PAUSE_S
-            line = f"Saving: {self._count_ended()} of {counted(len(self._homes), 'node')} done"
+            line = f"Saving: {self._count_ended()} of {counted(len(self._directories), 'node')} done"
             if written := self._unfinished_bytes():
                 line += f", and {shown_bytes(written)} more written"
             complain(f"{line}.")
 
     def _unfinished_bytes(self) -> int:
         total = 0
-        for home in self._homes:
+        for directory in self._directories:
             with contextlib.suppress(OSError):  # The file was completed and renamed meanwhile.
-                total += sum(path.stat().st_size for path in Path(home).glob("temp-*.rdb"))
+                total += sum(path.stat().st_size for path in Path(directory).glob("temp-*.rdb"))
         return total

@@ -8,14 +8,14 @@ import shutil
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
-from pyredis_cluster.cli.up.config.layers import inherited_config, node_config, profile_of
+from pyredis_cluster.cli.up.config.layers import inherited_config, load_chosen_profile, node_config
 from pyredis_cluster.cli.up.config.sentinels import sentinel_config
-from pyredis_cluster.cli.up.nodes.logs import Lines, RecentWarnings, start_log
-from pyredis_cluster.cli.up.nodes.obstacles import Status, obstacle_of
-from pyredis_cluster.cli.up.nodes.progress import work_of
+from pyredis_cluster.cli.up.nodes.logs import LogBuffer, RecentWarnings, start_log
+from pyredis_cluster.cli.up.nodes.obstacles import StartStatus, find_obstacle
+from pyredis_cluster.cli.up.nodes.progress import current_work
 from pyredis_cluster.cli.up.nodes.up_server import UpServer
-from pyredis_cluster.cli.up.options import NodePlan, UpOptions, after_move
-from pyredis_cluster.cli.up.report import NodeReport, cannot_save, not_saved, report_of
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions, relocate_paths
+from pyredis_cluster.cli.up.report import NodeReport, cannot_save_message, make_node_report, not_saved_message
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.readiness import are_serving, read_state
 from pyredis_cluster.server.errors import StartError
@@ -32,11 +32,11 @@ class SaveFailure(NamedTuple):
     """The message for a node that could not save its data at a shutdown, and whether it keeps running."""
 
     text: str
-    goes_on: bool
+    keeps_running: bool
 
 
 class UpNode(LocalNode):
-    """At each start, `make` creates its server, with the log that has the time of `clock`."""
+    """A node whose files are in a directory. At each start, `make` creates a new server for it."""
 
     def __init__(
         self,
@@ -46,22 +46,24 @@ class UpNode(LocalNode):
         make: Callable[[Config, Log], UpServer],
         clock: Clock | None = None,
     ) -> None:
-        super().__init__(options.host, plan.port, profile_of(options) if options.shape.hosted else None)
+        super().__init__(
+            options.host, plan.port, load_chosen_profile(options) if options.shape.hosted else None
+        )
         self._options = options
         self._plan = plan
-        self._told = timeline
+        self._event_sink = timeline
         self._make = make
         self._clock = clock
         self.locate: Locate = unmoved
         """Gives the present path of a file of the node."""
-        self._lines = Lines()
+        self._lines = LogBuffer()
         self._warnings = RecentWarnings()
         self._is_starting = True
         """Whether the start of all nodes is unfinished."""
         self._may_save = True
 
     def _new_server(self) -> UpServer:
-        options, plan = after_move(self._options, self._plan, self.locate)
+        options, plan = relocate_paths(self._options, self._plan, self.locate)
         config = (sentinel_config if plan.is_sentinel else node_config)(options, plan)
         log, self._warnings = start_log(config, plan, self._lines, self._clock)
         wants_aof = config.flag("appendonly")
@@ -80,37 +82,37 @@ class UpNode(LocalNode):
             if only_snapshot:
                 os.unlink(self.server.config.path("dbfilename"))
             else:
-                shutil.rmtree(self._plan.home)
-        os.makedirs(self._plan.home, exist_ok=True)
+                shutil.rmtree(self._plan.directory)
+        os.makedirs(self._plan.directory, exist_ok=True)
 
     def _explain_start(self) -> str:
-        return start_failure(self.host, self.port, self._warnings.take())
+        return start_failure_message(self.host, self.port, self._warnings.take())
 
-    def fall_silent(self) -> None:
+    def hold_output(self) -> None:
         """Hold back log lines, and report no events, while all nodes start."""
         self._is_starting = True
         self._lines.hold()
         self.report_to(None)
 
-    def speak(self) -> None:
+    def release_output(self) -> None:
         """Print the log lines that were held back, and report events from now on."""
         self._is_starting = False
         if self._plan.is_sentinel:
             self._lines.keep_only(0)  # They name the servers, as the table of `up` does.
         self._lines.release()
-        self.report_to(self._told)
+        self.report_to(self._event_sink)
 
-    def status(self) -> Status:
-        """How far the node is with its start."""
+    def status(self) -> StartStatus:
+        """Return how far the node is with its start."""
         server = self.server
         if server.loading.is_active:
-            return Status(work=work_of(server), is_loading=True)
+            return StartStatus(work=current_work(server), is_loading=True)
         is_serving = are_serving([read_state(self)])
         warnings = [each for each in self._warnings.recent if not each.startswith("+monitor ")]
-        return Status(is_serving, work_of(server), obstacle_of(server), warnings)
+        return StartStatus(is_serving, current_work(server), find_obstacle(server), warnings)
 
     async def start_if_waiting(self) -> None:
-        """Start the server unless that was done, as for a sentinel whose servers did not become ready."""
+        """Start the server if it was never started, like a sentinel whose servers were not ready."""
         if self._latest is None:
             await self.start()
 
@@ -122,7 +124,7 @@ class UpNode(LocalNode):
         save, _ = self._shutdown_options(signal_name)
         return bool(server.config.save_points) if save is None else save
 
-    def forgo_saving(self) -> None:
+    def disable_saving(self) -> None:
         """Make `shut_down` write no snapshot."""
         self._may_save = False
 
@@ -140,17 +142,17 @@ class UpNode(LocalNode):
         if not self.server.persistence.save():
             raise StartError(self._explain_start())
 
-    def is_kept(self) -> bool:
+    def can_keep_all_data(self) -> bool:
         """Whether a normal shutdown keeps all data."""
-        return isinstance(self.server, UpServer) and self.server.is_kept
+        return isinstance(self.server, UpServer) and self.server.can_keep_all_data
 
     def report(self) -> NodeReport:
-        """The present role and slots."""
+        """Return the present role and slots."""
         assert isinstance(self.server, UpServer)
-        return report_of(self.server, self.server.inherited)
+        return make_node_report(self.server, self.server.inherited)
 
     def shut_down(self, signal_name: str = "", force: bool = False) -> SaveFailure | None:
-        """Save the data and end the server. If it cannot save, it goes on unless the shutdown is forced."""
+        """Save the data and stop the server. If saving fails, keep it running unless `force` is set."""
         self._cancel_restart()
         self.report_to(None)
         if not self.is_up:
@@ -174,9 +176,9 @@ class UpNode(LocalNode):
             reasons = self._warnings.take()
             save = False
         if not force:
-            return SaveFailure(cannot_save(self.host, self.port, reasons), goes_on=True)
+            return SaveFailure(cannot_save_message(self.host, self.port, reasons), keeps_running=True)
         server.shutdown(save=save, now=True, force=True)
-        return SaveFailure(not_saved(self.host, self.port, reasons), goes_on=False)
+        return SaveFailure(not_saved_message(self.host, self.port, reasons), keeps_running=False)
 
 
 def _protect_saved_keys(server: UpServer) -> None:
@@ -195,16 +197,20 @@ def _protect_saved_keys(server: UpServer) -> None:
         protect_moved_keys(server)
 
 
-def start_failure(host: str, port: int, warnings: list[str]) -> str:
-    """The message for a node that did not start, with the last warnings from its log."""
+def start_failure_message(host: str, port: int, warnings: list[str]) -> str:
+    """Return the message for a node that did not start, with the last warnings from its log."""
     return "\n  ".join([f"Node {host}:{port} cannot be started.", *warnings])
 
 
 def shutdown_options(config: Config, signal_name: str, *, keeps: bool) -> tuple[bool | None, bool]:
-    """The arguments `save` and `force` of `Server.shutdown`, from `shutdown-on-sigint` or `-sigterm`.
+    """Return the arguments `save` and `force` of `Server.shutdown`, from `shutdown-on-sigint` or `-sigterm`.
 
     Without a directory (`keeps` is False) nothing is saved unless these directives ask for it.
     """
     words = config.words(f"shutdown-on-{signal_name.lower()}") if signal_name in ("SIGINT", "SIGTERM") else ()
-    save = True if "save" in words else False if "nosave" in words or not keeps else None
+    save = None
+    if "save" in words:
+        save = True
+    elif "nosave" in words or not keeps:
+        save = False
     return save, "force" in words or not keeps

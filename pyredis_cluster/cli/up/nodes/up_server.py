@@ -17,7 +17,7 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pyredis_cluster.cli.up.config.own_file import only_changes
+from pyredis_cluster.cli.up.config.own_file import keep_only_changes
 from pyredis_cluster.config.config import ApplyError
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server
@@ -44,8 +44,8 @@ class UpServer(Server):
         self.inherited: Config | None = None
         """The configuration without the node's own file. CONFIG REWRITE saves the differences from it."""
         self._is_marked = exists(self._mark)
-        config.on_change("appendonly", self._aof_switched)
-        self.append_only.on_synced.append(self._aof_written)
+        config.on_change("appendonly", self._write_mark_if_aof_is_off)
+        self.append_only.on_synced.append(self._delete_mark_if_aof_is_complete)
         self._is_aof_paused = False
         self._loaded_dirty = 0
         self.stopping.on_resume.append(self._resume_aof)
@@ -60,7 +60,7 @@ class UpServer(Server):
             self.config.put("appendonly", self._wants_aof)
         except ApplyError:
             raise StartError from None
-        self._aof_written()
+        self._delete_mark_if_aof_is_complete()
 
     def shutdown(self, *, save: bool | None, now: bool, force: bool) -> bool:
         """Shut the server down; see `Server.shutdown`.
@@ -68,7 +68,7 @@ class UpServer(Server):
         Redis refuses to shut down while the first AOF is being written. This server saves a snapshot instead,
         which the next start loads.
         """
-        if force or self.is_kept or not self.has_whole_dataset:
+        if force or self.can_keep_all_data or not self.has_whole_dataset:
             return super().shutdown(save=save, now=now, force=force)
         try:
             self.config.put("appendonly", False)
@@ -79,7 +79,7 @@ class UpServer(Server):
 
     def write_config_file(self, content: bytes) -> None:
         if self.inherited is not None:
-            content = only_changes(content, self.config, self.state.users.config_lines(), self.inherited)
+            content = keep_only_changes(content, self.config, self.state.users.config_lines(), self.inherited)
         super().write_config_file(content)
 
     def _resume_aof(self) -> None:
@@ -91,7 +91,7 @@ class UpServer(Server):
                 self.config.put("appendonly", True)
 
     @property
-    def is_kept(self) -> bool:
+    def can_keep_all_data(self) -> bool:
         """Whether a normal shutdown keeps all data. False while the AOF is on, but not complete yet."""
         return not self.append_only.is_enabled or self.append_only.has_all_data
 
@@ -104,7 +104,7 @@ class UpServer(Server):
     def _mark(self) -> str:
         return self.config.locate(self.config.in_directory(AOF_MARK))
 
-    def _aof_switched(self) -> None:
+    def _write_mark_if_aof_is_off(self) -> None:
         """Write the mark when a complete AOF is turned off. Raises ApplyError, which keeps the AOF on."""
         # An existing mark keeps its time: the AOF on disk still ends there.
         if self.config.flag("appendonly") or self._is_marked:
@@ -118,7 +118,8 @@ class UpServer(Server):
             self.log.warning(f"Cannot note in {AOF_MARK} that the AOF is turned off: {error.strerror}")
             raise ApplyError("Unable to turn off AOF. Check server logs.") from None
 
-    def _aof_written(self) -> None:
+    def _delete_mark_if_aof_is_complete(self) -> None:
+        """Delete the mark file once the AOF has all data again."""
         if self._is_marked and self.append_only.has_all_data:
             with contextlib.suppress(OSError):  # The next fsync tries again.
                 Path(self._mark).unlink(missing_ok=True)

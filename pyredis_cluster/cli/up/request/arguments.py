@@ -27,7 +27,7 @@ class _Port(click.ParamType):  # type: ignore[type-arg]
     name = "port"
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        """The port number; 0 for `auto`."""
+        """Return the port number; 0 for `auto`."""
         if value == AUTO:
             return 0
         return int(click.IntRange(1, HIGHEST_PORT)(value, param, ctx))
@@ -42,7 +42,7 @@ class _Version(click.ParamType):  # type: ignore[type-arg]
         self._directive = directive
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> str:
-        """The value as it was given, if it means such a version."""
+        """Return the value as it was given, if it means such a version."""
         try:
             emulated_for(self._directive, str(value))
         except ValueError as error:
@@ -51,7 +51,7 @@ class _Version(click.ParamType):  # type: ignore[type-arg]
 
 
 def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[..., int]]:
-    """A decorator that adds the options for the nodes to a command. `wanted_nodes` reads them."""
+    """Return a decorator that adds the options for the nodes to a command. `read_request` reads them."""
     options = (
         grouped_option(
             "--primaries",

@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
 
-def require_possible(options: UpOptions, config: Config) -> None:
-    """Raise UpError for directives of the shared `config` with which the nodes can never become ready."""
+def require_workable_config(options: UpOptions, config: Config) -> None:
+    """Raise UpError if the shared `config` would keep the nodes from ever becoming ready."""
     if (profile := options.shape.profile()) is not None:
         try:
             profile.require_fixed_settings(config)
@@ -55,7 +55,7 @@ def require_possible(options: UpOptions, config: Config) -> None:
 
 
 def require_same_data(last: LastStart, options: UpOptions, config: Config) -> None:
-    """Raises UpError if, with these options, the nodes would not find their old data or each other."""
+    """Raise UpError if the nodes would not find their old data, or each other, with these options."""
     for name, value in last.data_files.items():
         if config.text(name) != value:
             raise UpError(

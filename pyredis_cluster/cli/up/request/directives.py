@@ -20,8 +20,8 @@ from pyredis_cluster.protocol.words import quote_word, split_words
 from pyredis_cluster.version import DEFAULT
 
 
-def directives_of(words: Sequence[str]) -> bytes:
-    """Configuration lines from `--directive value …`. Raises UpError for the first that is refused."""
+def parse_directives(words: Sequence[str]) -> bytes:
+    """Turn `--directive value …` into configuration lines. Raise UpError for the first invalid one."""
     if not words:
         return b""
     if not words[0].startswith("--"):
@@ -32,7 +32,7 @@ def directives_of(words: Sequence[str]) -> bytes:
         text = name.decode("utf-8", "replace")
         directive = find(name)
         if directive is None:
-            raise UpError(f"No such option or directive: --{text}.{_similar(text)}")
+            raise UpError(f"No such option or directive: --{text}.{_suggest_option(text)}")
         if directive.name in SET_BY_UP:
             raise UpError(f"--{text}: each node needs its own value, so `up` sets it.")
     try:
@@ -42,10 +42,10 @@ def directives_of(words: Sequence[str]) -> bytes:
         # select another version. `shared_config` checks these directives later.
         if error.line is None or error.line.text.split()[0].decode().lower() in names_of(DEFAULT):
             raise UpError(explain_config_error(error)) from None
-    return b"\n".join(map(_with_absolute_path, lines.split(b"\n")))
+    return b"\n".join(map(_make_path_absolute, lines.split(b"\n")))
 
 
-def _with_absolute_path(line: bytes) -> bytes:
+def _make_path_absolute(line: bytes) -> bytes:
     """Make the path of an existing file absolute, because the next start may be from another directory."""
     name, *values = split_words(line)
     if directive_name(line) in INPUT_FILES and len(values) == 1 and os.path.exists(values[0]):
@@ -53,7 +53,8 @@ def _with_absolute_path(line: bytes) -> bytes:
     return line
 
 
-def _similar(name: str) -> str:
+def _suggest_option(name: str) -> str:
+    """Return a sentence that suggests an option like `name`, or an empty text if there is none."""
     options = (
         "primaries",
         "replicas",

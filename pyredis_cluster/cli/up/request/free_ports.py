@@ -13,7 +13,7 @@ _FIRST = 7000
 _STEP = 10
 
 
-def first_free(shape: Shape, *, at_random: bool = False) -> PortReservation:
+def reserve_free_ports(shape: Shape, *, at_random: bool = False) -> PortReservation:
     """Reserve consecutive free ports for all nodes, and their bus ports unless the user has chosen these.
 
     The search begins at 7000, or with `at_random` among the ports for tests. Other programs of this package

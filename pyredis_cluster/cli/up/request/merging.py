@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
 
-def with_options_of(last: LastStart, options: UpOptions, given: Collection[str]) -> UpOptions:
+def merge_last_start(last: LastStart, options: UpOptions, given: Collection[str]) -> UpOptions:
     """Return `options`, with missing values taken from the last start in the same directory.
 
     `given` names the fields that the command line has set. A directive replaces all lines that the last start
@@ -55,8 +55,8 @@ def with_options_of(last: LastStart, options: UpOptions, given: Collection[str])
     return replace(options, **kept, directives=b"\n".join(old + new))
 
 
-def without_refused(last: LastStart, options: UpOptions, given: bytes) -> tuple[UpOptions, list[str]]:
-    """The options without those directives of the last start that are refused now, and a note for each.
+def drop_refused_directives(last: LastStart, options: UpOptions, given: bytes) -> tuple[UpOptions, list[str]]:
+    """Drop the stored directives that are refused now. Return the new options, and a note for each.
 
     `given` has the directives of the command line, which are never dropped. Raises UpError.
     """
@@ -77,15 +77,15 @@ def without_refused(last: LastStart, options: UpOptions, given: bytes) -> tuple[
 
 
 def kept_directives(last: LastStart | None, options: UpOptions) -> list[str]:
-    """The names of the directives in `options` that had the same value in the last start, sorted."""
+    """Return the names of the directives in `options` that had the same value in the last start, sorted."""
     old = last.directives.split(b"\n") if last is not None else []
     return sorted({directive_name(line) for line in options.directives.split(b"\n") if line and line in old})
 
 
-def with_bind_of_file(options: UpOptions) -> UpOptions:
-    """The options with the addresses in the `bind` line of the configuration file, unless --bind was given.
+def apply_bind_from_file(options: UpOptions) -> UpOptions:
+    """Return the options with the `bind` addresses of the --config file, unless --bind was given.
 
-    Raises UpError where options contradict each other.
+    Raises UpError if the options contradict each other.
     """
     names = [directive_name(line) for line in options.directives.split(b"\n")]
     if options.shape.is_cluster and "databases" in names:
@@ -98,8 +98,8 @@ def with_bind_of_file(options: UpOptions) -> UpOptions:
     return options
 
 
-def this_start(options: UpOptions, host: str, config: Config) -> LastStart:
-    """The options to store in the directory; `config` is the configuration that all nodes have in common."""
+def options_to_remember(options: UpOptions, host: str, config: Config) -> LastStart:
+    """Return the options to store in the directory. `config` is the nodes' shared configuration."""
     return LastStart(
         options.shape,
         host,

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.up.config.layers import ignored_names
-from pyredis_cluster.cli.up.config.login import is_open
+from pyredis_cluster.cli.up.config.layers import ignored_directives
+from pyredis_cluster.cli.up.config.login import needs_no_password
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.request.merging import kept_directives
 from pyredis_cluster.server.tls.certificates import certificates_in
@@ -15,15 +15,13 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
 
-def notes_of(options: UpOptions, config: Config, last: LastStart | None) -> list[str]:
-    """Notes for the user on the effect of the options, such as whether data is kept.
+def option_notes(options: UpOptions, config: Config, last: LastStart | None) -> list[str]:
+    """Return notes on the effect of the options, such as whether data is kept.
 
-    `config` is the configuration that all nodes have in common.
-
-    Raises UpError.
+    `config` is the configuration that all nodes share. Raises UpError.
     """
     notes = []
-    ignored = ignored_names(options)
+    ignored = ignored_directives(options)
     if ignored:
         notes.append(
             f"Not taken from {options.config_file}, as each node has its own value: {', '.join(ignored)}."
@@ -33,7 +31,7 @@ def notes_of(options: UpOptions, config: Config, last: LastStart | None) -> list
     again = kept_directives(last, options)
     if again:
         notes.append(f"As in the last start: {', '.join([f'--{name}' for name in again])}.")
-    if not options.is_local and is_open(config):
+    if not options.is_local and needs_no_password(config):
         notes.append("Anyone who can reach this host can connect. Set a password with --requirepass.")
     if not options.is_local and options.shape.sentinels and not options.monitoring.sentinel_password:
         notes.append("Anyone who can reach this host can use the sentinels. Set --sentinel-password.")

@@ -12,13 +12,13 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
-from pyredis_cluster.cli.up.directory.last_start import as_before, remembered
+from pyredis_cluster.cli.up.directory.last_start import read_last_start, require_same_shape
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, UpOptions, UpRequest
 from pyredis_cluster.cli.up.request.arguments import (
     REPLICAS_OF_A_CLUSTER,
     REPLICAS_OF_A_GROUP,
 )
-from pyredis_cluster.cli.up.request.directives import directives_of
+from pyredis_cluster.cli.up.request.directives import parse_directives
 from pyredis_cluster.cli.up.shape import MASTER_NAME, Monitoring, Shape, UpError, option_name
 from pyredis_cluster.config.image_tags import Emulated, emulated_for
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
@@ -32,19 +32,19 @@ _MASTER_NAME = re.compile(r"""[^\s,'"\\]+""")
 
 
 @contextlib.contextmanager
-def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator[UpRequest]:
-    """The nodes that the options ask for. Ports found by `--port auto` stay reserved during the block.
+def read_request(context: click.Context, *, for_tests: bool = False) -> Iterator[UpRequest]:
+    """Yield the request that the command line makes. Ports of `--port auto` stay reserved meanwhile.
 
     With `for_tests`, FAULT is allowed, and free ports are chosen at random. Raises click.ClickException.
     """
     values = context.params
-    given = _given(context)
+    given = _given_option_names(context)
     has_page = values.get("web", False)
-    shape = _shape(values, given)
-    directives = _directives(context)
+    shape = _read_shape(values, given)
+    directives = _read_directives(context)
     with contextlib.ExitStack() as held:
         try:
-            shape = _placed(shape, given, values["directory"], held, at_random=for_tests)
+            shape = _assign_ports(shape, given, values["directory"], held, at_random=for_tests)
         except UpError as error:
             raise click.ClickException(str(error)) from None
         _check_sentinel_options(values, shape)
@@ -54,45 +54,45 @@ def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator
             values["directory"],
             values["config_file"],
             directives,
-            *_announced(values["announce"]),
+            *_parse_announce(values["announce"]),
             values["tls"],
             allows_faults=for_tests or has_page,
             check_for="".join(values.get("check_for", ())),
-            monitoring=_monitoring(values),
+            monitoring=_read_monitoring(values),
             load=values["load"],
-            load_choices=_load_choices(values),
+            load_choices=_read_load_choices(values),
         )
         yield UpRequest(options, values["processes"], given, has_page)
 
 
 def check_options(context: click.Context) -> None:
     """Raise click.UsageError for options that are wrong whatever the ports and directories are."""
-    _shape(context.params, _given(context))
-    _directives(context)
-    _monitoring(context.params)
-    _announced(context.params["announce"])
-    _load_choices(context.params)
+    _read_shape(context.params, _given_option_names(context))
+    _read_directives(context)
+    _read_monitoring(context.params)
+    _parse_announce(context.params["announce"])
+    _read_load_choices(context.params)
 
 
-def _load_choices(values: dict[str, Any]) -> LoadChoices:
-    """Raises click.UsageError if there is nothing to load."""
+def _read_load_choices(values: dict[str, Any]) -> LoadChoices:
+    """Read the --load-… options. Raise click.UsageError if they come without --load."""
     choices = LoadChoices(values["load_db"], values["load_fresh_ttls"], values["load_skip_errors"])
     if choices != LoadChoices() and not values["load"]:
         raise click.UsageError("--load-db, --load-fresh-ttls and --load-skip-errors need --load.")
     return choices
 
 
-def _given(context: click.Context) -> set[str]:
-    """The names of the options that the command line has set."""
+def _given_option_names(context: click.Context) -> set[str]:
+    """Return the names of the options that the command line has set."""
     return {
         name for name in context.params if context.get_parameter_source(name) is ParameterSource.COMMANDLINE
     }
 
 
-def _shape(values: dict[str, Any], given: set[str]) -> Shape:
-    """The numbers of nodes and the first port, which is 0 for `auto`. Raises click.UsageError."""
+def _read_shape(values: dict[str, Any], given: set[str]) -> Shape:
+    """Read the node counts and the first port, which is 0 for `auto`. Raises click.UsageError."""
     if values["hosted"] is not None:
-        return _hosted_shape(values, given)
+        return _read_hosted_shape(values, given)
     primaries, replicas, sentinels = values["primaries"], values["replicas"], values["sentinels"] or 0
     is_for_check = bool(values.get("check_for")) and given.isdisjoint(("primaries", "replicas", "sentinels"))
     standalone = values["standalone"] or (is_for_check and values["endpoint"] is None)
@@ -107,8 +107,10 @@ def _shape(values: dict[str, Any], given: set[str]) -> Shape:
                 "--announce cannot be used with --standalone: the server tells clients no address."
             )
         primaries = 1
-    if replicas is None:
-        replicas = 0 if standalone else REPLICAS_OF_A_GROUP if sentinels else REPLICAS_OF_A_CLUSTER
+    if replicas is None and standalone:
+        replicas = 0
+    elif replicas is None:
+        replicas = REPLICAS_OF_A_GROUP if sentinels else REPLICAS_OF_A_CLUSTER
     return Shape(
         primaries,
         replicas,
@@ -121,8 +123,8 @@ def _shape(values: dict[str, Any], given: set[str]) -> Shape:
     )
 
 
-def _monitoring(values: dict[str, Any]) -> Monitoring:
-    """The options for sentinels. Raises click.UsageError."""
+def _read_monitoring(values: dict[str, Any]) -> Monitoring:
+    """Read the options for sentinels. Raises click.UsageError."""
     name = MASTER_NAME if values["master_name"] is None else values["master_name"]
     if not (name.isprintable() and _MASTER_NAME.fullmatch(name)):
         raise click.BadParameter(
@@ -150,8 +152,11 @@ def _check_sentinel_options(values: dict[str, Any], shape: Shape) -> None:
         raise click.BadParameter(f"the servers need port {min(shared)}", param_hint="--sentinel-port")
 
 
-def _hosted_shape(values: dict[str, Any], given: set[str]) -> Shape:
-    """The usual shape of the service, or its cluster if --primaries is given. Raises click.UsageError."""
+def _read_hosted_shape(values: dict[str, Any], given: set[str]) -> Shape:
+    """Return the usual shape of the service, or its cluster if --primaries is given.
+
+    Raises click.UsageError.
+    """
     from pyredis_cluster.deployment.profiles.loading import SUFFIX, load_profile
 
     for option in given & {"sentinels", "endpoint"}:
@@ -171,11 +176,11 @@ def _hosted_shape(values: dict[str, Any], given: set[str]) -> Shape:
         changes |= {"standalone": False, "primaries": 1, "replicas": 0}
     elif kind == "replicated":
         changes |= {"standalone": True, "replicas": 1 if values["replicas"] is None else values["replicas"]}
-    return replace(_shape(values | changes, given), hosted=name)
+    return replace(_read_shape(values | changes, given), hosted=name)
 
 
-def _emulated(values: dict[str, Any]) -> Emulated | None:
-    """The version that the options choose, if any. Raises click.UsageError."""
+def _read_version(values: dict[str, Any]) -> Emulated | None:
+    """Return the version that the options choose, if any. Raises click.UsageError."""
     redis_version, valkey_version = values["redis_version"], values["valkey_version"]
     if redis_version and valkey_version:
         raise click.UsageError("--redis-version cannot be used with --valkey-version.")
@@ -184,27 +189,31 @@ def _emulated(values: dict[str, Any]) -> Emulated | None:
     return emulated_for("redis-version", redis_version) if redis_version else None
 
 
-def tell_version(context: click.Context) -> None:
-    """Say which version is emulated, if the option has another number. Raises click.UsageError."""
-    if (emulated := _emulated(context.params)) is not None and emulated.note:
+def print_version_note(context: click.Context) -> None:
+    """Print which version is emulated if it differs from the one given. Raises click.UsageError."""
+    if (emulated := _read_version(context.params)) is not None and emulated.note:
         click.echo(emulated.note, err=True)
 
 
-def _directives(context: click.Context) -> bytes:
-    """The configuration lines for the version and for each `--DIRECTIVE VALUE`. Raises click.UsageError."""
+def _read_directives(context: click.Context) -> bytes:
+    """Return the configuration lines for the version and for each `--DIRECTIVE VALUE`.
+
+    Raises click.UsageError.
+    """
     words = list(context.args)
-    if (emulated := _emulated(context.params)) is not None:
+    if (emulated := _read_version(context.params)) is not None:
         directive, number = emulated.directive
         words += [f"--{directive}", number]
-    words += ["--modules", context.params["modules"]] if context.params["modules"] else []
+    if context.params["modules"]:
+        words += ["--modules", context.params["modules"]]
     try:
-        return directives_of(words)
+        return parse_directives(words)
     except UpError as error:
         raise click.UsageError(str(error)) from None
 
 
-def _announced(announce: str | None) -> tuple[str, int]:
-    """The host and port in the value of --announce; the port is 0 if only a host is given."""
+def _parse_announce(announce: str | None) -> tuple[str, int]:
+    """Split the value of --announce into host and port. The port is 0 if only a host is given."""
     if not announce:
         return "", 0
     host, colon, port = announce.rpartition(":")
@@ -215,7 +224,7 @@ def _announced(announce: str | None) -> tuple[str, int]:
     return host.strip("[]"), int(port)
 
 
-def _placed(
+def _assign_ports(
     wanted: Shape, given: set[str], directory: str | None, held: contextlib.ExitStack, *, at_random: bool
 ) -> Shape:
     """Decide how many nodes are started, and on which ports.
@@ -224,10 +233,10 @@ def _placed(
     auto`, a new directory gets free ports, which stay reserved until `held` is closed. `given` names the
     options set on the command line. Raises UpError, for example if one of them differs from the last start.
     """
-    before = remembered(directory)
+    before = read_last_start(directory)
     if before is not None:
         compared = _SHAPE_OPTIONS | {"port"} if wanted.port else _SHAPE_OPTIONS
-        return as_before(wanted, before.shape, given & compared)
+        return require_same_shape(wanted, before.shape, given & compared)
     if wanted.cluster_port and not wanted.is_cluster:
         raise click.UsageError("--cluster-port needs a cluster: other servers have no cluster bus.")
     if wanted.cluster_port and wanted.bus_ports[-1] > HIGHEST_PORT:
@@ -237,9 +246,9 @@ def _placed(
             param_hint="--cluster-port",
         )
     if not wanted.port:
-        from pyredis_cluster.cli.up.request.free_ports import first_free
+        from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 
-        reservation = held.enter_context(contextlib.closing(first_free(wanted, at_random=at_random)))
+        reservation = held.enter_context(contextlib.closing(reserve_free_ports(wanted, at_random=at_random)))
         return replace(wanted, port=min(reservation.ports))
     _check_ports(wanted)
     return wanted

@@ -13,24 +13,24 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.config.layers import shared_config
 from pyredis_cluster.cli.up.directory.initial_data import (
-    is_new,
-    loading_into,
+    has_no_data,
+    undo_load_on_failure,
     undo_unfinished_load,
     unused_dump_notes,
 )
-from pyredis_cluster.cli.up.directory.last_start import LastStart, remembered
+from pyredis_cluster.cli.up.directory.last_start import LastStart, read_last_start
 from pyredis_cluster.cli.up.directory.scratch import scratch_directory
 from pyredis_cluster.cli.up.directory.sentinel_backup import (
     restore_sentinels,
 )
 from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain
-from pyredis_cluster.cli.up.request.checks import require_possible, require_same_data
+from pyredis_cluster.cli.up.request.checks import require_same_data, require_workable_config
 from pyredis_cluster.cli.up.request.merging import (
-    this_start,
-    with_bind_of_file,
-    with_options_of,
-    without_refused,
+    apply_bind_from_file,
+    drop_refused_directives,
+    merge_last_start,
+    options_to_remember,
 )
 from pyredis_cluster.cli.up.shape import UpError
 
@@ -60,37 +60,40 @@ def settle_options(request: UpRequest) -> Iterator[Settled]:
     if (given_directory := request.options.directory) is not None:
         undo_unfinished_load(given_directory)
         restore_sentinels(given_directory)
-    chosen, unloaded = _with_files_to_load(request.options)
-    last = remembered(chosen.directory)
+    chosen, unloaded = _drop_load_if_data_exists(request.options)
+    last = read_last_start(chosen.directory)
     if last is not None:
-        merged = with_options_of(last, chosen, request.given)
-        chosen, notes = without_refused(last, merged, request.options.directives)
+        merged = merge_last_start(last, chosen, request.given)
+        chosen, notes = drop_refused_directives(last, merged, request.options.directives)
         for note in notes:
             complain(note)
     # The addresses from the configuration file are not remembered, because that file may change.
-    options = with_bind_of_file(chosen)
-    with loading_into(options), _directory(options.directory) as directory:
+    options = apply_bind_from_file(chosen)
+    with undo_load_on_failure(options), _open_directory(options.directory) as directory:
         if options.tls:
-            options = _with_certificates(options, directory)
+            options = _add_certificates(options, directory)
         config = shared_config(options)
-        require_possible(options, config)
+        require_workable_config(options, config)
         if last is not None:
             require_same_data(last, options, config)
-        yield Settled(options, directory, config, last, this_start(chosen, options.host, config), unloaded)
+        yield Settled(
+            options, directory, config, last, options_to_remember(chosen, options.host, config), unloaded
+        )
 
 
-def _with_files_to_load(options: UpOptions) -> tuple[UpOptions, list[str]]:
-    """The options without --load if the nodes have data, and the notes on files that are not loaded."""
+def _drop_load_if_data_exists(options: UpOptions) -> tuple[UpOptions, list[str]]:
+    """Drop --load if the directory has data. Return the new options, and notes for the user."""
     if not options.load:
         return options, unused_dump_notes(options)
-    if is_new(options):
+    if has_no_data(options):
         return options, []
     note = f"Not loaded, as {options.directory} has the data of an earlier start: {', '.join(options.load)}."
     return replace(options, load=()), [note]
 
 
 @contextlib.contextmanager
-def _directory(wanted: str | None) -> Iterator[str]:
+def _open_directory(wanted: str | None) -> Iterator[str]:
+    """Yield the absolute path of --dir, which is created if needed, or else a temporary directory."""
     if wanted is not None:
         os.makedirs(wanted, exist_ok=True)
         yield os.path.abspath(wanted)
@@ -99,8 +102,8 @@ def _directory(wanted: str | None) -> Iterator[str]:
         yield directory
 
 
-def _with_certificates(options: UpOptions, directory: str) -> UpOptions:
-    """The options with certificates in `directory`, which are created if they are missing.
+def _add_certificates(options: UpOptions, directory: str) -> UpOptions:
+    """Create certificates in `directory` if they are missing, and return options that use them.
 
     Raises UpError.
     """
@@ -110,13 +113,13 @@ def _with_certificates(options: UpOptions, directory: str) -> UpOptions:
         create_certificates,
     )
 
-    home = os.path.join(directory, "tls")
-    if not all(os.path.exists(path) for path in certificates_in(home)):
-        os.makedirs(home, exist_ok=True)
+    tls_directory = os.path.join(directory, "tls")
+    if not all(os.path.exists(path) for path in certificates_in(tls_directory)):
+        os.makedirs(tls_directory, exist_ok=True)
         names = [address.removeprefix("-") for address in options.addresses]
         names = [name for name in (*names, options.host, options.announce) if name and "*" not in name]
         try:
-            create_certificates(home, names)
+            create_certificates(tls_directory, names)
         except MissingLibraryError as error:
             raise UpError(f"--tls: {error}") from None
-    return replace(options, certificates=home)
+    return replace(options, certificates=tls_directory)

@@ -31,7 +31,7 @@ class Node:
         config = make_config(self.port, **self.directives, appendonly=appendonly)
         self.server = UpServer(config, asyncio.get_running_loop())
         await self.server.start()
-        await until(lambda: self.server.is_kept)
+        await until(lambda: self.server.can_keep_all_data)
 
     async def call(self, *words):
         async with peer(self.port) as client:
@@ -45,7 +45,7 @@ class Node:
         await asyncio.sleep(0)
 
 
-async def test_every_change_between_two_starts(tmp_path, port):
+async def test_newest_data_is_loaded_however_appendonly_changes_between_starts(tmp_path, port):
     node = Node(tmp_path, port)
     expected = 0
     # Without an AOF, changes only survive a regular shutdown, which saves a snapshot.
@@ -67,7 +67,7 @@ async def test_every_change_between_two_starts(tmp_path, port):
         expected += in_order or appendonly == "yes"
 
 
-async def test_turned_off_and_on_by_clients(tmp_path, port):
+async def test_newest_data_is_loaded_after_clients_turn_the_aof_off_and_on(tmp_path, port):
     node = Node(tmp_path, port)
     await node.start("yes")
     await node.call("SET", "k", "old")
@@ -78,7 +78,7 @@ async def test_turned_off_and_on_by_clients(tmp_path, port):
     assert await node.call("GET", "k") == b"$3\r\nnew\r\n"
     await node.call("CONFIG", "SET", "appendonly", "no")
     await node.call("CONFIG", "SET", "appendonly", "yes")
-    await until(lambda: node.server.is_kept)
+    await until(lambda: node.server.can_keep_all_data)
     await node.call("SET", "k", "newest")
     await node.end(in_order=False)
     await node.start("no")
@@ -86,21 +86,21 @@ async def test_turned_off_and_on_by_clients(tmp_path, port):
     await node.end(in_order=True)
 
 
-async def test_end_while_the_first_aof_is_written(tmp_path, port):
+async def test_shutdown_during_the_first_aof_rewrite_keeps_the_data(tmp_path, port):
     """Ctrl-C can end a node before its first AOF is complete: at the first start, or after a full sync."""
     node = Node(tmp_path, port)
     node.directives["save"] = ""
     await node.start("no")
     await node.call("SET", "k", "v")
     node.server.config.put("appendonly", True)
-    assert not node.server.is_kept
+    assert not node.server.can_keep_all_data
     assert node.server.shutdown(save=None, now=True, force=False)
     await node.start("yes")
     assert await node.call("GET", "k") == b"$1\r\nv\r\n"
     await node.end(in_order=True)
 
 
-async def test_the_aof_stays_on_after_an_aborted_end(tmp_path, port):
+async def test_aof_stays_on_after_an_aborted_shutdown(tmp_path, port):
     node = Node(tmp_path, port)
     await node.start("no")
     await node.call("CONFIG", "SET", "repl-diskless-sync-delay", "0")
@@ -110,16 +110,16 @@ async def test_the_aof_stays_on_after_an_aborted_end(tmp_path, port):
         replica.freeze(60_000)
         await node.call("SET", "k", "new")
         node.server.config.put("appendonly", True)
-        assert not node.server.is_kept
+        assert not node.server.can_keep_all_data
         assert node.server.shutdown(save=None, now=False, force=False)
         assert not node.server.stopped.is_set()
         assert node.server.abort_shutdown()
         assert node.server.config.flag("appendonly")
-        await until(lambda: node.server.is_kept)
+        await until(lambda: node.server.can_keep_all_data)
         await node.end(in_order=True)
 
 
-async def test_directory_without_a_mark(tmp_path, port):
+async def test_directory_without_an_aof_mark_loads_its_newest_file(tmp_path, port):
     """Earlier versions of `up` did not mark an AOF as outdated. Without a mark, the newest file is loaded."""
     node = Node(tmp_path, port)
     await node.start("yes")
@@ -137,7 +137,7 @@ async def test_directory_without_a_mark(tmp_path, port):
     await node.end(in_order=True)
 
 
-async def test_a_missing_manifest_is_no_reason_to_load_an_old_snapshot(tmp_path, port):
+async def test_old_snapshot_is_not_loaded_when_the_aof_manifest_is_missing(tmp_path, port):
     node = Node(tmp_path, port)
     await node.start("no")
     await node.end(in_order=True)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartWatch, Status
+from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
 from pyredis_cluster.cli.up.nodes.progress import StartProgress, Work
 
 
@@ -16,21 +16,21 @@ def lines_of(statuses):
     return lines
 
 
-def test_a_quick_start_says_nothing():
-    assert lines_of(Status(work=Work("is busy", done, 10)) for done in range(10)) == []
+def test_quick_start_prints_no_progress():
+    assert lines_of(StartStatus(work=Work("is busy", done, 10)) for done in range(10)) == []
 
 
-def test_a_start_that_advances_may_take_any_time():
-    lines = lines_of(Status(work=Work("is busy", done, 2000), obstacle="waits") for done in range(2000))
+def test_start_does_not_time_out_while_it_makes_progress():
+    lines = lines_of(StartStatus(work=Work("is busy", done, 2000), obstacle="waits") for done in range(2000))
     assert lines[:2] == ["Starting: a:1 is busy (0 %).", "Starting: a:1 is busy (1 %)."]
     assert len(lines) == 100
 
 
-def test_work_that_always_begins_again_is_given_up():
+def test_start_times_out_if_its_work_keeps_restarting():
     with pytest.raises(NotReadyError, match="did not become ready in time: a:1"):
-        lines_of(Status(work=Work("is busy", poll % 5, 10)) for poll in range(700))
+        lines_of(StartStatus(work=Work("is busy", poll % 5, 10)) for poll in range(700))
 
 
-def test_a_lasting_obstacle_ends_the_wait_early():
+def test_start_fails_early_if_an_obstacle_persists():
     with pytest.raises(NotReadyError, match="Node a:1 is not ready: it gets no answer"):
-        lines_of([Status(obstacle="gets no answer")] * 40)
+        lines_of([StartStatus(obstacle="gets no answer")] * 40)

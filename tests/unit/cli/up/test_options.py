@@ -8,13 +8,18 @@ from pathlib import Path
 import pytest
 
 from pyredis_cluster.cli.up.config.layers import node_config, sentinel_lines
-from pyredis_cluster.cli.up.config.login import CLIENTS, login_for, password_of
-from pyredis_cluster.cli.up.config.sentinels import found_group
-from pyredis_cluster.cli.up.directory.last_start import LastStart, as_before, remember, remembered
-from pyredis_cluster.cli.up.directory.node_directories import plan
+from pyredis_cluster.cli.up.config.login import CLIENTS, choose_login, default_user_password
+from pyredis_cluster.cli.up.config.sentinels import write_group_files
+from pyredis_cluster.cli.up.directory.last_start import (
+    LastStart,
+    read_last_start,
+    require_same_shape,
+    save_last_start,
+)
+from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
-from pyredis_cluster.cli.up.request.directives import directives_of
-from pyredis_cluster.cli.up.request.merging import with_bind_of_file, with_options_of
+from pyredis_cluster.cli.up.request.directives import parse_directives
+from pyredis_cluster.cli.up.request.merging import apply_bind_from_file, merge_last_start
 from pyredis_cluster.cli.up.shape import Shape, UpError
 from pyredis_cluster.config.directive import Directive
 from pyredis_cluster.config.directives import DIRECTIVES
@@ -29,12 +34,12 @@ def options(tmp_path: Path, **fields: object) -> UpOptions:
 
 
 def first(wanted: UpOptions, tmp_path: Path) -> NodePlan:
-    return plan(wanted, str(tmp_path))[0]
+    return create_node_directories(wanted, str(tmp_path))[0]
 
 
-def test_a_node_has_its_port_and_directory(tmp_path: Path) -> None:
+def test_each_node_gets_its_own_port_and_directory(tmp_path: Path) -> None:
     wanted = options(tmp_path)
-    plans = plan(wanted, str(tmp_path))
+    plans = create_node_directories(wanted, str(tmp_path))
     assert [node.port for node in plans] == [7000, 7001, 7002, 7003, 7004, 7005]
     config = node_config(wanted, plans[5])
     assert (config.integer("port"), config.text("dir")) == (7005, str(tmp_path / "7005"))
@@ -47,8 +52,8 @@ def test_a_node_has_its_port_and_directory(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("bind", "announced"), [(("127.0.0.2",), "127.0.0.2"), (("0.0.0.0",), ""), ((), "")])
 def test_sentinels_are_told_where_nodes_listen(bind: tuple[str, ...], announced: str, tmp_path: Path) -> None:
     wanted = options(tmp_path, bind=bind, shape=Shape(primaries=1, replicas=1, sentinels=1, port=7000))
-    plans = plan(wanted, str(tmp_path))
-    found_group(wanted, plans)
+    plans = create_node_directories(wanted, str(tmp_path))
+    write_group_files(wanted, plans)
     assert node_config(wanted, plans[0]).text("replica-announce-ip") == announced
     lines = Path(plans[-1].conf_file).read_text().splitlines()
     assert [line for line in lines if "announce-ip" in line] == [
@@ -56,10 +61,10 @@ def test_sentinels_are_told_where_nodes_listen(bind: tuple[str, ...], announced:
     ]
 
 
-def test_a_file_for_all_nodes_and_directives_above_it(tmp_path: Path) -> None:
+def test_config_file_applies_to_all_nodes_and_directives_override_it(tmp_path: Path) -> None:
     conf = tmp_path / "redis.conf"
     conf.write_text("port 1\ncluster-node-timeout 700\nmaxmemory 5mb\nbind 127.0.0.2\nsave 10 1\nlogfile x\n")
-    wanted = options(tmp_path, config_file=str(conf), directives=directives_of(["--maxmemory", "6mb"]))
+    wanted = options(tmp_path, config_file=str(conf), directives=parse_directives(["--maxmemory", "6mb"]))
     config = node_config(wanted, first(wanted, tmp_path))
     assert config.integer("cluster-node-timeout") == 700
     assert config.integer("maxmemory") == 6 << 20
@@ -69,7 +74,7 @@ def test_a_file_for_all_nodes_and_directives_above_it(tmp_path: Path) -> None:
     assert config.shown("save") == b"10 1"
 
 
-def test_what_is_wrong_in_the_file_is_said_with_its_place(tmp_path: Path) -> None:
+def test_config_file_error_names_the_file_and_line(tmp_path: Path) -> None:
     conf = tmp_path / "redis.conf"
     conf.write_text("# all\nmaxmemory lots\n")
     wanted = options(tmp_path, config_file=str(conf))
@@ -94,14 +99,14 @@ def test_what_is_wrong_in_the_file_is_said_with_its_place(tmp_path: Path) -> Non
         (["--maxmemory", "lots"], '--maxmemory "lots": argument must be a memory value'),
     ],
 )
-def test_directives_that_cannot_be(words: list[str], complaint: str) -> None:
+def test_invalid_directive_is_rejected_with_its_cause(words: list[str], complaint: str) -> None:
     with pytest.raises(UpError) as raised:
-        directives_of(words)
+        parse_directives(words)
     assert str(raised.value) == complaint
 
 
-def test_a_password_is_the_replicas_too(tmp_path: Path) -> None:
-    wanted = options(tmp_path, directives=directives_of(["--requirepass", "secret"]))
+def test_requirepass_also_sets_masterauth(tmp_path: Path) -> None:
+    wanted = options(tmp_path, directives=parse_directives(["--requirepass", "secret"]))
     assert node_config(wanted, first(wanted, tmp_path)).data("masterauth") == b"secret"
 
 
@@ -119,16 +124,18 @@ def test_a_password_is_the_replicas_too(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_clients_from_elsewhere(tmp_path: Path, fields: dict[str, object], rules: list[str]) -> None:
+def test_bind_and_announce_set_the_announce_rules_and_protected_mode(
+    tmp_path: Path, fields: dict[str, object], rules: list[str]
+) -> None:
     wanted = options(tmp_path, **fields)
     config = node_config(wanted, first(wanted, tmp_path))
     assert [str(rule) for rule in config.announce_rules] == rules
     assert config.flag("protected-mode") == wanted.is_local
 
 
-def test_directives_beat_what_is_usual(tmp_path: Path) -> None:
+def test_directives_override_the_defaults_of_up(tmp_path: Path) -> None:
     words = ["--protected-mode", "yes", "--cluster-announce-to-clients", "* box", "--save", "60 1"]
-    wanted = options(tmp_path, bind=("0.0.0.0",), directory=None, directives=directives_of(words))
+    wanted = options(tmp_path, bind=("0.0.0.0",), directory=None, directives=parse_directives(words))
     config = node_config(wanted, first(wanted, tmp_path))
     assert config.flag("protected-mode")
     assert [str(rule) for rule in config.announce_rules] == ["* box"]
@@ -136,43 +143,45 @@ def test_directives_beat_what_is_usual(tmp_path: Path) -> None:
     assert config.text("loglevel") == "warning"
 
 
-def test_a_directory_remembers_its_nodes(tmp_path: Path) -> None:
-    assert remembered(str(tmp_path)) is None
+def test_last_start_is_saved_and_read_back(tmp_path: Path) -> None:
+    assert read_last_start(str(tmp_path)) is None
     other = Shape(5, 0, 0, 7100)
     start = LastStart(
         other, "127.0.0.1", ("127.0.0.1",), "box", 17000, "/all.conf", b'requirepass "\xe9"', {"a": "b"}
     )
-    remember(str(tmp_path), start)
-    assert remembered(str(tmp_path)) == start
-    assert as_before(CLUSTER, other, set()) == other
-    assert as_before(Shape(5, 1, 0, 7000), other, {"primaries"}) == other
+    save_last_start(str(tmp_path), start)
+    assert read_last_start(str(tmp_path)) == start
+    assert require_same_shape(CLUSTER, other, set()) == other
+    assert require_same_shape(Shape(5, 1, 0, 7000), other, {"primaries"}) == other
     with pytest.raises(UpError, match="started with --port 7100"):
-        as_before(CLUSTER, other, {"port"})
+        require_same_shape(CLUSTER, other, {"port"})
     (tmp_path / "cluster.json").write_text('{"primaries": 5, "replicas": 0, "sentinels": 0, "port": 7100}')
-    assert remembered(str(tmp_path)) == LastStart(other)
+    assert read_last_start(str(tmp_path)) == LastStart(other)
     (tmp_path / "cluster.json").write_text("[]")
     with pytest.raises(UpError, match="was not written by `up`"):
-        remembered(str(tmp_path))
+        read_last_start(str(tmp_path))
 
 
-def test_options_of_the_last_start(tmp_path: Path) -> None:
+def test_given_options_are_merged_with_those_of_the_last_start(tmp_path: Path) -> None:
     conf = str(tmp_path / "all.conf")
     last = LastStart(CLUSTER, bind=("::1",), config_file=conf, directives=b"save 1 1\nsave 2 2\nhz 9")
     now = options(tmp_path, directives=b"SAVE 3 3\nslave-priority 4")
     with pytest.raises(UpError, match="which is not there: give the new path"):
-        with_options_of(last, now, ())
+        merge_last_start(last, now, ())
     (tmp_path / "all.conf").touch()
-    both = with_options_of(last, now, ())
+    both = merge_last_start(last, now, ())
     assert both.directives == b"hz 9\nSAVE 3 3\nslave-priority 4"
     assert (both.bind, both.config_file) == (("::1",), conf)
-    both = with_options_of(last, options(tmp_path, directives=b"replica-priority 5"), ["bind", "config_file"])
+    both = merge_last_start(
+        last, options(tmp_path, directives=b"replica-priority 5"), ["bind", "config_file"]
+    )
     assert both.directives == b"save 1 1\nsave 2 2\nhz 9\nreplica-priority 5"
     assert (both.bind, both.config_file) == ((), None)
 
 
-def test_the_password_of_the_default_user(tmp_path: Path) -> None:
+def test_default_user_password_is_found_unless_only_its_hash_is_known(tmp_path: Path) -> None:
     conf = tmp_path / "redis.conf"
-    wanted = options(tmp_path, config_file=str(conf), directives=directives_of(["--requirepass", "x"]))
+    wanted = options(tmp_path, config_file=str(conf), directives=parse_directives(["--requirepass", "x"]))
     for line, password in (
         ("port 7000", "x"),
         ("user default on >secret ~* &* +@all", "secret"),
@@ -180,7 +189,7 @@ def test_the_password_of_the_default_user(tmp_path: Path) -> None:
         (f"masterauth hidden\nuser default on #{sha256(b'hidden').hexdigest()}", "hidden"),
     ):
         conf.write_text(line)
-        assert password_of(node_config(wanted, first(wanted, tmp_path))) == password
+        assert default_user_password(node_config(wanted, first(wanted, tmp_path))) == password
     conf.write_text("user default on #" + "a" * 64)
     with pytest.raises(UpError, match="give the password of this hash to --masterauth"):
         node_config(wanted, first(wanted, tmp_path))
@@ -202,30 +211,32 @@ ADMIN = "user admin on >s ~* &* +@all\n"
         ("user default on nopass +ping\nuser admin on nopass ~* &* +@all\n", ("admin", ""), ("admin", "")),
     ],
 )
-def test_who_signs_in(tmp_path: Path, lines: str, client: tuple[str, str], replica: tuple[str, str]) -> None:
+def test_clients_and_replicas_sign_in_as_a_user_with_enough_rights(
+    tmp_path: Path, lines: str, client: tuple[str, str], replica: tuple[str, str]
+) -> None:
     """If the default user is off or may do little, clients and replicas sign in as another user."""
     conf = tmp_path / "redis.conf"
     conf.write_text(lines)
     wanted = options(tmp_path, config_file=str(conf))
     config = node_config(wanted, first(wanted, tmp_path))
-    assert login_for(config, CLIENTS) == client
+    assert choose_login(config, CLIENTS) == client
     assert (config.text("masteruser"), config.text("masterauth")) == replica
 
 
-def test_the_password_of_the_given_user_for_replicas(tmp_path: Path) -> None:
+def test_replicas_get_the_password_of_the_given_masteruser(tmp_path: Path) -> None:
     conf = tmp_path / "redis.conf"
     conf.write_text("requirepass p\n" + REPLICA + ADMIN)
     for name, password in (("admin", "s"), ("replica", "r"), ("default", "p")):
-        wanted = options(tmp_path, config_file=str(conf), directives=directives_of(["--masteruser", name]))
+        wanted = options(tmp_path, config_file=str(conf), directives=parse_directives(["--masteruser", name]))
         config = node_config(wanted, first(wanted, tmp_path))
         assert (config.text("masteruser"), config.text("masterauth")) == (name, password)
-    wanted = options(tmp_path, config_file=str(conf), directives=directives_of(["--masteruser", "nobody"]))
+    wanted = options(tmp_path, config_file=str(conf), directives=parse_directives(["--masteruser", "nobody"]))
     with pytest.raises(UpError, match="The replicas need a user with a known password"):
         node_config(wanted, first(wanted, tmp_path))
 
 
 @pytest.mark.slow
-def test_without_a_user_for_replicas_or_sentinels(tmp_path: Path) -> None:
+def test_replicas_and_sentinels_require_a_user_with_enough_rights(tmp_path: Path) -> None:
     conf = tmp_path / "redis.conf"
     conf.write_text("user default off\n" + APP)
     wanted = options(tmp_path, config_file=str(conf))
@@ -234,9 +245,9 @@ def test_without_a_user_for_replicas_or_sentinels(tmp_path: Path) -> None:
     conf.write_text("user default off\n" + REPLICA)
     wanted = options(tmp_path, config_file=str(conf), shape=Shape(1, 1, 1, 7000))
     with pytest.raises(UpError, match=r"The sentinels need a user .* who may run PING, INFO, MULTI"):
-        found_group(wanted, plan(wanted, str(tmp_path)))
+        write_group_files(wanted, create_node_directories(wanted, str(tmp_path)))
     conf.write_text("user default off\n" + REPLICA + ADMIN)
-    found_group(wanted, plans := plan(wanted, str(tmp_path)))
+    write_group_files(wanted, plans := create_node_directories(wanted, str(tmp_path)))
     lines = Path(plans[-1].conf_file).read_text().splitlines()
     assert lines[-2:] == ['sentinel auth-user mymaster "admin"', 'sentinel auth-pass mymaster "s"']
 
@@ -246,16 +257,16 @@ def test_users_have_the_rights_of_the_emulated_version(tmp_path: Path) -> None:
     # Before 7.0, new users may use all channels.
     conf.write_text("redis-version 6.2\nuser default off\nuser admin on >s ~* +@all\n")
     wanted = options(tmp_path, config_file=str(conf), shape=Shape(1, 0, 1, 7000))
-    found_group(wanted, plan(wanted, str(tmp_path)))
+    write_group_files(wanted, create_node_directories(wanted, str(tmp_path)))
     conf.write_text("redis-version 7.4\nuser default off\nuser admin on >s +hexpire ~* &* +@all\n")
     wanted = options(tmp_path, config_file=str(conf))
     config = node_config(wanted, first(wanted, tmp_path))
-    assert login_for(config, CLIENTS) == ("admin", "s")
+    assert choose_login(config, CLIENTS) == ("admin", "s")
 
 
-def test_one_database_in_a_cluster(tmp_path: Path) -> None:
+def test_databases_directive_is_rejected_for_a_cluster(tmp_path: Path) -> None:
     with pytest.raises(UpError, match="have one database"):
-        with_bind_of_file(options(tmp_path, directives=directives_of(["--databases", "16"])))
+        apply_bind_from_file(options(tmp_path, directives=parse_directives(["--databases", "16"])))
 
 
 def other_value(directive: Directive) -> str | None:
@@ -272,7 +283,7 @@ def other_value(directive: Directive) -> str | None:
     return None
 
 
-def test_no_directive_is_accepted_and_dropped(tmp_path: Path) -> None:
+def test_every_directive_is_either_applied_or_rejected(tmp_path: Path) -> None:
     """Each directive is either refused, or is part of the configuration of every node."""
     given = {}
     for name, directive in DIRECTIVES.items():
@@ -280,14 +291,14 @@ def test_no_directive_is_accepted_and_dropped(tmp_path: Path) -> None:
         if value is None or not directive.acts or name in ("databases", "valkey-version"):
             continue
         try:
-            directives_of([f"--{name}", value])
+            parse_directives([f"--{name}", value])
         except UpError:
             continue
         given[name] = value
     given["redis-version"] = "7.4"
     assert len(given) > 80
     words = [word for name, value in given.items() for word in (f"--{name}", value)]
-    wanted = options(tmp_path, directives=directives_of(words))
+    wanted = options(tmp_path, directives=parse_directives(words))
     config = node_config(wanted, first(wanted, tmp_path))
     assert {name: config.shown(name).decode() for name in given} == given
     lines = b"\n".join(sentinel_lines(wanted)).decode().splitlines()

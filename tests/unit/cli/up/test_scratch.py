@@ -17,7 +17,7 @@ def test_only_directories_without_an_owner_are_deleted(tmp_path, monkeypatch):
     assert list(root.iterdir()) == []
 
 
-def test_the_temporary_folder_is_the_last_resort(tmp_path, monkeypatch):
+def test_scratch_directory_falls_back_to_the_temp_folder(tmp_path, monkeypatch):
     (tmp_path / "file").touch()
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "file"))
     with scratch_directory() as directory:
