@@ -16,7 +16,7 @@ from pyredis_cluster.admin.sentinel_status import Group, SentinelStatus
 from pyredis_cluster.admin.status import Answers, Member, Status, lag_of, shown_bytes, version_of
 from pyredis_cluster.diagnosis.moves import Move
 from pyredis_cluster.diagnosis.outlook import Outlook
-from pyredis_cluster.diagnosis.story import Entry
+from pyredis_cluster.diagnosis.timeline import Entry
 from pyredis_cluster.protocol.slot_ranges import runs
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
@@ -94,8 +94,8 @@ def _group_table(group: Group, width: int) -> list[Line]:
     return lines
 
 
-def draw_story(entries: Iterable[Entry], width: int) -> list[Line]:
-    """Draw entries of the story, each with its time of day."""
+def draw_timeline(entries: Iterable[Entry], width: int) -> list[Line]:
+    """Draw entries of the timeline, each with its time of day."""
     lines = []
     for entry in entries:
         when = time.strftime("%H:%M:%S  ", time.localtime(entry.time_s))

@@ -20,12 +20,12 @@ from pyredis_cluster.admin.link import Credentials, Link, NodeLink, resolve
 from pyredis_cluster.admin.observing import Observer
 from pyredis_cluster.admin.sentinel_status import SentinelStatus
 from pyredis_cluster.admin.status import Status
-from pyredis_cluster.admin.status_drawing import Line, Span, draw, draw_sentinel, draw_story, plain
+from pyredis_cluster.admin.status_drawing import Line, Span, draw, draw_sentinel, draw_timeline, plain
 from pyredis_cluster.admin.status_report import as_json
 from pyredis_cluster.cli.cluster_runner import PASSWORD_VARIABLE
 from pyredis_cluster.cli.keys import pressed_keys
 from pyredis_cluster.diagnosis.moves import Move
-from pyredis_cluster.diagnosis.story import Entry, Story
+from pyredis_cluster.diagnosis.timeline import Entry, TextTimeline
 from pyredis_cluster.printable import printable
 
 if TYPE_CHECKING:
@@ -157,7 +157,7 @@ def _explain_error(error: AdminError) -> str:
     return str(error)
 
 
-def _update_timeline(timeline: Story, status: Status | SentinelStatus | str) -> list[Entry]:
+def _update_timeline(timeline: TextTimeline, status: Status | SentinelStatus | str) -> list[Entry]:
     """Add the changes since the last poll to the timeline, and return the new entries."""
     return timeline.follow(status.survey, time.time()) if isinstance(status, Status) else []
 
@@ -172,7 +172,7 @@ def _as_json(status: Status | SentinelStatus) -> dict[str, object]:
 
 def _watch_lines(observer: Observer, interval_s: float, *, is_json: bool) -> None:
     """Print the status at each interval, as text or JSON, until the user presses q."""
-    timeline = Story()
+    timeline = TextTimeline()
     with pressed_keys() as wait:
         while True:
             status = _poll_status(observer)
@@ -183,7 +183,7 @@ def _watch_lines(observer: Observer, interval_s: float, *, is_json: bool) -> Non
             elif isinstance(status, str):
                 click.echo(_format_for_pipe(f"{status}\n"))
             else:
-                lines = [*draw_story(news, _width()), *_draw(status, _width(), timeline.moves.running)]
+                lines = [*draw_timeline(news, _width()), *_draw(status, _width(), timeline.moves.running)]
                 click.echo(_format_for_pipe(plain(lines)))
             if wait(interval_s) in ("q", "Q"):
                 return
@@ -195,7 +195,7 @@ def _watch_screen(observer: Observer, interval_s: float) -> None:
 
     console = _new_console()
     last: list[Line] = []
-    timeline = Story()
+    timeline = TextTimeline()
     with (
         Live(console=console, screen=True, auto_refresh=False) as live,
         pressed_keys() as wait,
@@ -213,7 +213,7 @@ def _watch_screen(observer: Observer, interval_s: float) -> None:
             # The timeline gets the lines that the picture and the hint leave free.
             room = console.height - len(lines) - 3
             if timeline.entries and room > 0:
-                lines = [*lines, [], *draw_story(timeline.entries, console.width)[-room:]]
+                lines = [*lines, [], *draw_timeline(timeline.entries, console.width)[-room:]]
             live.update(_to_rich_text(_fit_to_screen(lines, console.height, interval_s)), refresh=True)
             if wait(interval_s) in ("q", "Q"):
                 return

@@ -1,4 +1,4 @@
-"""The events that two surveys reveal: all that polling can know of a cluster's story."""
+"""The events that two surveys reveal: all that polling can know of a cluster's timeline."""
 
 from __future__ import annotations
 

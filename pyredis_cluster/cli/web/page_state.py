@@ -13,8 +13,8 @@ from pyredis_cluster.cli.web.source import Surveyor
 from pyredis_cluster.cli.web.taps import Flight, MessageTaps
 from pyredis_cluster.cli.web.traffic import Traffic
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
-from pyredis_cluster.diagnosis.story import Entry, Story
 from pyredis_cluster.diagnosis.survey import Survey
+from pyredis_cluster.diagnosis.timeline import Entry, TextTimeline
 from pyredis_cluster.diagnosis.wording import counted
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ class PageState:
         self._flights: list[Flight] = []
         self._loss: tuple[Entry, int] | None = None
         self.survey = Survey([])
-        self.timeline = Story()
+        self.timeline = TextTimeline()
         self.actions = Actions(watched, self._source.survey, self.client(_ACTION_LIMIT_S))
         self.traffic = Traffic(self.client(_WRITE_LIMIT_S), lambda: self.survey, self._record_loss)
         self.pace = ClockSpeed(watched.clock) if watched.clock is not None else None

@@ -125,7 +125,7 @@ def test_watch_shows_the_timeline_and_why_the_cluster_is_down(
         monkeypatch.setenv("COLUMNS", "150")
         monkeypatch.setattr(status, "pressed_keys", lambda: contextlib.nullcontext(wait))
         assert run_subcommand(["status", a.address, "--watch"]) == 0
-        # Each part ends with the story and the headline of the next picture.
+        # Each part ends with the timeline and the headline of the next picture.
         _, _, moving, replaced, down = capsys.readouterr().out.split(" seen from ")
         assert f"> 5 slots moved from {a.address} to {b.address} so far" in moving
         assert f"{a.address} does not answer." in moving

@@ -22,7 +22,7 @@ from pyredis_cluster.cli.web.console import locate_key
 from pyredis_cluster.cli.web.page import serve_live_page
 from pyredis_cluster.cli.web.page_state import PageState
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
-from pyredis_cluster.diagnosis.story import ENTRIES_KEPT
+from pyredis_cluster.diagnosis.timeline import ENTRIES_KEPT
 from pyredis_cluster.testing.servers.base import ServerGroup
 from tests.support.page_client import Tab
 

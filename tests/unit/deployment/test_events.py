@@ -7,7 +7,7 @@ import pytest
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.waiting import until
-from pyredis_cluster.diagnosis.story import Story
+from pyredis_cluster.diagnosis.timeline import TextTimeline
 from tests.support.inloop import peer
 
 LIMIT_S = 30
@@ -124,7 +124,7 @@ async def test_the_steps_of_a_sentinel_failover_are_recorded() -> None:
         assert f"{sentinel.address} +sdown master mymaster {address}" in group.story
         assert f"+switch-master mymaster {address} {group.primary.address.replace(':', ' ')}" in group.story
         assert "reconnection" not in group.story
-        story = Story()
+        story = TextTimeline()
         for event in group.events:
             story.note(event.node, event.kind, event.fields, event.time_s)
         text = " ".join(entry.text for entry in story.entries)

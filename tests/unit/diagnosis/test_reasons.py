@@ -11,8 +11,8 @@ from pyredis_cluster import Cluster, SentinelGroup, virtual_time
 from pyredis_cluster.deployment.surveying import collect_node_facts
 from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.reasons import reasons
-from pyredis_cluster.diagnosis.story import Story
 from pyredis_cluster.diagnosis.survey import Survey
+from pyredis_cluster.diagnosis.timeline import TextTimeline
 from pyredis_cluster.testing.servers.base import ServerGroup
 from tests.support.troubles import NODE_TIMEOUT_MS, SCENARIOS, Scenario, expect, expect_no_failover
 
@@ -125,7 +125,7 @@ async def test_servers_without_sentinels() -> None:
 @virtual_time
 async def test_polling_tells_a_failover_and_a_resharding() -> None:
     async with Cluster(node_timeout_ms=NODE_TIMEOUT_MS) as cluster:
-        story, told = Story(), list[str]()
+        story, told = TextTimeline(), list[str]()
         a, b, c, d = cluster.nodes[:4]
 
         async def watch(seconds: int) -> None:

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from pyredis_cluster.diagnosis.event_kinds import Happening
-from pyredis_cluster.diagnosis.story import Story
 from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
+from pyredis_cluster.diagnosis.timeline import TextTimeline
 
 STARTS: Happening = ("started", {})
 KILLED: Happening = ("killed", {})
 
 
 def told(*events: tuple[int, Happening], step_s: float = 0.01) -> list[str]:
-    story = Story()
+    timeline = TextTimeline()
     for at, (port, what) in enumerate(events):
-        story.note(f"h:{port}", *what, at * step_s)
-    return [entry.text for entry in story.entries]
+        timeline.note(f"h:{port}", *what, at * step_s)
+    return [entry.text for entry in timeline.entries]
 
 
 def test_nodes_with_the_same_events_share_sentences() -> None:
@@ -64,12 +64,12 @@ def test_the_words_in_a_field_do_not_choose_the_sentence() -> None:
 
 
 def test_no_slots_move_to_a_failed_node() -> None:
-    story = Story()
+    timeline = TextTimeline()
     # The second survey is that of a node which has not heard of the first one's change.
     for at, (alive, dead) in enumerate([(0b011, 0b100), (0b001, 0b110), (0b111, 0)]):
         beliefs = {
             "a": Belief("a", "h:1", "primary", slots=alive),
             "b": Belief("b", "h:2", "primary", slots=dead, doubt="failed"),
         }
-        story.follow(Survey([Facts("h:1", "a", beliefs=beliefs)]), at / 10)
-    assert list(map(str, story.moves.running)) == ["2 slots moved from h:2 to h:1"]
+        timeline.follow(Survey([Facts("h:1", "a", beliefs=beliefs)]), at / 10)
+    assert list(map(str, timeline.moves.running)) == ["2 slots moved from h:2 to h:1"]

@@ -1,4 +1,4 @@
-"""The story of a cluster or sentinel group, in plain sentences."""
+"""The timeline of a cluster or sentinel group, in plain sentences."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _JOINED_AMONG: Final = 6
 
 @dataclass(slots=True)
 class Entry:
-    """A sentence of the story. Entries are numbered from 1. `commands` are those of a user's action."""
+    """A sentence of the timeline. Entries are numbered from 1. `commands` are those of a user's action."""
 
     number: int
     time_s: float
@@ -38,7 +38,7 @@ class Entry:
         return self
 
 
-class Story:
+class TextTimeline:
     """The latest sentences in `entries`, and the reshardings that are going on in `moves`."""
 
     def __init__(self) -> None:
@@ -66,7 +66,7 @@ class Story:
             if name in entry.names and (entry.predicate.start != predicate.start or not predicate.others):
                 break  # The events of each node stay in their order.
             own += [entry] if entry.names == [name] else []
-        # A node that is cut off suspects all others, which would fill the story.
+        # A node that is cut off suspects all others, which would fill the timeline.
         if len(own) > 1 and (said := own[0].predicate) is not None:
             return own[0].say([name], said._replace(others=tuple({*said.others, *predicate.others})))
         return self.add(now_s, "", predicate.tone).say([name], predicate)
