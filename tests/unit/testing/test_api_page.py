@@ -28,7 +28,7 @@ INTERNAL_IN_THE_LOOP = {
         "end_faults",
         "has_ended",
         "hurry",
-        "look",
+        "query",
         "report_to",
         "wait_until_ended",
     ),
