@@ -23,9 +23,9 @@ from benchmarks.report import machine
 from benchmarks.side_by_side import runs_option
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.finders.faults import KINDS
-from pyredis_cluster.finders.plan.sampling import points_of
+from pyredis_cluster.finders.plan.sampling import list_points
 from pyredis_cluster.finders.points import Point
-from pyredis_cluster.testing.finding.fault_block import injecting
+from pyredis_cluster.testing.finding.fault_block import inject_fault
 
 _PYTEST = "-m pytest -q -p no:cacheprovider -p pytest_asyncio.plugin -p pyredis_cluster.testing.plugin"
 _WITH_FINDINGS = """
@@ -83,7 +83,7 @@ def _write_and_read(servers: Any) -> None:
 def _run_s(servers: Any, point: Point | None) -> tuple[float, float]:
     """The seconds and CPU seconds of a run and of the reset after it."""
     began_s, began_cpu_s = time.perf_counter(), time.process_time()
-    with injecting(point, 60):
+    with inject_fault(point, 60):
         _write_and_read(servers)
     servers.reset()
     return time.perf_counter() - began_s, time.process_time() - began_cpu_s
@@ -97,9 +97,9 @@ def _measure_faults(runs: int) -> None:
     forms: tuple[Any, ...] = Cluster(), SentinelGroup(), Server()
     for column, hosted in enumerate(forms):
         with hosted as servers:
-            with injecting(None, None) as counted:
+            with inject_fault(None, None) as counted:
                 _write_and_read(servers)
-            for point, _ in points_of(counted.record().requests[:1], KINDS):
+            for point, _ in list_points(counted.record().requests[:1], KINDS):
                 pairs = [(_run_s(servers, None), _run_s(servers, point)) for _ in range(runs)]
                 wall_s, cpu_s = (statistics.median(on[at] - off[at] for off, on in pairs) for at in (0, 1))
                 rows[point.fault.name.lower()][column] = f"{wall_s:.3f} ({cpu_s:.3f})"

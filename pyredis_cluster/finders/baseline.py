@@ -24,15 +24,15 @@ _is_file_alone = re.compile(r"\S+\.py\b").match
 
 
 class _Entry(NamedTuple):
-    """`subject` is a function in the file `path`. If that is empty, it is the shape of a request."""
+    """One line of a baseline. `subject` is a function in the file `path`, or else the shape of a request."""
 
     name: str
     path: str
     subject: str
 
     @classmethod
-    def of(cls, text: str) -> _Entry:
-        """Parse a line. The spelling of its rule and path is normalized, because users edit the file."""
+    def parse(cls, text: str) -> _Entry:
+        """Parse a line, and normalize the spelling of its rule and path, because users edit the file."""
         name, _, rest = " ".join(text.split()).partition(" ")
         name = name.lower().replace("-", "_").removesuffix(":")
         if function := _FUNCTION.fullmatch(rest):
@@ -40,8 +40,8 @@ class _Entry(NamedTuple):
             return cls(name, path, function["name"])
         return cls(name, "", rest)
 
-    def is_at(self, found: _Entry) -> bool:
-        """Whether this names the same place, even if it was written in another directory."""
+    def has_same_subject(self, found: _Entry) -> bool:
+        """Return whether both entries name the same function, even from different directories."""
         if self.subject != found.subject:
             return False
         if self.path == found.path:
@@ -53,8 +53,9 @@ class _Entry(NamedTuple):
 
 
 class Baseline:
-    """A line of the file is an entry, such as `cross_slot shop.py::pay`, which begins with one of `names`.
+    """The file of known findings. Each line is an entry, such as `cross_slot shop.py::pay`.
 
+    An entry begins with one of the rule `names`.
     Without `path`, nothing is known. With `updates`, every finding is accepted, and `save` adds it to the
     file. `update_option` is the name of the option for that. Raises ValueError if the file cannot be read.
     """
@@ -75,7 +76,7 @@ class Baseline:
         if path is None and updates:
             raise ValueError(f"{update_option} needs {update_option.removesuffix('-update')} FILE")
         try:
-            lines = self._lines()
+            lines = self._read_lines()
         except FileNotFoundError:
             raise ValueError(f"there is no baseline {path}: create it with {update_option}") from None
         except (OSError, ValueError) as error:
@@ -91,27 +92,27 @@ class Baseline:
     def _add_entries(self, lines: list[str], names: Collection[str]) -> None:
         """Parse the lines of the file, and note a problem for each invalid one."""
         for number, line in enumerate(lines, 1):
-            entry = _Entry.of(_COMMENT.sub("", line))
+            entry = _Entry.parse(_COMMENT.sub("", line))
             self._entries.add(entry)
-            self._entries.add(_Entry.of(line))  # A key may look like a comment.
+            self._entries.add(_Entry.parse(line))  # A key may look like a comment.
             if not entry.name:
                 continue
-            if problem := _problem_of(entry, names):
+            if problem := _find_problem(entry, names):
                 self.problems.append(f"{self.path}:{number}: {line.strip()!r} is ignored: {problem}.")
 
-    def _lines(self) -> list[str]:
-        """The lines of the file; only the heading without a path, or if an update is to create the file."""
+    def _read_lines(self) -> list[str]:
+        """Read the file's lines. Return only the heading if there is no file to read yet."""
         if self.path is None or (self.updates and not self.path.exists()):
             return [_HEAD]
         return as_utf8(self.path.read_bytes()).decode().splitlines()
 
     def has(self, entry: str) -> bool:
-        """Whether the file has this entry."""
-        found = _Entry.of(entry)
-        return any(listed.name == found.name and listed.is_at(found) for listed in self._entries)
+        """Return whether the file has this entry."""
+        found = _Entry.parse(entry)
+        return any(listed.name == found.name and listed.has_same_subject(found) for listed in self._entries)
 
-    def had(self, name: str, command: str, wrappers: Iterable[str]) -> bool:
-        """Whether an outdated file lists a request by its command, or by a function that wraps all commands.
+    def has_legacy_entry(self, name: str, command: str, wrappers: Iterable[str]) -> bool:
+        """Return whether an old-format file lists a request by its command or by a wrapper function.
 
         The version that wrote it did so wherever it could not find the real call site.
         """
@@ -122,31 +123,31 @@ class Baseline:
             return True
         return any(self.has(f"{name} {wrapper}") for wrapper in wrappers if wrapper)
 
-    def took_for_test(self, entry: str) -> bool:
-        """Whether the file is from a version that took the code of this entry for a part of the tests."""
+    def was_classified_as_test(self, entry: str) -> bool:
+        """Return whether the version that wrote the file treated this entry's code as a test."""
         if not self.is_outdated:
             return False
-        folder_and_file = _Entry.of(entry).path.split("/")[-2:]
+        folder_and_file = _Entry.parse(entry).path.split("/")[-2:]
         return any(_was_test_name(name) for name in folder_and_file)
 
     def save(self, entries: Iterable[str], superseded: Iterable[str] = ()) -> str:
         """Add entries, and remove `superseded` ones. Returns a line for the report. Raises OSError."""
         assert self.path is not None
         new = sorted({entry for entry in entries if not self.has(entry)})
-        removed = {_Entry.of(entry) for entry in superseded}
+        removed = {_Entry.parse(entry) for entry in superseded}
         lines = [_HEAD]
-        for line in self._lines():
-            if _Entry.of(_COMMENT.sub("", line)) in removed:
+        for line in self._read_lines():
+            if _Entry.parse(_COMMENT.sub("", line)) in removed:
                 if _COMMENT.search(line):  # The user's comment stays.
                     lines.append(f"# {line}")
             elif line not in (_HEAD, _OLD_HEAD):
                 lines.append(line)
-        _replace(self.path.resolve(), [*lines, *new])
+        _write_atomically(self.path.resolve(), [*lines, *new])
         return f"Added {counted(len(new), 'line')} to {self.path}."
 
 
-def _problem_of(entry: _Entry, names: Collection[str]) -> str:
-    """Why an entry is invalid; empty if it is valid. `names` are the known rules."""
+def _find_problem(entry: _Entry, names: Collection[str]) -> str:
+    """Return why an entry is invalid, or "" if it is valid. `names` are the known rules."""
     if entry.name not in names:
         return f"there is no rule {entry.name!r}"
     if not entry.subject or _is_file_alone(entry.subject):
@@ -154,8 +155,8 @@ def _problem_of(entry: _Entry, names: Collection[str]) -> str:
     return ""
 
 
-def _replace(path: Path, lines: list[str]) -> None:
-    """Write all lines, or leave the file as it is. It keeps its line endings and permissions."""
+def _write_atomically(path: Path, lines: list[str]) -> None:
+    """Replace the file's lines atomically, keeping its line endings and permissions."""
     path.parent.mkdir(parents=True, exist_ok=True)
     ending = "\r\n" if path.exists() and b"\r" in path.read_bytes() else "\n"
     temporary = path.with_name(f".{path.name}.{os.getpid()}")

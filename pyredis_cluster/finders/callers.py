@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyredis_cluster.deployment.local_client import LocalClient
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
-from pyredis_cluster.finders.senders import Stack, connections_in, senders_of
+from pyredis_cluster.finders.senders import Stack, find_connections, find_sender_stacks
 from pyredis_cluster.version import TOOL_NAME
 
 if TYPE_CHECKING:
@@ -26,18 +26,18 @@ class Caller(NamedTuple):
     `line` is the innermost line outside of installed packages, such as `shop.py:31`. `source` is the same,
     unless a test calls an installed package: that is then the application, and has the line. `function` is
     the function of `source`, such as `shop.py::Cart.pay`. The requests of one call share their `origin`: the
-    line of the test, or in another thread or task its outermost function. `is_own` tells that the test or
-    its set-up sends the request, and not the application.
+    line of the test, or in another thread or task its outermost function. `is_sent_by_test` tells that the
+    test or its set-up sends the request, and not the application.
     """
 
     line: str = ""
     source: str = ""
     function: str = ""
     origin: str = ""
-    is_own: bool = False
+    is_sent_by_test: bool = False
     test: str = ""
     """The id of the running test of pytest."""
-    is_of_suite: bool = False
+    is_in_test_file: bool = False
     """Whether `source` is in a file of the suite. An application that a fixture starts is not."""
     path: Sequence[tuple[str, str]] = ()
     """The lines and functions of the application from the test down to `source`."""
@@ -51,7 +51,7 @@ class Caller(NamedTuple):
     has_keepalive: bool = False
 
     @property
-    def place(self) -> SourceLocation | None:
+    def location(self) -> SourceLocation | None:
         """The call site, if it is known."""
         return SourceLocation(self.source, self.function) if self.source else None
 
@@ -66,117 +66,119 @@ class Caller(NamedTuple):
 
 UNKNOWN: Final = Caller()
 Locate = Callable[[str], Caller]
-"""A function such as `caller_of`."""
+"""A function such as `find_caller`."""
 
 
 def is_application(session: Session) -> bool:
-    """Whether the client is no sentinel, primary or tool of ours, nor a method such as `node.run`."""
-    return not (session.obeys or type(session.connection) is LocalClient or is_our_name(session.name))
+    """Return whether the client is the application's, and not a sentinel, a primary or our own tool."""
+    return not (
+        session.obeys or type(session.connection) is LocalClient or is_internal_client_name(session.name)
+    )
 
 
-def is_our_name(name: bytes | None) -> bool:
-    """Whether a sentinel or one of our tools gives its connection this name."""
+def is_internal_client_name(name: bytes | None) -> bool:
+    """Return whether this is the connection name of a sentinel or of one of our tools."""
     if not name:
         return False
     return name == TOOL_NAME or _is_sentinel_name(name) is not None
 
 
-def caller_of(address: str) -> Caller:
-    """The code that waits for a reply to the client at `address`."""
-    return caller_among(senders_of(address))
+def find_caller(address: str) -> Caller:
+    """Return the code that waits for a reply to the client at `address`."""
+    return common_caller(find_sender_stacks(address))
 
 
-def caller_among(stacks: Iterable[Stack]) -> Caller:
-    """The caller on whose call site these stacks agree; `UNKNOWN` if they have none, or several."""
-    callers = [caller for caller in map(_caller_in, stacks) if caller.source]
+def common_caller(stacks: Iterable[Stack]) -> Caller:
+    """Return the caller that these stacks share, or `UNKNOWN` if they have none or several."""
+    callers = [caller for caller in map(_describe_caller, stacks) if caller.source]
     call_sites = {caller.source for caller in callers}
     if len(call_sites) != 1:
         return UNKNOWN
     return callers[0]
 
 
-def _caller_in(stack: Stack) -> Caller:
+def _describe_caller(stack: Stack) -> Caller:
     """Describe the code in one stack that has called the Redis client."""
     with_wrappers = _calling_frames(stack)
-    frames = _calling_frames(_outside_wrappers(stack))
+    frames = _calling_frames(_strip_wrappers(stack))
     if not frames or _is_test(frames[0]):  # A test that calls a wrapper itself is a test of the wrapper.
         frames = with_wrappers
     if not frames:
         return UNKNOWN
-    project_frames = [frame for frame in frames if PROJECT.file_of(frame).is_users]
-    source = _call_site_among(frames, project_frames)
+    project_frames = [frame for frame in frames if PROJECT.file_of(frame).is_project_code]
+    source = _find_call_site(frames, project_frames)
     wrapper_frames = with_wrappers[: -len(frames)]
     package_frames = frames[: frames.index(source)]
     test, _, phase = os.environ.get("PYTEST_CURRENT_TEST", " (call)").rpartition(" ")
-    is_set_up = phase != "(call)" or any(map(_is_set_up_method, project_frames))
-    settings = _settings_in(stack)
+    is_in_set_up = phase != "(call)" or any(map(_is_set_up_method, project_frames))
+    settings = _find_connection_settings(stack)
     return Caller(
         line=PROJECT.line_of(project_frames[0]) if project_frames else "",
         source=PROJECT.line_of(source),
         function=PROJECT.function_of(source),
-        origin=_origin_among(project_frames if project_frames else frames),
-        is_own=_is_test(source) or is_set_up,
+        origin=_find_origin(project_frames if project_frames else frames),
+        is_sent_by_test=_is_test(source) or is_in_set_up,
         test=test,
-        is_of_suite=_is_in_tests(source),
-        path=tuple(map(SourceLocation.of, _path_to(source, frames))),
+        is_in_test_file=_is_in_tests(source),
+        path=tuple(map(SourceLocation.of, _frames_from_test_to(source, frames))),
         in_packages=tuple(map(SourceLocation.of, reversed(package_frames))),
-        wrapper=_wrapper_among(wrapper_frames, source),
+        wrapper=_find_wrapper(wrapper_frames, source),
         client=settings.client,
         timeout_s=settings.timeout_s,
         has_keepalive=settings.has_keepalive,
     )
 
 
-def _call_site_among(frames: Stack, project_frames: Stack) -> FrameType:
-    """The innermost frame of the project, or of an installed package if the test calls that directly."""
+def _find_call_site(frames: Stack, project_frames: Stack) -> FrameType:
+    """Return the innermost project frame, or a package's frame if the test calls the package."""
     if project_frames and not _is_test(project_frames[0]):
         return project_frames[0]
     return frames[0]
 
 
-def _origin_among(frames: Stack) -> str:
-    """Where a call begins: a line of the test suite, or else the outermost function of these frames."""
-    test_frames = (frame for frame in frames if PROJECT.file_of(frame).is_users and _is_test(frame))
+def _find_origin(frames: Stack) -> str:
+    """Return the test's line at which a call begins, or else the outermost function."""
+    test_frames = (frame for frame in frames if PROJECT.file_of(frame).is_project_code and _is_test(frame))
     origin = next(test_frames, frames[-1])
     if _is_in_tests(origin):
         return PROJECT.line_of(origin)
     return PROJECT.function_of(origin)
 
 
-def _wrapper_among(wrapper_frames: Stack, source: FrameType) -> str:
-    """The innermost wrapping function that is the same kind of code as the call site; empty if none is."""
+def _find_wrapper(wrapper_frames: Stack, source: FrameType) -> str:
+    """Return the innermost wrapper with the same role and owner as the call site, or ""."""
     for frame in wrapper_frames:
-        if _kind_of(frame) == _kind_of(source):
+        if _role_and_owner(frame) == _role_and_owner(source):
             return PROJECT.function_of(frame)
     return ""
 
 
-def _path_to(source: FrameType, frames: Stack) -> Stack:
-    """The frames below the test that are the same kind of code as `source`, from the outermost down to it."""
+def _frames_from_test_to(source: FrameType, frames: Stack) -> Stack:
+    """Return the frames between the test and `source` that have the role and owner of `source`."""
     path = [source]
     outer_frames = frames[frames.index(source) + 1 :]
     for frame in outer_frames:
         if _is_test(frame):
             break
-        if _kind_of(frame) == _kind_of(source):
+        if _role_and_owner(frame) == _role_and_owner(source):
             path.append(frame)
     path.reverse()
     return path
 
 
-def _kind_of(frame: FrameType) -> tuple[Role, bool]:
-    """The role of a frame's file, and whether that file is the project's own."""
+def _role_and_owner(frame: FrameType) -> tuple[Role, bool]:
+    """Return the role of a frame's file, and whether that file is the project's own."""
     file = PROJECT.file_of(frame)
-    return file.role, file.is_users
+    return file.role, file.is_project_code
 
 
 def _calling_frames(stack: Stack) -> Stack:
-    """The frames of tests, their helpers and the application."""
+    """Return the frames of tests, their helpers and the application."""
     return [frame for frame in stack if Role.MACHINERY < PROJECT.file_of(frame).role < Role.CLIENT]
 
 
-def _outside_wrappers(stack: Stack) -> Stack:
-    """The frames outside of any code that wraps all commands, such as a subclass's `execute_command`."""
+def _strip_wrappers(stack: Stack) -> Stack:
+    """Return the frames outside any wrapper of all commands, such as a custom `execute_command`."""
     first_outside = 0
     client_function = ""
     for position, frame in enumerate(stack):
@@ -199,9 +201,9 @@ class _ConnectionSettings(NamedTuple):
     has_keepalive: bool = False
 
 
-def _settings_in(stack: Stack) -> _ConnectionSettings:
-    """The settings of the innermost connection that has redis-py's attributes; the defaults if none has."""
-    for connection, _ in connections_in(stack):
+def _find_connection_settings(stack: Stack) -> _ConnectionSettings:
+    """Return the settings of the innermost redis-py connection, or the defaults."""
+    for connection, _ in find_connections(stack):
         if hasattr(connection, "socket_connect_timeout"):
             connection_class = type(connection)
             return _ConnectionSettings(
@@ -213,7 +215,7 @@ def _settings_in(stack: Stack) -> _ConnectionSettings:
 
 
 def _is_set_up_method(frame: FrameType) -> bool:
-    """Whether a frame runs a function of the suite such as `setUp` or `teardown_method`."""
+    """Return whether a frame runs a function of the suite such as `setUp` or `teardown_method`."""
     return _is_in_tests(frame) and _is_set_up(frame.f_code.co_name) is not None
 
 
@@ -225,9 +227,9 @@ def _is_in_tests(frame: FrameType) -> bool:
     return PROJECT.file_of(frame).role in (Role.TEST, Role.HELPER)
 
 
-def line_of(places: Iterable[tuple[FrameType, int]]) -> str:
-    """The first of these frames and line numbers that belongs to no library; empty if there is none."""
-    for frame, line_number in places:
-        if PROJECT.file_of(frame).is_users:
+def first_project_line(entries: Iterable[tuple[FrameType, int]]) -> str:
+    """Return the first of these traceback entries that is in the project's code, or ""."""
+    for frame, line_number in entries:
+        if PROJECT.file_of(frame).is_project_code:
             return PROJECT.line_of(frame, line_number)
     return ""

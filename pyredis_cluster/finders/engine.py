@@ -22,7 +22,7 @@ _BEYOND_BUDGET: Final = Obstacle("beyond the budget", "Set a higher fault budget
 
 
 class RunSpec(NamedTuple):
-    """A run to be made: with the fault at `point`, or as a control without one, for at most `limit_s`.
+    """The specification of one run: its test, its fault `point` (None for a control run), and its time limit.
 
     `FollowUp` says how a run that `is_follow_up` differs.
     """
@@ -44,7 +44,7 @@ _Reported = TypeVar("_Reported", bound=ReportedRun)
 
 
 class Engine(ABC, Generic[_Reported]):
-    """Tries at most `budget` steps of `plan`, and confirms failures. A subclass is the policy."""
+    """Runs at most `budget` steps of `plan`, and confirms failures. Subclasses decide what is reported."""
 
     def __init__(self, plan: list[Step], budget: int, tally: Tally) -> None:
         self.plan = plan
@@ -60,41 +60,41 @@ class Engine(ABC, Generic[_Reported]):
 
     @abstractmethod
     def limit_s(self, test: Test, step: Step | None) -> float:
-        """The time limit for the run of a step, or for a control."""
+        """Return the time limit for the run of a step, or for a control."""
 
     @abstractmethod
-    def hang_of(self, step: Step) -> object:
-        """A key for counting hangs. Steps with equal keys would hang for the same reason."""
+    def hang_key(self, step: Step) -> object:
+        """Return a key for counting hangs. Steps with equal keys would hang for the same reason."""
 
     @abstractmethod
-    async def obstacle_for(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
-        """Why a step is left out, after so many `hangs` like its own; None if it is to be tried."""
+    async def find_obstacle(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
+        """Return why to skip a step, or None. `hangs` counts the timeouts of similar steps."""
 
     @abstractmethod
     async def judge(self, step: Step, run: Run, execute: Execute) -> _Reported | None:
-        """Count the first run of a step. Returns None unless it is to be reported."""
+        """Evaluate the first run of a step. Return it if it should be reported, or else None."""
 
     @abstractmethod
-    async def shows_again(self, reported: _Reported, step: Step, run: Run, execute: Execute) -> bool:
-        """Whether the second run of a step confirms the first."""
+    async def is_reproduced(self, reported: _Reported, step: Step, run: Run, execute: Execute) -> bool:
+        """Return whether the second run of a step confirms the first."""
 
-    def claim_of(self, reported: _Reported) -> object:
-        """A key for confirmations. Of the runs with equal keys, only one is confirmed."""
+    def confirmation_key(self, reported: _Reported) -> object:
+        """Return a key that groups reported runs. Only one run of each group is confirmed."""
         return reported.group
 
-    def within_share(self, step: Step, execute: Execute) -> Execute:
-        """The function for the runs that lead to the verdict on a step. It may raise NotReachedError."""
+    def limit_to_share(self, step: Step, execute: Execute) -> Execute:
+        """Wrap `execute` in the step's time limit, if any. The wrapper may raise NotReachedError."""
         return execute
 
     async def work(self, execute: Execute, advance: Callable[[], object] = lambda: None) -> None:
         """Try steps until none is left, and call `advance` after each. Several calls may run at once."""
         for step in self._waiting:
-            if obstacle := await self._obstacle_for(step, execute):
+            if obstacle := await self._find_reason_to_skip(step, execute):
                 self.leave_out(step, obstacle)
             else:
                 if step.needs_run:
                     self._budget -= 1
-                await self._try(step, execute)
+                await self._try_step(step, execute)
             advance()
 
     def leave_out(self, step: Step, obstacle: Obstacle) -> None:
@@ -102,10 +102,11 @@ class Engine(ABC, Generic[_Reported]):
         self.tally.left_out[obstacle.reason] += 1
         self.tally.skip(step.functions, step.point.fault.kind, obstacle)
 
-    async def _obstacle_for(self, step: Step, execute: Execute) -> Obstacle | None:
+    async def _find_reason_to_skip(self, step: Step, execute: Execute) -> Obstacle | None:
+        """Return why to skip a step: the policy, an unrepeatable test or the budget. None means run it."""
         obstacle = None
         if self._budget > 0 and step.test not in self.unrepeatable:
-            obstacle = await self.obstacle_for(step, self._hangs[self.hang_of(step)], execute)
+            obstacle = await self.find_obstacle(step, self._hangs[self.hang_key(step)], execute)
         # Meanwhile, a control run may have failed, or another worker may have used up the budget.
         if step.test in self.unrepeatable:
             return UNREPEATABLE
@@ -113,10 +114,11 @@ class Engine(ABC, Generic[_Reported]):
             return _BEYOND_BUDGET
         return obstacle
 
-    async def _try(self, step: Step, execute: Execute) -> None:
-        limited = self.within_share(step, execute)
+    async def _try_step(self, step: Step, execute: Execute) -> None:
+        """Run and judge a step, count it, and confirm any new finding."""
+        limited = self.limit_to_share(step, execute)
         try:
-            step, run = await self._first_run(step, limited)
+            step, run = await self._run_first(step, limited)
             reported = await self.judge(step, run, limited)
         except NotReachedError as error:
             if error.obstacle is OUT_OF_TIME:
@@ -124,25 +126,26 @@ class Engine(ABC, Generic[_Reported]):
             else:
                 self._count_not_reached(step, error.obstacle)
             return
-        self._count(step, run)
+        self._count_run(step, run)
         if reported is None:
             return
         self.reported_runs.append(reported)
-        if reported.needs_proof and self.claim_of(reported) not in self._confirmed:
+        if reported.needs_proof and self.confirmation_key(reported) not in self._confirmed:
             # This may exceed the share. Dropping the finding would turn the run green.
             await self._confirm(reported, step, execute)
 
-    async def _first_run(self, step: Step, execute: Execute) -> tuple[Step, Run]:
-        """Run a step. If its exact request never comes, run it again at the plain count of its command."""
+    async def _run_first(self, step: Step, execute: Execute) -> tuple[Step, Run]:
+        """Run a step. If its exact request never arrives, retry with the n-th request of its command."""
         run = await self.run(step, execute)
         if run.hit is None and step.point.exact and not (run.injection.obstacle or run.failure):
             step = step._replace(point=step.point._replace(exact=None))  # Its keys may be random.
             run = await self.run(step, execute)
         return step, run
 
-    def _count(self, step: Step, run: Run) -> None:
-        if run.failure and run.failure.is_endless:
-            self._hangs[self.hang_of(step)] += 1
+    def _count_run(self, step: Step, run: Run) -> None:
+        """Add a step's run to the counts of hangs, and of tried or unreached points."""
+        if run.failure and run.failure.is_timeout:
+            self._hangs[self.hang_key(step)] += 1
         if run.hit is None:
             self._count_not_reached(step, run.injection.obstacle or DIFFERING)
             return
@@ -159,14 +162,14 @@ class Engine(ABC, Generic[_Reported]):
 
     async def _confirm(self, reported: _Reported, step: Step, execute: Execute) -> None:
         """Repeat a test without its fault and with it, and mark the run as void, confirmed or flaky."""
-        control = await self.control(step.test, execute)
+        control = await self.run_control(step.test, execute)
         if control.failure is not None:
             reported.is_void = True
             return
         second_run = await self.run(step, execute)
-        if await self.shows_again(reported, step, second_run, execute):
+        if await self.is_reproduced(reported, step, second_run, execute):
             reported.is_confirmed = True
-            self._confirmed.add(self.claim_of(reported))
+            self._confirmed.add(self.confirmation_key(reported))
         else:
             reported.is_flaky = True
 
@@ -174,7 +177,7 @@ class Engine(ABC, Generic[_Reported]):
         """Run the test of a step with its fault."""
         return await execute(RunSpec(step.test, step.point, self.limit_s(step.test, step), calls=step.calls))
 
-    async def control(self, test: Test, execute: Execute) -> Run:
+    async def run_control(self, test: Test, execute: Execute) -> Run:
         """Run a test without a fault. If it fails, it gets no more faults."""
         run = await execute(RunSpec(test, None, self.limit_s(test, None)))
         if run.failure is not None:

@@ -221,7 +221,7 @@ class Fault(Enum):
         """The name of the fault in options."""
 
     def has(self, trait: Trait) -> bool:
-        """Whether the fault has this property."""
+        """Return whether the fault has this property."""
         return trait in self._traits
 
 
@@ -236,7 +236,7 @@ class When(Enum):
 
 
 def kinds_with(trait: Trait) -> tuple[str, ...]:
-    """The names of the faults that have a property."""
+    """Return the names of the faults that have this trait."""
     return tuple(dict.fromkeys(fault.kind for fault in Fault if fault.has(trait)))
 
 
@@ -247,12 +247,12 @@ ALL_KINDS: Final = tuple(kind for kind in kinds_with(Trait.NONE) if kind not in 
 
 
 def split_kinds(text: str) -> list[str]:
-    """The names in the value of an option, such as `lost-reply, kill`."""
+    """Split an option's value, such as `lost-reply, kill`, into normalized names."""
     return text.lower().replace("-", "_").replace(",", " ").split()
 
 
-def checked_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
-    """Validate the names of faults. No names means `KINDS`. Raises ValueError for an unknown name."""
+def resolve_strict_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
+    """Return the kinds that these names select for strict runs. Raises ValueError for an unknown one."""
     kinds = tuple(kinds)
     for kind in kinds:
         if kind in SEARCH_KINDS:
@@ -270,8 +270,8 @@ def _check_known(kind: str, known: Sequence[str]) -> None:
         raise ValueError(f"there is no kind of fault {kind!r}; choose from {', '.join(known)}, or all")
 
 
-def search_kinds(names: Sequence[str]) -> tuple[str, ...]:
-    """The kinds that these names choose for a search. Raises ValueError for an unknown name."""
+def resolve_search_kinds(names: Sequence[str]) -> tuple[str, ...]:
+    """Return the kinds that these names select for a search. Raises ValueError for an unknown one."""
     every_kind = (*ALL_KINDS, *SEARCH_KINDS)
     for name in names:
         _check_known(name, every_kind)

@@ -7,16 +7,16 @@ from typing import Any
 
 from pyredis_cluster.finders import options
 from pyredis_cluster.finders.baseline import Baseline
-from pyredis_cluster.finders.faults import SEARCH_KINDS, search_kinds
+from pyredis_cluster.finders.faults import SEARCH_KINDS, resolve_search_kinds
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.names import NAMES
 from pyredis_cluster.finders.options import OptionValues
 from pyredis_cluster.finders.plan.choice import BUDGET, Choice
-from pyredis_cluster.finders.search import Request, strict_option
+from pyredis_cluster.finders.search import SearchRequest, find_strict_option
 
 
 def choice_overrides(values: OptionValues) -> dict[str, Any]:
-    """The fields of `Choice` that the options set, except `kinds`."""
+    """Return the fields of `Choice` that the options set, except `kinds`."""
     fields = {
         "budget": values.get(options.FAULT_BUDGET),
         "seed": values.get(options.FAULT_SEED),
@@ -26,14 +26,14 @@ def choice_overrides(values: OptionValues) -> dict[str, Any]:
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def choice_of(values: OptionValues) -> Choice:
-    """The choice for strict fault runs."""
+def build_choice(values: OptionValues) -> Choice:
+    """Build the selection of faults for strict runs from the options."""
     # Tests with the marker `redis_faults` have strict runs even during a search.
     kinds = [kind for kind in _named_kinds(values) if kind not in SEARCH_KINDS]
     return Choice(kinds, **choice_overrides(values))
 
 
-def baseline_of(values: OptionValues) -> Baseline:
+def read_baseline(values: OptionValues) -> Baseline:
     """Read the baseline that the options name. Raises ValueError."""
     return Baseline(
         values.get(options.BASELINE),
@@ -43,21 +43,23 @@ def baseline_of(values: OptionValues) -> Baseline:
     )
 
 
-def search_request_of(values: OptionValues, default_budget: int = BUDGET) -> Request:
-    """The request for a bug search. Raises ValueError if the baseline cannot be read."""
+def build_search_request(values: OptionValues, default_budget: int = BUDGET) -> SearchRequest:
+    """Build a search request from the options. Raises ValueError for an unreadable baseline."""
     kinds = _named_kinds(values)
     replayed = values.get(options.FAULT_AT)
     has_budget = values.is_set(options.FAULT_BUDGET)
-    choice = choice_of(values)
-    choice.kinds = search_kinds(kinds)
+    choice = build_choice(values)
+    choice.kinds = resolve_search_kinds(kinds)
     time_s = values.get(options.FIND_BUGS_TIME)
     if not has_budget:
         choice.budget = default_budget if time_s is None else sys.maxsize
-    return Request(
+    return SearchRequest(
         choice,
-        baseline_of(values),
+        read_baseline(values),
         only=replayed,
-        strict_option=strict_option(values.front_end.value, values.get(options.FAIL_ON), kinds, replayed),
+        strict_option=find_strict_option(
+            values.front_end.value, values.get(options.FAIL_ON), kinds, replayed
+        ),
         caches=Caches(values.get_all(options.CACHE_KEYS)),
         harmless_packages=tuple(values.get_all(options.HARMLESS_PACKAGES)),
         has_budget=has_budget,

@@ -73,41 +73,41 @@ class Option(Generic[_Value]):
         return self.parse is None
 
     def name_in(self, front_end: FrontEnd) -> str:
-        """The name on the command line, such as `--redis-fault-at`."""
+        """Return the name on the command line, such as `--redis-fault-at`."""
         return front_end.value + self.name
 
     def key_in(self, front_end: FrontEnd) -> str:
-        """The name among the parsed arguments and in the ini file, such as `redis_fault_at`."""
+        """Return the name among the parsed arguments and in the ini file, such as `redis_fault_at`."""
         return self.name_in(front_end).removeprefix("--").replace("-", "_")
 
     def help_in(self, front_end: FrontEnd) -> str:
-        """The help text, with the names of options as that front end spells them."""
+        """Return the help text, with the names of options as that front end spells them."""
         note = self.run_note if front_end is FrontEnd.RUN else self.pytest_note
         return f"{self.help} {note}".rstrip().replace("--", front_end.value)
 
 
-def _integer(text: str) -> int:
+def _parse_integer(text: str) -> int:
     try:
         return int(text)
     except ValueError:
         raise ValueError(f"{text!r} is not an integer") from None
 
 
-def _run_count(text: str) -> int:
-    count = _integer(text)
+def _parse_run_count(text: str) -> int:
+    count = _parse_integer(text)
     if count < 0:
         raise ValueError(f"must be 0 or more, not {text}")
     return count
 
 
-def _job_count(text: str) -> int:
-    count = _integer(text)
+def _parse_job_count(text: str) -> int:
+    count = _parse_integer(text)
     if not 1 <= count <= _MAX_JOBS:
         raise ValueError(f"must be between 1 and {_MAX_JOBS}, not {text}")
     return count
 
 
-def _seconds(text: str) -> float:
+def _parse_seconds(text: str) -> float:
     try:
         seconds = float(text)
     except ValueError:
@@ -117,26 +117,26 @@ def _seconds(text: str) -> float:
     return seconds
 
 
-def _finite_seconds(text: str) -> float:
-    seconds = _seconds(text)
+def _parse_finite_seconds(text: str) -> float:
+    seconds = _parse_seconds(text)
     if math.isinf(seconds):
         raise ValueError(f"must be a finite number of seconds, not {text}")
     return seconds
 
 
-def _severity(text: str) -> str:
+def _parse_severity(text: str) -> str:
     if text not in ("error", "warning"):
         raise ValueError(f"must be error or warning, not {text!r}")
     return text
 
 
-def _package(text: str) -> str:
+def _parse_package(text: str) -> str:
     if not text.isidentifier():
         raise ValueError(f"must be the import name of one top-level package, such as lxml, not {text!r}")
     return text
 
 
-def _file(text: str) -> Path | None:
+def _parse_file(text: str) -> Path | None:
     if not text:
         return None
     if os.path.isdir(text):
@@ -144,19 +144,19 @@ def _file(text: str) -> Path | None:
     return Path(text)
 
 
-def _writable_file(text: str) -> Path | None:
+def _parse_writable_file(text: str) -> Path | None:
     if os.path.isfile(text) and not os.access(text, os.W_OK):
         raise ValueError(f"{text} is not writable")
-    return _file(text)
+    return _parse_file(text)
 
 
-def _kinds(text: str) -> Sequence[str]:
+def _parse_kinds(text: str) -> Sequence[str]:
     from pyredis_cluster.finders.faults import split_kinds
 
     return split_kinds(text)
 
 
-def _point(text: str) -> Point | None:
+def _parse_point(text: str) -> Point | None:
     from pyredis_cluster.finders.points import parse_point
 
     return parse_point(text) if text else None
@@ -172,7 +172,7 @@ def _declare(option: Option[_Value]) -> Option[_Value]:
 
 
 def options_in(front_end: FrontEnd) -> list[Option[Any]]:
-    """The options on the command line of a front end."""
+    """Return the options on the command line of a front end."""
     return [option for option in OPTIONS if option.only_in in (None, front_end)]
 
 
@@ -191,7 +191,7 @@ FIND_BUGS_JSON: Final = _declare(
         "find-bugs-json",
         Group.SEARCH,
         "Search for bugs, and write the report to this JSON file.",
-        parse=_writable_file,
+        parse=_parse_writable_file,
         metavar="FILE",
         is_path=True,
         is_replayed=False,
@@ -204,7 +204,7 @@ FIND_BUGS_TIME: Final = _declare(
         Group.SEARCH,
         "Total time for --find-bugs, counted from the end of the normal run. The report says what was left"
         " out. Replaces the default limits on time and on the number of runs.",
-        parse=_finite_seconds,
+        parse=_parse_finite_seconds,
         metavar="SECONDS",
         is_replayed=False,
         pytest_note="Workers of xdist search side by side, each for this long.",
@@ -227,7 +227,7 @@ FAIL_ON: Final = _declare(
         Group.SEARCH,
         "With --find-bugs, fail the run on findings of this severity or higher. The default is `error`, or"
         " `warning` if you select faults with --fault-kinds or --fault-at.",
-        parse=_severity,
+        parse=_parse_severity,
         metavar="error|warning",
         is_replayed=False,
     )
@@ -249,7 +249,7 @@ HARMLESS_PACKAGES: Final = _declare(
         Group.SEARCH,
         "Tell --find-bugs that this package only computes, so that calls which use its compiled code may be"
         " repeated. Can be repeated.",
-        parse=_package,
+        parse=_parse_package,
         metavar="NAME",
         is_repeatable=True,
         only_in=FrontEnd.PYTEST,
@@ -270,7 +270,7 @@ FAULT_AT: Final = _declare(
         Group.FAULTS,
         "Reproduce a reported failure by injecting only the fault that caused it. Copy POINT from the"
         " report's replay line.",
-        parse=_point,
+        parse=_parse_point,
         metavar="POINT",
         is_replayed=False,
     )
@@ -283,7 +283,7 @@ FAULT_KINDS: Final = _declare(
         " them. Pass `all` to select every kind. With --faults, the default is lost_request, lost_reply,"
         " lost_write, kill, failover, reshard and stale_read. With --find-bugs, it is all kinds except"
         " lost_write and stale_read.",
-        parse=_kinds,
+        parse=_parse_kinds,
         metavar="KIND,...",
         is_replayed=False,
         pytest_note="A test can override this list with the redis_faults marker.",
@@ -294,7 +294,7 @@ FAULT_JOBS: Final = _declare(
         "fault-jobs",
         Group.FAULTS,
         "Number of copies of your command to run at once. Each copy gets its own nodes.  [default: 1]",
-        parse=_job_count,
+        parse=_parse_job_count,
         metavar="RUNS",
         only_in=FrontEnd.RUN,
     )
@@ -304,7 +304,7 @@ FAULT_BUDGET: Final = _declare(
         "fault-budget",
         Group.FAULTS,
         "Maximum number of runs with an injected fault.",
-        parse=_run_count,
+        parse=_parse_run_count,
         metavar="RUNS",
         is_replayed=False,
         run_note="The default is 100.",
@@ -316,7 +316,7 @@ FAULT_SEED: Final = _declare(
         "fault-seed",
         Group.FAULTS,
         "Random seed for choosing faults when the number of possible faults exceeds --fault-budget.",
-        parse=_integer,
+        parse=_parse_integer,
         metavar="SEED",
         is_replayed=False,
     )
@@ -327,7 +327,7 @@ FAULT_OUTAGE: Final = _declare(
         Group.FAULTS,
         "How long the `outage` fault keeps the servers down. Also sets how long the `late_reply` fault"
         " delays a reply, up to a maximum of 6 seconds.  [default: 10]",
-        parse=_finite_seconds,
+        parse=_parse_finite_seconds,
         metavar="SECONDS",
     )
 )
@@ -337,7 +337,7 @@ FAULT_TIMEOUT: Final = _declare(
         Group.FAULTS,
         "Time limit for each run with an injected fault. With --faults, the default is 30 s plus five times"
         " the normal run.",
-        parse=_seconds,
+        parse=_parse_seconds,
         metavar="SECONDS",
     )
 )
@@ -358,7 +358,7 @@ FAULT_ALLOW_EXIT: Final = _declare(
         Group.FAULTS,
         "Do not report a failure if your command exits with this code after an injected fault. Can be"
         " repeated.",
-        parse=_integer,
+        parse=_parse_integer,
         metavar="CODE",
         is_repeatable=True,
         only_in=FrontEnd.RUN,
@@ -369,7 +369,7 @@ FAULTS_JSON: Final = _declare(
         "faults-json",
         Group.FAULTS,
         "Also write the results of --faults or --find-bugs to this JSON file.",
-        parse=_writable_file,
+        parse=_parse_writable_file,
         metavar="FILE",
         is_path=True,
         is_replayed=False,
@@ -401,7 +401,7 @@ CLUSTER_CHECK_JSON: Final = _declare(
         "cluster-check-json",
         Group.CHECK,
         "Run the cluster check, or the check of --check-for, and write its report to this JSON file.",
-        parse=_writable_file,
+        parse=_parse_writable_file,
         metavar="FILE",
         is_path=True,
     )
@@ -424,7 +424,7 @@ BASELINE: Final = _declare(
         "baseline",
         Group.BASELINE,
         "File that lists known findings. Only new findings fail the run.",
-        parse=_file,
+        parse=_parse_file,
         metavar="FILE",
         is_path=True,
         is_replayed=False,
@@ -456,7 +456,7 @@ class OptionValues:
         for option in options_in(front_end):
             argument = arguments[option.key_in(front_end)]
             try:
-                self._given[option] = _values_of(option, argument, resolve_path)
+                self._given[option] = _parse_argument(option, argument, resolve_path)
                 # In pytest, an empty value overrides `addopts`. Under `run`, it would only turn a tool off.
                 if argument == "" and not self._given[option] and front_end is FrontEnd.RUN:
                     raise ValueError("must not be empty")
@@ -466,31 +466,34 @@ class OptionValues:
         self._check_kinds()
 
     def set_default(self, option: Option[Any], setting: object, resolve_path: Callable[[str], Path]) -> None:
-        """Add a setting from the ini file. It neither turns a tool on nor needs one. Raises ValueError."""
+        """Set an option's default from the ini file, without turning its tool on. Raises ValueError."""
         try:
-            self._defaults[option] = _values_of(option, setting, resolve_path)
+            self._defaults[option] = _parse_argument(option, setting, resolve_path)
         except ValueError as error:
             raise ValueError(f"{option.key_in(self.front_end)}: {error}") from None
 
     def get_all(self, option: Option[_Value]) -> list[_Value]:
-        """The values of a repeatable option, from the ini file and then from the command line."""
+        """Return the values of a repeatable option, from the ini file and then from the command line."""
         return [*self._defaults.get(option, []), *self._given.get(option, [])]
 
     def get(self, option: Option[_Value]) -> _Value | None:
-        """The value of an option; None if it is not set. The command line overrides the ini file."""
+        """Return the value of an option, or None if it is not set.
+
+        The command line overrides the ini file.
+        """
         values = self.get_all(option)
         return values[-1] if values else None
 
     def is_set(self, option: Option[Any]) -> bool:
-        """Whether a flag is on, or another option has a value."""
+        """Return whether a flag is on, or another option has a value."""
         return self.get(option) is not None
 
     def name_of(self, option: Option[Any]) -> str:
-        """The name of an option on this command line."""
+        """Return the name of an option on this command line."""
         return option.name_in(self.front_end)
 
     def given_in(self, group: Group) -> list[Option[Any]]:
-        """The options of a group that the command line sets."""
+        """Return the options of a group that the command line sets."""
         return [option for option, values in self._given.items() if values and option.group is group]
 
     @property
@@ -511,7 +514,7 @@ class OptionValues:
         return point.fault.has(Trait.OF_CALL)
 
     def replay_notes(self) -> list[str]:
-        """A line for each option of a search's report that has no effect, because a replay has no report."""
+        """Return a warning for each given search option that has no effect in a replay."""
         return [
             f"{self.name_of(option)} has no effect in a replay without {self.name_of(FIND_BUGS)}."
             for option in self._options_without_tool()
@@ -519,7 +522,7 @@ class OptionValues:
         ]
 
     def _options_without_tool(self) -> list[Option[Any]]:
-        """The given options that need a tool which is not turned on."""
+        """Return the given options that need a tool which is not turned on."""
         if self.is_search:
             return []
         if self.is_check:
@@ -545,18 +548,18 @@ class OptionValues:
         kinds = self.get(FAULT_KINDS)
         if kinds is None:
             return
-        from pyredis_cluster.finders.faults import checked_kinds, search_kinds
+        from pyredis_cluster.finders.faults import resolve_search_kinds, resolve_strict_kinds
 
         try:
             if self.is_search:
-                search_kinds(kinds)
+                resolve_search_kinds(kinds)
             else:
-                checked_kinds(kinds)
+                resolve_strict_kinds(kinds)
         except ValueError as error:
             raise ValueError(f"{self.name_of(FAULT_KINDS)}: {error}") from None
 
 
-def _values_of(option: Option[Any], argument: Any, resolve_path: Callable[[str], Path]) -> list[Any]:
+def _parse_argument(option: Option[Any], argument: Any, resolve_path: Callable[[str], Path]) -> list[Any]:
     """Convert a parser's result for one option. The list is empty if it is not set. Raises ValueError."""
     if argument is None:
         return []

@@ -42,7 +42,7 @@ class Point(NamedTuple):
     exact: Moment | None = None
 
     def with_exact_name(self) -> Point:
-        """The same point, with a name that hits the same request even if the order of requests varies."""
+        """Return the point under a name that is stable even if the order of requests varies."""
         if self.exact is None:
             return self
         return self._replace(at=self.exact, exact=None)
@@ -70,13 +70,13 @@ def parse_point(text: str) -> Point:
         point = point._replace(since=Moment(parts["since_command"], int(parts["since_occurrence"])))
     if parts["when"]:
         point = point._replace(when=When[parts["when"].upper()])
-    if not _suits_its_fault(point):
+    if not _is_valid_for_fault(point):
         raise ValueError(complaint)
     return point
 
 
-def _suits_its_fault(point: Point) -> bool:
-    """Whether the point's fault allows its `when` and its `since`."""
+def _is_valid_for_fault(point: Point) -> bool:
+    """Return whether the point's fault allows its `when` and its `since`."""
     if point.when is not When.BEFORE and not point.fault.has(Trait.ANY_TIME):
         return False
     if point.fault is Fault.CONCURRENT_CALL:  # Without `since`, the call overlaps with itself.

@@ -116,12 +116,12 @@ PRIVATE_NAMES: Final = (
 
 
 def missing_names(part: Part) -> list[PrivateName]:
-    """The names that a part needs and lacks. Except for pytest's, only imported modules matter."""
+    """Return the private names that a part needs, but the imported packages do not have."""
     return [name for name in PRIVATE_NAMES if name.part is part and _is_missing(name)]
 
 
-def lack_of(part: Part) -> str:
-    """A clause that names what a part lacks; empty if it lacks nothing."""
+def describe_missing_names(part: Part) -> str:
+    """Return a clause that lists the private names that a part lacks, or "" if it has all."""
     names = ", ".join(map(str, missing_names(part)))
     return f"we rely on {names}, which the installed version lacks" if names else ""
 
@@ -138,32 +138,32 @@ def _is_missing(name: PrivateName) -> bool:
     *outer_names, last = name.path.split(".")
     for outer_name in outer_names:
         owner = getattr(owner, outer_name, None)
-    if owner is not None and any(_has(owner, word) for word in last.split("|")):
+    if owner is not None and any(_defines_or_uses(owner, word) for word in last.split("|")):
         return False
     return not _is_older(name.package.lstrip("_"), name.since)
 
 
-def _has(owner: object, word: str) -> bool:
-    """Whether a module or class has this attribute, a class's methods use it, or a function uses the name."""
+def _defines_or_uses(owner: object, word: str) -> bool:
+    """Return whether a module, class or function has or uses this name."""
     if isinstance(owner, FunctionType):
         code = owner.__code__
         return word in (*code.co_cellvars, *code.co_names, *code.co_consts)
     if hasattr(owner, word):
         return True
-    return isinstance(owner, type) and any(word in code.co_names for code in _methods_of(owner))
+    return isinstance(owner, type) and any(word in code.co_names for code in _method_codes(owner))
 
 
-def _methods_of(cls: type) -> Iterator[CodeType]:
+def _method_codes(cls: type) -> Iterator[CodeType]:
     """Yield the code of each method and property of a class and its bases."""
     for base in cls.__mro__:
         for member in vars(base).values():
             functions: list[Any] = [member.fget, member.fset] if type(member) is property else [member]
             for function in functions:
                 if type(function) is FunctionType:
-                    yield from _codes_within(function)
+                    yield from _own_and_wrapped_code(function)
 
 
-def _codes_within(function: FunctionType) -> Iterator[CodeType]:
+def _own_and_wrapped_code(function: FunctionType) -> Iterator[CodeType]:
     """Yield the code of a function, and that behind its decorators."""
     yield function.__code__
     if code := getattr(inspect.unwrap(function), "__code__", None):
@@ -171,7 +171,7 @@ def _codes_within(function: FunctionType) -> Iterator[CodeType]:
 
 
 def _is_older(package: str, release: tuple[int, ...]) -> bool:
-    """Whether the installed version of a package is known to be older than this release."""
+    """Return whether the installed version of a package is known to be older than this release."""
     from importlib import metadata  # It is slow to import, and rarely needed.
 
     try:

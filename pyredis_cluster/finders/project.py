@@ -38,11 +38,11 @@ class Role(IntEnum):
 
 
 class SourceFile(NamedTuple):
-    """`name` does not depend on the working directory. `is_users` tells that it is not installed code."""
+    """A classified source file. Its `name` does not depend on the working directory."""
 
     name: str
     role: Role
-    is_users: bool
+    is_project_code: bool
 
 
 class Project:
@@ -57,8 +57,8 @@ class Project:
         """The names of the test functions that pytest has collected."""
 
     @contextlib.contextmanager
-    def at(self, root: Path) -> Iterator[None]:
-        """A context with a fresh state for one session of pytest, whose root directory is `root`."""
+    def use_root(self, root: Path) -> Iterator[None]:
+        """Reset the project to the root directory of a pytest session, until the block exits."""
         if root.name in _TEST_FOLDERS:  # pytest's configuration is among the tests.
             root = root.parent
         before = vars(self).copy()
@@ -77,11 +77,11 @@ class Project:
     def add_test_file(self, path: str) -> None:
         """Note a file from which pytest collects tests."""
         if path not in self._collected:
-            self._collected.update(_spellings_of(path))
+            self._collected.update(_given_and_real_paths(path))
             self._files.clear()  # It may have been classified under the name of any link to it.
 
     def file_of(self, frame: FrameType) -> SourceFile:
-        """The file whose code a frame runs."""
+        """Return the file whose code a frame runs."""
         path = frame.f_code.co_filename
         file = self._files.get(path)
         if file is None:
@@ -89,14 +89,14 @@ class Project:
             self._files[path] = file
         return file
 
-    def is_users_file(self, path: str) -> bool:
-        """Whether a source file belongs to the project, and not to Python or an installed package."""
+    def is_project_file(self, path: str) -> bool:
+        """Return whether a source file belongs to the project, and not to Python or an installed package."""
         if path not in self._ownership:
-            self._ownership[path] = self._classify(path, "").is_users
+            self._ownership[path] = self._classify(path, "").is_project_code
         return self._ownership[path]
 
     def role_of(self, frame: FrameType) -> Role:
-        """Whose code a frame runs."""
+        """Return whether a frame belongs to a test, a helper, the application, a client or the machinery."""
         role = self.file_of(frame).role
         if role is not Role.HELPER:
             return role
@@ -106,31 +106,31 @@ class Project:
         return Role.HELPER
 
     def function_of(self, frame: FrameType) -> str:
-        """The name of a frame's function in a baseline, such as `shop.py::Cart.pay`."""
+        """Return the name of a frame's function in a baseline, such as `shop.py::Cart.pay`."""
         return f"{self.file_of(frame).name.replace(os.sep, '/')}::{_qualified_name(frame)}"
 
     def line_of(self, frame: FrameType, number: int = 0) -> str:
-        """A line in a frame's file, such as `shop.py:31`; by default the current one."""
+        """Return a line in a frame's file, such as `shop.py:31`; by default the current one."""
         return f"{self.file_of(frame).name}:{number or frame.f_lineno}"
 
     def _classify(self, path: str, package: str) -> SourceFile:
         """Determine the name and role of a source file in this top-level package."""
-        spellings = _spellings_of(path)
-        name = self._name_of(spellings)
-        is_users = not any(spelling.startswith(_library_folders()) for spelling in spellings)
+        spellings = _given_and_real_paths(path)
+        name = self._relative_name(spellings)
+        is_project_code = not any(spelling.startswith(_library_folders()) for spelling in spellings)
         is_installed = any(spelling.startswith(_package_folders()) for spelling in spellings)
-        if package in _RUNNERS or not (is_users or is_installed):
-            return SourceFile(name, Role.MACHINERY, is_users=False)
+        if package in _RUNNERS or not (is_project_code or is_installed):
+            return SourceFile(name, Role.MACHINERY, is_project_code=False)
         if package in CLIENT_LIBRARIES:
-            return SourceFile(name, Role.CLIENT, is_users=False)
+            return SourceFile(name, Role.CLIENT, is_project_code=False)
         if os.path.basename(path) == "conftest.py":
-            return SourceFile(name, Role.TEST, is_users)
-        if self._collected.intersection(spellings) or (is_users and self._is_named_like_tests(name)):
-            return SourceFile(name, Role.HELPER, is_users)
-        return SourceFile(name, Role.APPLICATION, is_users)
+            return SourceFile(name, Role.TEST, is_project_code)
+        if self._collected.intersection(spellings) or (is_project_code and self._is_named_like_tests(name)):
+            return SourceFile(name, Role.HELPER, is_project_code)
+        return SourceFile(name, Role.APPLICATION, is_project_code)
 
     def _is_named_like_tests(self, name: str) -> bool:
-        """Whether a file is directly in a folder of tests, or, without pytest, has a test file's name."""
+        """Return whether a file is in a test folder or, without pytest, is named like a test file."""
         folder_and_file = name.split(os.sep)[-2:]
         if folder_and_file[0] in _TEST_FOLDERS:
             return True
@@ -138,10 +138,10 @@ class Project:
             return False
         return _is_test_name(os.path.basename(name)) is not None
 
-    def _name_of(self, spellings: tuple[str, ...]) -> str:
-        """The path of a source file from the root, or else from the directory that it is imported from."""
+    def _relative_name(self, spellings: tuple[str, ...]) -> str:
+        """Return a file's path relative to the project root, or else to its import directory."""
         import_folders = filter(os.path.isabs, sys.path)
-        prefixes = (*_package_folders(), *_prefixes_of([self.root, *import_folders]))
+        prefixes = (*_package_folders(), *_path_prefixes([self.root, *import_folders]))
         for path in spellings:  # The given one comes first, because baselines have its name.
             for prefix in prefixes:
                 if path.startswith(prefix):
@@ -157,24 +157,24 @@ class SourceLocation(NamedTuple):
 
     @classmethod
     def of(cls, frame: FrameType, line: int = 0) -> SourceLocation:
-        """A line of a frame's function; by default the current one."""
+        """Return a line of a frame's function; by default the current one."""
         return cls(PROJECT.line_of(frame, line), PROJECT.function_of(frame))
 
 
 def package_of(frame: FrameType) -> str:
-    """The top-level package whose code a frame runs."""
+    """Return the top-level package whose code a frame runs."""
     return str(frame.f_globals.get("__name__")).partition(".")[0]
 
 
 def _qualified_name(frame: FrameType) -> str:
-    """The name of a frame's function. A comprehension or lambda counts as the function around it."""
+    """Return the name of a frame's function. A comprehension or lambda counts as the function around it."""
     name, _, _ = frame.f_code.co_qualname.partition(".<locals>.<")
     return name
 
 
 @lru_cache(maxsize=1024)
-def _spellings_of(path: str) -> tuple[str, ...]:
-    """A path as it is given, and with its links resolved.
+def _given_and_real_paths(path: str) -> tuple[str, ...]:
+    """Return a path as it is given, and with its links resolved.
 
     Both count: Homebrew links to the folder of Python, and Nix and uv can fill a folder with links to files.
     """
@@ -184,25 +184,27 @@ def _spellings_of(path: str) -> tuple[str, ...]:
     return given, os.path.realpath(path)
 
 
-def _prefixes_of(folders: Iterable[str]) -> tuple[str, ...]:
-    """The texts with which the paths of files in these folders can begin."""
-    return tuple(os.path.join(spelling, "") for folder in folders for spelling in _spellings_of(folder))
+def _path_prefixes(folders: Iterable[str]) -> tuple[str, ...]:
+    """Return the texts with which the paths of files in these folders can begin."""
+    return tuple(
+        os.path.join(spelling, "") for folder in folders for spelling in _given_and_real_paths(folder)
+    )
 
 
 @cache
 def _package_folders() -> tuple[str, ...]:
-    """The path prefixes of installed packages."""
+    """Return the path prefixes of installed packages."""
     # On Windows, `getsitepackages` also names the folder of the environment, which may be the project's.
     folders = [*site.getsitepackages(), site.getusersitepackages()]
-    return _prefixes_of(folder for folder in folders if folder != sys.prefix)
+    return _path_prefixes(folder for folder in folders if folder != sys.prefix)
 
 
 @cache
 def _library_folders() -> tuple[str, ...]:
-    """The path prefixes of all code that is not the user's, including names such as `<string>`."""
+    """Return the path prefixes of all code that is not the user's, including names such as `<string>`."""
     paths = sysconfig.get_paths()
     folders = (paths["stdlib"], paths["scripts"], *pyredis_cluster.__path__)
-    return "<", *_package_folders(), *_prefixes_of(folders)
+    return "<", *_package_folders(), *_path_prefixes(folders)
 
 
 PROJECT: Final = Project()

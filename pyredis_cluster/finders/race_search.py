@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from pyredis_cluster.finders.inject.stage import Play, Stage
+from pyredis_cluster.finders.inject.stage import ScheduledRun, Stage
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.judge.races import Race, may_hide_race, race_in
-from pyredis_cluster.finders.plan.pauses import pauses_of
+from pyredis_cluster.finders.judge.races import Race, find_race, may_hide_race
+from pyredis_cluster.finders.plan.pauses import choose_pauses
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
 from pyredis_cluster.finders.record.runs import Call, Overlap, Run
 
@@ -70,8 +70,8 @@ class _RaceSearch:
         for paused in pausable:
             as_first = self._serial[paused][0]
             as_second = self._serial[1 - paused][0]
-            for round_trips in pauses_of(paused, as_first, as_second):
-                if race := await self._confirmed_race(paused, round_trips):
+            for round_trips in choose_pauses(paused, as_first, as_second):
+                if race := await self._find_confirmed_race(paused, round_trips):
                     self._found[race.identity] = race
         if self._has_hung:
             raise NotReachedError(_STUCK)
@@ -80,35 +80,35 @@ class _RaceSearch:
 
     async def _run_serial_orders(self) -> None:
         for first in (0, 1):
-            async with self._stage.played([first], is_serial=True) as play:
-                _check_serial(play, first, self._usual.get(first))
-                self._serial[first].append(play.run)
+            async with self._stage.run_schedule([first], is_serial=True) as scheduled:
+                _check_serial(scheduled, first, self._usual.get(first))
+                self._serial[first].append(scheduled.run)
 
-    async def _confirmed_race(self, paused: int, round_trips: int) -> Race | None:
-        """The new race that shows in every round, when one call is paused after this many round trips."""
+    async def _find_confirmed_race(self, paused: int, round_trips: int) -> Race | None:
+        """Pause a call after this many round trips. Return a new race if every round shows it."""
         turns = [paused] * round_trips + [1 - paused]
         runs: list[Run] = []
         for _ in range(_ROUNDS):
-            async with self._stage.played(turns) as play:
-                runs.append(play.run)
-            if play.is_stuck:
+            async with self._stage.run_schedule(turns) as scheduled:
+                runs.append(scheduled.run)
+            if scheduled.is_stuck:
                 self._has_hung = True
                 return None
             knows_random_parts = len(self._serial[0]) > 1
-            if knows_random_parts and self._new_race(paused, runs) is None:
+            if knows_random_parts and self._find_new_race(paused, runs) is None:
                 return None
             # Serial runs before and after each overlapping one show what is random, or depends on the time.
             await self._run_serial_orders()
-            race = self._new_race(paused, runs)
+            race = self._find_new_race(paused, runs)
             if race is None:
                 return None
         return race
 
-    def _new_race(self, paused: int, runs: list[Run]) -> Race | None:
-        """The race in these overlapping runs, unless it has been found before."""
+    def _find_new_race(self, paused: int, runs: list[Run]) -> Race | None:
+        """Return the race in these overlapping runs, unless it has been found before."""
         serial = tuple(tuple(order) for order in self._serial)
         overlap = Overlap(paused, tuple(runs), serial)
-        race = race_in(overlap, self._caches)
+        race = find_race(overlap, self._caches)
         if race is None and may_hide_race(overlap, self._caches):
             self._may_have_missed_race = True
         if race is None or race.identity in self._found:
@@ -116,24 +116,24 @@ class _RaceSearch:
         return race
 
 
-def _check_serial(play: Play, first: int, usual: Call | None) -> None:
+def _check_serial(scheduled: ScheduledRun, first: int, usual: Call | None) -> None:
     """Raise NotReachedError if running the calls apart from their test has changed how they behave."""
-    call = play.run.calls[first]
-    errors = [each.error for each in play.run.calls if each.error]
+    call = scheduled.run.calls[first]
+    errors = [each.error for each in scheduled.run.calls if each.error]
     # Any other error comes from compiled code, such as that of a SQLite connection in the wrong thread.
-    are_own_errors = all(error.is_deliberate or error.slip for error in errors)
-    if play.is_stuck or not are_own_errors:
+    are_own_errors = all(error.is_deliberate or error.crash_location for error in errors)
+    if scheduled.is_stuck or not are_own_errors:
         raise NotReachedError(NOT_SERIAL)
-    if usual is not None and _fails_only_now(call, usual):
+    if usual is not None and _fails_only_when_repeated(call, usual):
         raise NotReachedError(NOT_SERIAL)
-    if play.schedule.has_stragglers:
+    if scheduled.schedule.has_stragglers:
         raise NotReachedError(_STRAGGLERS)
-    if usual is not None and not _commands_of(call).issuperset(_commands_of(usual)):
+    if usual is not None and not _key_commands(call).issuperset(_key_commands(usual)):
         raise NotReachedError(_DIVERGED)
 
 
-def _fails_only_now(call: Call, usual: Call) -> bool:
-    """Whether the repetition of a call sends nothing, or fails although the test's own call did not."""
+def _fails_only_when_repeated(call: Call, usual: Call) -> bool:
+    """Return whether a repeated call sends nothing, or fails although the original did not."""
     if not call.requests:
         return True
     if call.error and not usual.error:
@@ -141,6 +141,6 @@ def _fails_only_now(call: Call, usual: Call) -> bool:
     return call.returns_error and not usual.returns_error
 
 
-def _commands_of(call: Call) -> set[str]:
-    """The commands that a call has sent for keys. Only a first run may have to send the text of a script."""
+def _key_commands(call: Call) -> set[str]:
+    """Return the commands that a call sent with keys. EVALSHA counts as EVAL."""
     return {sent.command.replace("evalsha", "eval") for sent in call.requests if sent.keys}

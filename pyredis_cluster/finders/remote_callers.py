@@ -11,7 +11,7 @@ import json
 import socket
 from typing import Final
 
-from pyredis_cluster.finders.callers import UNKNOWN, Caller, caller_of
+from pyredis_cluster.finders.callers import UNKNOWN, Caller, find_caller
 from pyredis_cluster.server import real_time
 
 VARIABLE: Final = "PYREDIS_CLUSTER_CALLERS"
@@ -19,7 +19,7 @@ _TIMEOUT_S: Final = 1.0
 
 
 class RemoteCallers:
-    """The asking end. `variables` must be in the environment of the command."""
+    """Asks pytest processes for the callers of requests. The command's environment needs `variables`."""
 
     def __init__(self) -> None:
         self._listener = socket.create_server(("127.0.0.1", 0))
@@ -29,8 +29,8 @@ class RemoteCallers:
         self.variables = {VARIABLE: str(port)}
         """The environment variables with which a pytest process finds this listener."""
 
-    def caller_of(self, address: str) -> Caller:
-        """Ask each process. This blocks the servers, so that the sender stays where it is."""
+    def find_caller(self, address: str) -> Caller:
+        """Ask each pytest process for the caller. This blocks the servers, so the sender keeps waiting."""
         with contextlib.suppress(BlockingIOError):
             while True:  # Accept all processes that have connected since the last question.
                 peer, _ = self._listener.accept()
@@ -55,14 +55,14 @@ class RemoteCallers:
             sock.close()
 
 
-def answer_questions(port: int) -> None:
-    """Answer in a thread until `run` closes the connection."""
+def serve_caller_queries(port: int) -> None:
+    """Answer the caller queries of `run` in a thread, until it closes the connection."""
     connection = real_time.unpatched("socket", "socket")()
 
     def answer() -> None:
         with contextlib.suppress(OSError), connection, connection.makefile("rb") as questions:
             for address in questions:
-                caller = caller_of(address.decode().strip())
+                caller = find_caller(address.decode().strip())
                 connection.sendall(json.dumps(caller).encode() + b"\n")
 
     try:

@@ -1,4 +1,4 @@
-"""The policy that reports only the failures which point to a bug."""
+"""The bug search, which reports only the failures that point to a bug."""
 
 from __future__ import annotations
 
@@ -12,30 +12,30 @@ from pyredis_cluster.finders.command_sets import EVALSHAS
 from pyredis_cluster.finders.engine import UNREPEATABLE, Engine, Execute, RunSpec
 from pyredis_cluster.finders.faults import Fault, Trait, kinds_with
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.judge.connection_errors import is_test_told
-from pyredis_cluster.finders.judge.derived import derived_at
+from pyredis_cluster.finders.judge.connection_errors import has_error_reached_test
+from pyredis_cluster.finders.judge.derived import derive_evidence
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.judge.rules import follow_up_for, judge
+from pyredis_cluster.finders.judge.rules import find_follow_up, judge
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level
-from pyredis_cluster.finders.plan.calls import crash_steps, overwrite_steps, worth_tracing
+from pyredis_cluster.finders.plan.calls import crash_steps, overwrite_steps, select_tests_to_trace
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.plan.order import (
     application_requests,
-    for_command,
-    in_shares,
-    plan_of,
-    steps_of,
-    variant_of,
+    build_plan,
+    interleave_faults,
+    list_steps,
+    split_command_plan,
+    variant_key,
 )
-from pyredis_cluster.finders.plan.pairs import pair_step, race_steps, unpairable
-from pyredis_cluster.finders.plan.steps import Step, Test, function_of
-from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wait_of
+from pyredis_cluster.finders.plan.pairs import find_unpairable_calls, pair_step, race_steps
+from pyredis_cluster.finders.plan.steps import Step, Test, function_or_shape
+from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wait_key
 from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.matched_runs import Describer
 from pyredis_cluster.finders.report.results import MatchedRun, Results
-from pyredis_cluster.finders.report.survey import missing_packages, survey
-from pyredis_cluster.finders.report.texts import quoted
+from pyredis_cluster.finders.report.survey import missing_packages, survey_tests
+from pyredis_cluster.finders.report.texts import sanitize_for_report
 from pyredis_cluster.finders.time_share import TimeShare
 from pyredis_cluster.server import errors as node_errors
 
@@ -47,8 +47,8 @@ _ONLY_WARNINGS: Final = Obstacle("because they could only give warnings", "Set a
 _SPOILED: Final = "Most tests fail when they are repeated. Does one of them leave state behind?"
 
 
-def strict_option(prefix: str, fail_on: str | None, kinds: Sequence[str], replayed: Point | None) -> str:
-    """The option that makes warnings fail the run; empty if none does."""
+def find_strict_option(prefix: str, fail_on: str | None, kinds: Sequence[str], replayed: Point | None) -> str:
+    """Return the option that makes warnings fail the run, or "" if none does."""
     if fail_on == "warning":
         return f"{prefix}fail-on=warning"
     if fail_on is not None:
@@ -61,8 +61,8 @@ def strict_option(prefix: str, fail_on: str | None, kinds: Sequence[str], replay
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
-    """What the user asks of a search. With `only`, it tries just that point."""
+class SearchRequest:
+    """The user's options for a search. With `only`, it tries just that point."""
 
     choice: Choice
     baseline: Baseline
@@ -78,7 +78,10 @@ class Request:
     """The time that the user has set for the search."""
 
     def limit_s(self, default_s: float) -> float:
-        """The time for the search. A baseline must cover what a later run reaches on a faster machine."""
+        """Return the search's time limit.
+
+        A baseline update gets twice the default, to cover faster machines.
+        """
         if self.time_s is not None:
             return self.time_s
         if self.has_budget:
@@ -87,10 +90,10 @@ class Request:
 
 
 class Search(Engine[MatchedRun]):
-    """The search in `tests`. If it `traces`, a traced control run of each test is its normal run."""
+    """Runs the bug search over `tests`. With `traces`, it first repeats each test under the tracer."""
 
     def __init__(
-        self, tests: Sequence[Test], request: Request, time: TimeBudget, *, traces: bool = True
+        self, tests: Sequence[Test], request: SearchRequest, time: TimeBudget, *, traces: bool = True
     ) -> None:
         self._tests = tests
         self._request = request
@@ -98,22 +101,22 @@ class Search(Engine[MatchedRun]):
         self._traces = traces
         # The single point of a replay is added by `complete_plan`.
         kinds = request.choice.kinds if request.only is None else ()
-        steps = [step for test in tests for step in steps_of(test, kinds)]
+        steps = [step for test in tests for step in list_steps(test, kinds)]
         self.results = Results(
             tests=len(tests),
             requests=sum(len(test.run.requests) for test in tests),
             chosen=list(kinds),
             possible=sorted({step.point.fault.kind for step in steps}),
         )
-        super().__init__(plan_of(steps, request.choice.seed), request.choice.budget, self.results)
+        super().__init__(build_plan(steps, request.choice.seed), request.choice.budget, self.results)
         self.results.matched_runs = self.reported_runs  # One list, which the engine fills.
         self._normal = {} if traces else {test: test.run for test in tests}
         """The normal run of each test, once it has been made."""
         self._settled: set[object] = set()
-        """The `variant_of` each step whose verdict another test would not change."""
+        """The `variant_key` each step whose verdict another test would not change."""
         self._follow_ups: dict[object, Run] = {}
         self.results.missing_packages = missing_packages(request.harmless_packages)
-        ignore_comments = survey(tests, request.caches, self.results)
+        ignore_comments = survey_tests(tests, request.caches, self.results)
         self._describer = Describer(
             request.baseline, ignore_comments, fails_on_warnings=bool(request.strict_option)
         )
@@ -121,53 +124,53 @@ class Search(Engine[MatchedRun]):
     async def complete_plan(self, execute: Execute) -> None:
         """Add the steps that concern calls, which need the normal runs. Await this before `work`."""
         if self._request.only is None:
-            steps = await self._steps_for_calls(execute)
+            steps = await self._plan_call_steps(execute)
         else:
-            steps = await self._steps_for_replay(self._request.only, execute)
-        self.plan[:] = in_shares(self.plan + steps)
+            steps = await self._plan_replay_steps(self._request.only, execute)
+        self.plan[:] = interleave_faults(self.plan + steps)
         self.results.points = len(self.plan)
         self.results.possible += sorted({step.point.fault.kind for step in steps})
         self._time.point_count = sum(step.needs_run for step in self.plan)
         if not self._traces and self._time.point_count:
             await self._plan_for_command(execute)
 
-    async def _steps_for_calls(self, execute: Execute) -> list[Step]:
-        """The steps of the chosen kinds that concern calls. Unpairable calls count as not checked."""
+    async def _plan_call_steps(self, execute: Execute) -> list[Step]:
+        """Return the steps of the chosen kinds that concern calls. Unpairable calls count as not checked."""
         kinds = set(kinds_with(Trait.OF_CALL)).intersection(self._request.choice.kinds)
         if not kinds:
             return []
-        for test in worth_tracing(self._tests):
-            await self._trace(test, kinds, execute)
+        for test in select_tests_to_trace(self._tests):
+            await self._run_traced(test, kinds, execute)
         runs = self._normal_runs()
         if self._traces and Fault.CONCURRENT_CALL.kind in kinds:
             for test, run in runs:
-                for step, obstacle in unpairable(test, run):
+                for step, obstacle in find_unpairable_calls(test, run):
                     self.results.skip(step.functions, Fault.CONCURRENT_CALL.kind, obstacle)
         steps = [*overwrite_steps(runs), *crash_steps(runs), *race_steps(runs)]
         return [step for step in steps if step.point.fault.kind in kinds]
 
-    async def _steps_for_replay(self, point: Point, execute: Execute) -> list[Step]:
-        """A step for each test that has this point."""
+    async def _plan_replay_steps(self, point: Point, execute: Execute) -> list[Step]:
+        """Return a step for each test that has this point."""
         if point.fault.has(Trait.OF_CALL):
             for test in self._tests:
-                await self._trace(test, [point.fault.kind], execute)
+                await self._run_traced(test, [point.fault.kind], execute)
             runs = self._normal_runs()
         else:
             runs = [(test, test.run) for test in self._tests]
-        steps = [_step_at(point, test, run) for test, run in runs]
+        steps = [_find_step(point, test, run) for test, run in runs]
         return [step for step in steps if step is not None]
 
-    async def _trace(self, test: Test, kinds: Collection[str], execute: Execute) -> None:
-        """Make the normal run of a test. Without one, its functions count as not checked with these kinds."""
+    async def _run_traced(self, test: Test, kinds: Collection[str], execute: Execute) -> None:
+        """Make a test's traced normal run. If that is impossible, count its functions as not checked."""
         if test not in self._normal and self._time.has_half_left:
-            self._normal[test] = await self.control(test, execute)
+            self._normal[test] = await self.run_control(test, execute)
         if test not in self._normal:
             obstacle = OUT_OF_TIME
         elif test in self.unrepeatable:
             obstacle = UNREPEATABLE
         else:
             return
-        functions = {function_of(sent) for sent in application_requests(test.run)}
+        functions = {function_or_shape(sent) for sent in application_requests(test.run)}
         for kind in kinds:
             self.results.skip(functions, kind, obstacle)
 
@@ -177,8 +180,8 @@ class Search(Engine[MatchedRun]):
     async def _plan_for_command(self, execute: Execute) -> None:
         """Put the steps first that can prove a bug in a command. Most others are tried only on request."""
         # Warnings are not confirmed, so one control run must show that the command can be repeated.
-        await self.control(self._tests[0], execute)
-        chosen, rest = for_command(self.plan)
+        await self.run_control(self._tests[0], execute)
+        chosen, rest = split_command_plan(self.plan)
         if self._request.strict_option or self._request.has_budget:
             self.plan[:] = chosen + rest
             return
@@ -187,9 +190,9 @@ class Search(Engine[MatchedRun]):
             self.leave_out(step, _ONLY_WARNINGS)
 
     async def run(self, step: Step, execute: Execute) -> Run:
-        """Make or derive the run of a step. It does not count if the test controls a node that we killed."""
+        """Run or derive a step. Discard the run if the test tried to control a node that the fault killed."""
         if not step.needs_run:
-            return derived_at(step.point, self._normal[step.test]).run
+            return derive_evidence(step.point, self._normal[step.test]).run
         run = await super().run(step, execute)
         has_used_dead_node = run.failure is not None and run.failure.module == node_errors.__name__
         if has_used_dead_node and step.point.fault.has(Trait.OF_NODES):
@@ -199,41 +202,41 @@ class Search(Engine[MatchedRun]):
     def limit_s(self, test: Test, step: Step | None) -> float:
         return self._time.limit_s(test, step)
 
-    def within_share(self, step: Step, execute: Execute) -> Execute:
+    def limit_to_share(self, step: Step, execute: Execute) -> Execute:
         return TimeShare(step, self._time, execute).execute
 
-    def hang_of(self, step: Step) -> object:
+    def hang_key(self, step: Step) -> object:
         """Group hangs by call site, unless that is unknown or only the client's timeouts matter."""
         if step.point.fault.has(Trait.SILENT) or not step.subject.caller.source:
-            return wait_of(step)
+            return wait_key(step)
         return step.site, step.point.fault
 
-    def claim_of(self, reported: MatchedRun) -> object:
+    def confirmation_key(self, reported: MatchedRun) -> object:
         """Confirm each finding once for each level. With a baseline, any new entry must be confirmed, too."""
         if self._request.baseline.path:
             return reported.group, reported.level, reported.entries[0]
         return reported.group, reported.level
 
-    async def obstacle_for(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
-        """Why a step is left out. If it is not, make the normal run of its test, unless that exists."""
+    async def find_obstacle(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
+        """Return why to skip a step. Otherwise make sure that its test has a normal run, and return None."""
         if self._request.only is None:
-            if variant_of(step) in self._settled:
+            if variant_key(step) in self._settled:
                 return _SETTLED
             if step.test.run.has_own_faults and step.point.fault.has(Trait.OF_NODES):
                 return _OWN_FAULTS
-        if step.needs_run and (obstacle := self._time.obstacle_for(step, hangs)):
+        if step.needs_run and (obstacle := self._time.find_obstacle(step, hangs)):
             return obstacle
         if step.test not in self._normal:
-            self._normal[step.test] = await self.control(step.test, execute)
+            self._normal[step.test] = await self.run_control(step.test, execute)
         return None
 
-    async def control(self, test: Test, execute: Execute) -> Run:
-        run = await super().control(test, execute)
+    async def run_control(self, test: Test, execute: Execute) -> Run:
+        run = await super().run_control(test, execute)
         if run.failure is None:
             self._time.note_normal(test, run.duration_s)
             return run
         name = test.name or "the command"
-        self.results.unrepeatable.append(f"{name}: {quoted(run, run.failure.headline)}")
+        self.results.unrepeatable.append(f"{name}: {sanitize_for_report(run, run.failure.headline)}")
         are_most_unrepeatable = len(self.unrepeatable) > max(len(self._normal) / 2, 2)
         if are_most_unrepeatable and _SPOILED not in self.results.errors:
             self.results.errors.append(_SPOILED)
@@ -246,9 +249,9 @@ class Search(Engine[MatchedRun]):
             if obstacle is not None and obstacle.is_our_failure:
                 self.results.errors.append(f"{obstacle.reason} at {step.point} {step.test.name}".rstrip())
             return None
-        evidence = await self._evidence(step, run, execute)
+        evidence = await self._gather_evidence(step, run, execute)
         self._count_retry(evidence)
-        self._settle(step, evidence)
+        self._mark_settled(step, evidence)
         if matches := judge(evidence):
             return self._describer.describe(step, evidence, matches)
         return None
@@ -260,32 +263,32 @@ class Search(Engine[MatchedRun]):
             if evidence.client_repeats:
                 self.results.retries += 1
 
-    def _settle(self, step: Step, evidence: Evidence) -> None:
+    def _mark_settled(self, step: Step, evidence: Evidence) -> None:
         """Note the variants of a step that need not be tried in other tests."""
         if not _is_conclusive(evidence):
             return
         for fault in _equivalent_faults(evidence):
             point = step.point._replace(fault=fault)
-            self._settled.add(variant_of(step._replace(point=point)))
+            self._settled.add(variant_key(step._replace(point=point)))
 
-    async def shows_again(self, reported: MatchedRun, step: Step, run: Run, execute: Execute) -> bool:
+    async def is_reproduced(self, reported: MatchedRun, step: Step, run: Run, execute: Execute) -> bool:
         if run.hit is None:
             return False
-        evidence = await self._evidence(step, run, execute)
+        evidence = await self._gather_evidence(step, run, execute)
         matches = [match for rule, match in judge(evidence) if rule.name == reported.rule]
         if reported.level == Level.ERROR.value:
             return any(match.is_proven for match in matches)
         return bool(matches)
 
-    async def _evidence(self, step: Step, run: Run, execute: Execute) -> Evidence:
-        """The evidence of a run, with any further runs that its verdict needs."""
+    async def _gather_evidence(self, step: Step, run: Run, execute: Execute) -> Evidence:
+        """Return the evidence of a run, after making any extra runs that the rules need."""
         normal = self._normal[step.test]
-        evidence = Evidence(normal, run) if step.needs_run else derived_at(step.point, normal)
+        evidence = Evidence(normal, run) if step.needs_run else derive_evidence(step.point, normal)
         evidence = replace(evidence, caches=self._request.caches, is_of_command=not self._traces)
         if _may_have_random_result(evidence):
             repetition = await execute(RunSpec(step.test, None, self.limit_s(step.test, None)))
             evidence = replace(evidence, repetition=repetition)
-        if follow_up := follow_up_for(evidence):
+        if follow_up := find_follow_up(evidence):
             evidence = replace(evidence, follow_up=await self._run_follow_up(step, follow_up, execute))
         return evidence
 
@@ -299,8 +302,8 @@ class Search(Engine[MatchedRun]):
         return self._follow_ups[key]
 
 
-def _step_at(point: Point, test: Test, run: Run) -> Step | None:
-    """The step for a point that the user has named; None if this run lacks its requests."""
+def _find_step(point: Point, test: Test, run: Run) -> Step | None:
+    """Return the step for a point that the user has named, or None if this run lacks its requests."""
     if point.fault is not Fault.CONCURRENT_CALL:
         sent = run.request_at(point)
         return Step(test, point, sent) if sent else None
@@ -313,31 +316,31 @@ def _step_at(point: Point, test: Test, run: Run) -> Step | None:
 
 
 def _may_have_random_result(evidence: Evidence) -> bool:
-    """Whether the test has failed, and a call has returned an unusual value after a connection error.
+    """Return whether the test has failed, and a call has returned an unusual value after a connection error.
 
     Only another normal run can tell whether that value signals the error, or is different each time.
     """
     if evidence.run.failure is None:
         return False
     calls = [broken.call for broken in evidence.run.breaks]
-    return any(evidence.has_other_result(call) for call in calls if not (call.error or call.returns_error))
+    return any(evidence.has_unusual_result(call) for call in calls if not (call.error or call.returns_error))
 
 
 def _is_conclusive(evidence: Evidence) -> bool:
-    """Whether the test's assertions have played no part: the error came through, or the client coped."""
+    """Return whether the outcome is independent of the test's assertions, so other tests add nothing."""
     run = evidence.run
     if not evidence.knows_calls or run.injection.listeners:
         return False
     if run.breaks:
-        return is_test_told(evidence)
+        return has_error_reached_test(evidence)
     if run.failure is not None:
         return False
     has_retried_safely = bool(evidence.client_repeats) and not evidence.hit.has_written
-    return has_retried_safely or evidence.has_restarted_unseen
+    return has_retried_safely or evidence.has_restarted_between_requests
 
 
 def _equivalent_faults(evidence: Evidence) -> list[Fault]:
-    """This fault, and others that would end the same way, because the call gives up at its first error."""
+    """Return this fault, plus those with the same outcome if the call gives up at its first error."""
     call = evidence.call
     gives_up_at_once = call.error is not None and call.requests[-1] is evidence.hit
     if evidence.fault is not Fault.LOST_REQUEST or not gives_up_at_once:

@@ -31,21 +31,21 @@ _UNIX_PORT: Final = "0"
 """The port in the address of each client of a Unix socket."""
 
 
-def senders_of(address: str) -> list[Stack]:
-    """The stacks that may be waiting for a reply to the client at `address`. Usually there is one."""
+def find_sender_stacks(address: str) -> list[Stack]:
+    """Return the stacks that may be waiting for a reply to the client at `address`. Usually there is one."""
     _, _, port = address.rpartition(":")
     # With a direct connection, the sender is this very thread. The frames that keep these lists must be in
     # none of them: that cycle would keep the user's client and its socket until a garbage collection.
     this_thread = frames_from(sys._getframe(2))
-    if port == _port_in(this_thread) and _has_caller(this_thread):
+    if port == _find_local_port(this_thread) and _has_caller(this_thread):
         return [this_thread]
     threads = [this_thread, *_other_threads()]
     is_unique_port = port != _UNIX_PORT
     clients = []
-    for stack in chain(threads, _task_stacks(_loops_in(threads))):
-        if not any(map(_is_of_client, stack)):
+    for stack in chain(threads, _task_stacks(_find_event_loops(threads))):
+        if not any(map(_is_client_frame, stack)):
             continue
-        used_port = _port_in(stack)
+        used_port = _find_local_port(stack)
         if used_port == port and is_unique_port and _has_caller(stack):
             return [stack]
         clients.append((stack, used_port))
@@ -53,7 +53,7 @@ def senders_of(address: str) -> list[Stack]:
 
 
 def _likely_senders(clients: list[tuple[Stack, str]], port: str) -> list[Stack]:
-    """The possible senders if no stack is certain. `clients` has each stack in a client, with its port."""
+    """Return the likely senders when no stack is certain. `clients` has (stack, port) pairs."""
     senders = [stack for stack, used_port in clients if used_port == port]
     if not senders:
         senders = [stack for stack, _ in clients if not _DETACHED.isdisjoint(map(package_of, stack))]
@@ -71,19 +71,19 @@ def _likely_senders(clients: list[tuple[Stack, str]], port: str) -> list[Stack]:
     return [library_task + stack for stack in waiting]
 
 
-def connections_in(stack: Stack) -> Iterator[tuple[Any, Any]]:
+def find_connections(stack: Stack) -> Iterator[tuple[Any, Any]]:
     """Yield each connection object that a client library uses in these frames, with its socket or stream."""
-    for frame in filter(_is_of_client, stack):
+    for frame in filter(_is_client_frame, stack):
         variables = frame.f_locals
         for name in ("self", "conn"):
             owner = variables.get(name)
             if owner is None:
                 continue
-            for holder in _sockets_of(owner):
+            for holder in _find_sockets(owner):
                 yield owner, holder
 
 
-def _sockets_of(owner: object) -> Iterator[Any]:
+def _find_sockets(owner: object) -> Iterator[Any]:
     """Yield the sockets, streams and transports in the attributes of a client library's object."""
     for name in _HOLDERS:
         try:
@@ -96,7 +96,7 @@ def _sockets_of(owner: object) -> Iterator[Any]:
 
 
 def frames_from(frame: FrameType | None) -> Stack:
-    """The stack of a running frame, up to the event loop if it runs in one."""
+    """Return the stack of a running frame, up to the event loop if it runs in one."""
     stack: Stack = []
     while frame is not None:
         stack.append(frame)
@@ -107,9 +107,9 @@ def frames_from(frame: FrameType | None) -> Stack:
     return stack
 
 
-def _port_in(stack: Stack) -> str:
-    """The local port of the innermost open connection; empty if there is none."""
-    for _, holder in connections_in(stack):
+def _find_local_port(stack: Stack) -> str:
+    """Return the local port of the innermost open connection, or "" if there is none."""
+    for _, holder in find_connections(stack):
         with contextlib.suppress(OSError):  # The connection is closed.
             name = holder.getsockname() if _is_socket(holder) else holder.get_extra_info("sockname")
             if isinstance(name, tuple):
@@ -134,16 +134,16 @@ def _task_stacks(loops: set[asyncio.AbstractEventLoop]) -> Iterator[Stack]:
     """Yield the stack of each task. One that begins in a client is extended by the stack that awaits it."""
     for loop in loops:
         for task in asyncio.all_tasks(loop):
-            stack = _frames_of(task)
-            if stack and _is_of_client(stack[-1]):
+            stack = _task_frames(task)
+            if stack and _is_client_frame(stack[-1]):
                 stack += stack_awaiting(task)
             yield stack
 
 
 def stack_awaiting(task: asyncio.Task[Any]) -> Stack:
-    """The stack that has passed a task's coroutine to `gather` or `wait_for`; empty if there is none."""
+    """Return the stack that awaits a task through `gather` or `wait_for`, or an empty list."""
     for other in asyncio.all_tasks(task.get_loop()):
-        stack = _frames_of(other)
+        stack = _task_frames(other)
         future = getattr(other, "_fut_waiter", None)
         awaited = getattr(future, "_children", [future])  # The future of `gather` has children.
         if _is_in_wait_for(stack, task) or task in awaited:
@@ -152,15 +152,15 @@ def stack_awaiting(task: asyncio.Task[Any]) -> Stack:
 
 
 def _is_in_wait_for(stack: Stack, task: asyncio.Task[Any]) -> bool:
-    """Whether a stack is suspended in `asyncio.wait_for(task)`."""
+    """Return whether a stack is suspended in `asyncio.wait_for(task)`."""
     if not stack:
         return False
     innermost = stack[0]
     return innermost.f_code.co_name == "wait_for" and innermost.f_locals.get("fut") is task
 
 
-def _frames_of(task: asyncio.Task[Any]) -> Stack:
-    """The stack of a suspended task, found by following the chain of objects that its coroutine awaits."""
+def _task_frames(task: asyncio.Task[Any]) -> Stack:
+    """Return the stack of a suspended task, by following the objects that it awaits."""
     stack: Stack = []
     awaited: Any = task.get_coro()
     while awaited is not None:
@@ -179,19 +179,19 @@ def _frames_of(task: asyncio.Task[Any]) -> Stack:
 
 
 def _generator_behind(awaited: object) -> Any:
-    """The asynchronous generator whose next step this is. Such a step has no attribute that leads to it."""
+    """Return the asynchronous generator that an `anext` awaitable belongs to, or None."""
     if not type(awaited).__name__.startswith(("async_generator_", "anext_")):
         return None
     inner = gc.get_referents(awaited)[0]
     return inner if inspect.isasyncgen(inner) else _generator_behind(inner)
 
 
-def _loops_in(threads: list[Stack]) -> set[asyncio.AbstractEventLoop]:
-    """The event loops that these threads run."""
+def _find_event_loops(threads: list[Stack]) -> set[asyncio.AbstractEventLoop]:
+    """Return the event loops that these threads run."""
     candidates = [_loop_or_runner_of(stack[-1]) for stack in threads if stack]
     if "uvloop" in sys.modules:
         for frame in chain.from_iterable(threads):
-            candidates += _near_compiled_loop(frame)
+            candidates += _find_uvloop_candidates(frame)
     loops = set()
     for candidate in candidates:
         if isinstance(candidate, asyncio.Runner):
@@ -201,8 +201,8 @@ def _loops_in(threads: list[Stack]) -> set[asyncio.AbstractEventLoop]:
     return loops
 
 
-def _near_compiled_loop(frame: FrameType) -> list[object]:
-    """The loops and runners of a frame that may run uvloop, whose own methods have no frames."""
+def _find_uvloop_candidates(frame: FrameType) -> list[object]:
+    """Return the loops and runners in a frame that may run uvloop, which has no frames itself."""
     if _RUNNING_METHODS.isdisjoint(frame.f_code.co_names):
         return []
     variables = dict(frame.f_locals)
@@ -212,18 +212,18 @@ def _near_compiled_loop(frame: FrameType) -> list[object]:
 
 
 def _loop_or_runner_of(frame: FrameType) -> object:
-    """The `self` of a method of asyncio that runs an event loop; None for any other frame."""
+    """Return the `self` of a method of asyncio that runs an event loop, or None for any other frame."""
     if frame.f_code.co_name in _LOOP_METHODS and package_of(frame) == "asyncio":
         return frame.f_locals.get("self")
     return None
 
 
-def _is_of_client(frame: FrameType) -> bool:
+def _is_client_frame(frame: FrameType) -> bool:
     return PROJECT.file_of(frame).role is Role.CLIENT
 
 
 def _has_caller(stack: Stack) -> bool:
-    """Whether a stack has a frame of a test, a helper or the application."""
+    """Return whether a stack has a frame of a test, a helper or the application."""
     return any(Role.MACHINERY < PROJECT.file_of(frame).role < Role.CLIENT for frame in stack)
 
 

@@ -10,7 +10,7 @@ from pyredis_cluster.finders.engine import Engine, Execute
 from pyredis_cluster.finders.faults import KINDS
 from pyredis_cluster.finders.judge.evidence import is_resent
 from pyredis_cluster.finders.plan.choice import Choice
-from pyredis_cluster.finders.plan.sampling import points_of, sample
+from pyredis_cluster.finders.plan.sampling import list_points, sample
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.record.failures import Failure
@@ -18,7 +18,7 @@ from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.report.strict_json import strict_json
 from pyredis_cluster.finders.report.strict_results import FailedRun, StrictResults
 from pyredis_cluster.finders.report.strict_text import strict_summary, strict_text
-from pyredis_cluster.finders.report.texts import RESENT, condition_of, notes_on
+from pyredis_cluster.finders.report.texts import RESENT, describe_fault, untried_kinds_notes
 
 _LEAST_LIMIT_S: Final = 30.0
 _MOST_HANGS: Final = 3
@@ -30,7 +30,7 @@ class Campaign(Engine[FailedRun]):
 
     def __init__(self, choice: Choice, normal_run: Run) -> None:
         self._choice = choice
-        request_at = dict(points_of(normal_run.requests, choice.kinds))
+        request_at = dict(list_points(normal_run.requests, choice.kinds))
         self.point_count = len(request_at)
         self.possible_kinds = sorted({point.fault.kind for point in request_at})
         chosen_points = sample(list(request_at.items()), choice.budget, choice.seed)
@@ -55,19 +55,19 @@ class Campaign(Engine[FailedRun]):
             limit_s += self._choice.waiting_s(step.point)
         return limit_s
 
-    def hang_of(self, step: Step) -> str:
+    def hang_key(self, step: Step) -> str:
         return step.point.fault.kind
 
-    async def obstacle_for(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
+    async def find_obstacle(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
         """Give up a kind of fault that keeps causing hangs, unless it is one of the default kinds."""
         kind = step.point.fault.kind
         if kind not in KINDS and hangs >= _MOST_HANGS:
             return Obstacle(kind)
         return None
 
-    async def control(self, test: Test, execute: Execute) -> Run:
+    async def run_control(self, test: Test, execute: Execute) -> Run:
         """Run the test without a fault, and keep any failure for the report."""
-        run = await super().control(test, execute)
+        run = await super().run_control(test, execute)
         if run.failure is not None:
             self._results.control_failure = run.failure
         return run
@@ -80,12 +80,12 @@ class Campaign(Engine[FailedRun]):
             self._results.allowed_count += 1
             return None
         if run.failure is not None and not run.injection.is_void:
-            return _failed_run_of(run, run.failure, step.test.run)
+            return _build_failed_run(run, run.failure, step.test.run)
         if run.hit is not None:
             self._results.passed.append(step.point)
         return None
 
-    async def shows_again(self, reported: FailedRun, step: Step, run: Run, execute: Execute) -> bool:
+    async def is_reproduced(self, reported: FailedRun, step: Step, run: Run, execute: Execute) -> bool:
         return run.failure is not None and not run.is_allowed
 
     @property
@@ -94,15 +94,15 @@ class Campaign(Engine[FailedRun]):
         return self._results.has_tried_nothing
 
     def summary(self) -> str:
-        """The last line of the report."""
+        """Return the last line of the report."""
         return strict_summary(self._results)
 
     def notes(self, *, for_run: bool = False) -> list[str]:
-        """Lines that name the kinds which could not apply, with the option of `run` or of Python for each."""
-        return notes_on(self._choice.kinds, self.possible_kinds, for_run=for_run)
+        """Return notes on the kinds that could not apply, with the option that would enable each."""
+        return untried_kinds_notes(self._choice.kinds, self.possible_kinds, for_run=for_run)
 
     def as_json(self) -> dict[str, Any]:
-        """The results, for `json.dumps`."""
+        """Return the results, for `json.dumps`."""
         return strict_json(self._results)
 
     def report(self, replay: Callable[[Point], str], notes: Sequence[str] = ()) -> str:
@@ -114,18 +114,18 @@ class Campaign(Engine[FailedRun]):
 
 
 def _differs_before_fault(run: Run, normal_run: Run) -> bool:
-    """Whether the requests up to the fault differ from those of the normal run."""
+    """Return whether the requests up to the fault differ from those of the normal run."""
     if run.hit is None:
         return False
     pairs = zip(run.requests[: run.hit.number], normal_run.requests, strict=False)
     return any(sent.exact != normal.exact for sent, normal in pairs)
 
 
-def _failed_run_of(run: Run, failure: Failure, normal_run: Run) -> FailedRun:
-    """The record of a failed run for the report, which does not need its requests."""
-    condition = condition_of(run)
+def _build_failed_run(run: Run, failure: Failure, normal_run: Run) -> FailedRun:
+    """Return the record of a failed run for the report, which does not need its requests."""
+    condition = describe_fault(run)
     if is_resent(run, normal_run):
         condition += RESENT
     has_lost_listener = any(listener.is_absent for listener in run.injection.listeners)
-    group = str((failure.verdict, failure.likeness, has_lost_listener))
+    group = str((failure.verdict, failure.group_key, has_lost_listener))
     return FailedRun(group=group, condition=condition, failure=failure, run=replace(run, requests=()))

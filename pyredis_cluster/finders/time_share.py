@@ -14,7 +14,7 @@ from pyredis_cluster.server import real_time
 
 
 class TimeShare:
-    """The time of `step`, from now on. A run that it cuts short never reaches the rules as a hang."""
+    """Limits the runs of one step to its share of the time. A run that it stops is not judged as a hang."""
 
     def __init__(self, step: Step, budget: TimeBudget, execute: Execute) -> None:
         self._step = step
@@ -44,11 +44,11 @@ class TimeShare:
 
 
 def _is_cut_short(spec: RunSpec, run: Run, left_s: float) -> bool:
-    """Whether a run that began with `left_s`, and has outlasted the share, lacks a result."""
+    """Return whether the end of the share stopped a run before it had a result."""
     if spec.calls:
         return run.hit is None
-    if run.failure and run.failure.is_endless:
+    if run.failure and run.failure.is_timeout:
         return left_s < spec.limit_s
     if run.second_call.failure:
-        return run.second_call.failure.is_endless
+        return run.second_call.failure.is_timeout
     return False

@@ -54,59 +54,59 @@ Value: TypeAlias = (
 )
 
 
-def shortened(data: bytes | bytearray) -> bytes | Digest:
-    """The bytes, or their digest if there are too many."""
+def bytes_or_digest(data: bytes | bytearray) -> bytes | Digest:
+    """Return the bytes, or their digest if there are too many."""
     return bytes(data) if len(data) <= MOST_BYTES else Digest(len(data), zlib.crc32(data))
 
 
-def value_of(original: Any, depth: int = 4) -> Value:
-    """Copy any object. An object within another object, such as its Redis client, keeps only its class."""
+def freeze_value(original: Any, depth: int = 4) -> Value:
+    """Return an immutable copy of any object. A nested object keeps only its class name."""
     kind = type(original)
     if original is None or kind in (bool, int, float):
         return original  # type: ignore[no-any-return]
     if issubclass(kind, Enum):
         return f"{kind.__name__}.{original._name_}"
     if issubclass(kind, bytes | bytearray):
-        return shortened(original)
+        return bytes_or_digest(original)
     if issubclass(kind, str):
         text = str.__str__(original)
         return text if len(text) <= MOST_BYTES else Digest(len(text), hash(text))
     if kind.__module__ in _WITH_SAFE_TEXT:
         return str(original)
-    return _copy_of_parts(original, depth)
+    return _freeze_parts(original, depth)
 
 
-def _copy_of_parts(original: Any, depth: int) -> Value:
+def _freeze_parts(original: Any, depth: int) -> Value:
     """Copy a container or an instance, down to `depth` levels."""
     kind = type(original)
     if depth <= 0:
         return Composite(kind.__name__)
     # The methods of the built-in classes are used, because a subclass may override them.
     if issubclass(kind, dict):
-        names = _copies_of(dict.keys(original), depth - 1)
-        values = _copies_of(dict.values(original), depth - 1)
+        names = _freeze_items(dict.keys(original), depth - 1)
+        values = _freeze_items(dict.values(original), depth - 1)
         return Composite("dict", tuple(zip(names, values, strict=False)))
     for sequence_class in (list, tuple):
         if issubclass(kind, sequence_class):
-            return _copies_of(sequence_class.__iter__(original), depth - 1)
+            return _freeze_items(sequence_class.__iter__(original), depth - 1)
     for set_class in (set, frozenset):
         if issubclass(kind, set_class):
-            members = _copies_of(set_class.__iter__(original), depth - 1)
+            members = _freeze_items(set_class.__iter__(original), depth - 1)
             return Composite("set", tuple((member, None) for member in members))
     if depth == 1:
         return Composite(kind.__name__)
-    fields = tuple((name, value_of(value, depth=1)) for name, value in _fields_of(original))
+    fields = tuple((name, freeze_value(value, depth=1)) for name, value in _iter_attributes(original))
     return Composite(kind.__name__, fields)
 
 
-def _copies_of(items: Iterable[object], depth: int) -> tuple[Value, ...]:
+def _freeze_items(items: Iterable[object], depth: int) -> tuple[Value, ...]:
     first_items = list(islice(items, _MOST_ITEMS))  # In one step, as another thread may change the container.
-    return tuple(value_of(item, depth) for item in first_items)
+    return tuple(freeze_value(item, depth) for item in first_items)
 
 
-def _fields_of(instance: object) -> Iterator[tuple[str, object]]:
+def _iter_attributes(instance: object) -> Iterator[tuple[str, object]]:
     """Yield the name and value of each attribute, from the `__dict__` and from slots."""
-    yield from attributes_of(instance).copy().items()
+    yield from instance_dict(instance).copy().items()
     for kind in type(instance).__mro__:
         if "__slots__" not in vars(kind):
             continue
@@ -116,8 +116,11 @@ def _fields_of(instance: object) -> Iterator[tuple[str, object]]:
                     yield name, slot.__get__(instance)
 
 
-def attributes_of(value: object) -> dict[str, Any]:
-    """The `__dict__` of an instance. It is empty for a lazy proxy, which overrides even that attribute."""
+def instance_dict(value: object) -> dict[str, Any]:
+    """Return the `__dict__` of an instance.
+
+    It is empty for a lazy proxy, which overrides even that attribute.
+    """
     descriptors = (vars(kind)["__dict__"] for kind in type(value).__mro__ if "__dict__" in vars(kind))
     descriptor = next(descriptors, None)
     if type(descriptor) is not GetSetDescriptorType:

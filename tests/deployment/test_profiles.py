@@ -102,7 +102,7 @@ def plain_client(url):
 def test_the_server_refuses_what_the_check_reports(name, rule, lines, error, monkeypatch):
     with Server(hosted=name) as server:
         assert send_and_collect_errors(server.url, lines)[-1].startswith(error)
-    monkeypatch.setattr("pyredis_cluster.finders.callers.Caller.is_of_suite", False)
+    monkeypatch.setattr("pyredis_cluster.finders.callers.Caller.is_in_test_file", False)
     (finding,) = run_check(name, lines).errors
     assert finding.rule == rule
     assert load_profile(name).title in finding.problem

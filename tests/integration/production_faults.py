@@ -18,7 +18,7 @@ import time
 from pyredis_cluster import SentinelGroup, Server
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.points import parse_point
-from pyredis_cluster.testing.finding.fault_block import injecting
+from pyredis_cluster.testing.finding.fault_block import inject_fault
 from tests.support.nodes import started
 from tests.support.program import wait_until
 from tests.support.servers import REDIS_7_2
@@ -77,7 +77,7 @@ def our_black_hole():
             yield
             server.faults.heal(number)
         else:
-            with injecting(parse_point("black_hole:set:1:after"), None):
+            with inject_fault(parse_point("black_hole:set:1:after"), None):
                 assert ask(sock, "SET a 1") == "+OK\r\n"
                 yield
 
@@ -116,7 +116,7 @@ def readonly(port, switch):
 
 def our_readonly():
     group = SentinelGroup(replicas=1, sentinels=0, endpoint=True)
-    with group as hosted, injecting(parse_point("readonly:set:2"), None):
+    with group as hosted, inject_fault(parse_point("readonly:set:2"), None):
         return readonly(hosted.endpoint[1], lambda: None)
 
 
@@ -154,7 +154,7 @@ def outage(port, begin):
 
 
 def our_outage():
-    with Server() as server, injecting(parse_point("outage:get:1"), None, Choice(outage_s=2)):
+    with Server() as server, inject_fault(parse_point("outage:get:1"), None, Choice(outage_s=2)):
         return outage(server.port, lambda: None)
 
 

@@ -52,13 +52,13 @@ def play(case, servers, variant):
     case.scenario(servers, variant)
 
 
-def test_there_is_a_bug_for_each_rule_and_kind():
+def test_each_rule_and_fault_kind_has_a_planted_bug():
     of_profiles = {rule for _, rule, _, _ in REFUSED} | {"no_keyspace_events", "set_up"}
     assert {case.found_by for case in ALL.values()} | of_profiles == {*RULES, *ALL_KINDS}
 
 
 @those_found_by(RULES)
-def test_the_check(case, redis_server):
+def test_cluster_check_reports_the_rules_that_each_planted_case_breaks(case, redis_server):
     for variant, expected in ((case.bug, {case.found_by}), (case.twin, set())):
         with ClusterCheck() as check:
             play(case, redis_server, variant)
@@ -68,7 +68,7 @@ def test_the_check(case, redis_server):
 
 @pytest.mark.long
 @those_found_by(ALL_KINDS)
-def test_faults_find_the_bug(case, request):
+def test_fault_runs_find_the_planted_bug(case, request):
     servers = request.getfixturevalue(case.fixture)
     with pytest.raises(AssertionError, match=rf'^fails when (?s:.*)replay: at="{case.found_by}'):
         try_faults(lambda: play(case, servers, case.bug), case.found_by, outage_s=OUTAGE_S)
@@ -76,7 +76,7 @@ def test_faults_find_the_bug(case, request):
 
 @pytest.mark.long
 @those_found_by(ALL_KINDS)
-def test_the_twin_survives_faults(case, request):
+def test_fixed_version_passes_the_fault_runs(case, request):
     servers = request.getfixturevalue(case.fixture)
     kinds = [kind for kind in KINDS if kind != "lost_write" or kind == case.found_by]
     kinds = kinds if case.found_by in KINDS else [case.found_by]
@@ -104,7 +104,7 @@ def test_it(servers, variant):
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", [name for name, case in ALL.items() if case.found_by in ALL_KINDS])
-def test_the_search_finds_the_bug_and_not_the_twin(name, pytester):
+def test_search_reports_the_planted_bug_but_not_its_fixed_version(name, pytester):
     case = ALL[name]
     pytester.makepyfile(test_searched=SEARCHED.format(name=name, case=case))
     options = ["-p", "no:asyncio", "--redis-find-bugs-json=bugs.json", f"--redis-fault-outage={OUTAGE_S}"]

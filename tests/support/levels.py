@@ -17,7 +17,7 @@ _IN_LEVEL_1 = (
 _DETAILS = (
     *("unit/server/*/*", "unit/server/test_atomic_migration.py", "unit/server/test_cluster_newer.py"),
     *("unit/execution/test_pipelines.py", "commands/test_sandbox.py", "deployment/test_profiles.py"),
-    *("unit/testing/test_lasting_faults.py", "modules/test_shortlist.py"),
+    *("unit/finders/test_lasting_faults.py", "modules/test_shortlist.py"),
 )
 """These are left to level 2 all the same: each test is quick, but together they are not."""
 _SCENARIOS = ("integration/*", "simulation/*")
@@ -30,6 +30,11 @@ _LONG_IN_LEVEL_2 = (
     *("traces/test_effects.py", "durability/*"),
 )
 """All other long tests belong to level 3."""
+_LONG_IN_LEVEL_3 = (
+    *("unit/finders/test_cluster_check.py", "unit/finders/test_fault_runs.py"),
+    *("unit/finders/test_lasting_faults.py", "unit/finders/test_forked_tests.py"),
+)
+"""The exceptions to `_LONG_IN_LEVEL_2`."""
 _LONGEST = ("*/test_tutorial_*", "*/test_cluster_*_mixed.py", "*/test_nemesis.py")
 """These files run first, so that no worker is left alone with one at the end."""
 
@@ -46,7 +51,7 @@ def _has_level_1(path: Path) -> bool:
 def level_of(path: Path, markers: set[str]) -> int:
     """The level of a test in this file with these markers. Each test has exactly one."""
     if "long" in markers:
-        return 2 if _is_among(path, _LONG_IN_LEVEL_2) else 3
+        return 2 if _is_among(path, _LONG_IN_LEVEL_2) and not _is_among(path, _LONG_IN_LEVEL_3) else 3
     is_quick = "smoke" in markers or markers.isdisjoint({"slow", "real_server"})
     return 1 if is_quick and _has_level_1(path) else 2
 

@@ -36,7 +36,9 @@ def django_settings(project, database, request):
         ("other_branch", LEFT_OUT),
     ],
 )
-def test_sqlalchemy(project, database, test, expected, request):
+def test_sqlalchemy_calls_are_paired_only_if_their_writes_are_undone(
+    project, database, test, expected, request
+):
     url = "sqlite:///rows.db"
     if database == "postgresql":
         url = f"postgresql+psycopg2://shop@127.0.0.1:{request.getfixturevalue(database)}/postgres"
@@ -57,7 +59,7 @@ def test_sqlalchemy(project, database, test, expected, request):
     ],
 )
 @pytest.mark.usefixtures("django_settings")
-def test_django(project, test, expected):
+def test_django_calls_are_paired_only_if_their_writes_are_undone(project, test, expected):
     arguments = ("-ppytest_django.plugin", "--ds=settings", f"django_suite.py::{test}")
     assert project.search(*arguments) == expected
     project.test(*arguments)

@@ -171,7 +171,13 @@ def test_one_module_uses_the_private_parts_of_pytest(
 
 
 def test_the_private_names_that_the_finders_use_are_listed(trees: dict[Path, ast.Module]) -> None:
-    ours = {"_originals", "_on_call", "_name_", "_meta", "_exit"}  # Or documented, despite the underscore.
+    ours = {
+        "_original_copies",
+        "_on_call",
+        "_name_",
+        "_meta",
+        "_exit",
+    }  # Or documented, despite the underscore.
     listed = {word for name in PRIVATE_NAMES for word in re.split(r"[.|]", name.path)}
     folders = (ROOT / "finders", ROOT / "testing/finding")
     paths = [path for folder in folders for path in folder.rglob("*.py")]

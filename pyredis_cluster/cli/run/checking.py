@@ -26,7 +26,7 @@ async def run_checked(
         fleet.set_interceptors((checker,))
         exit_code = await run_once(asking_suite)
         fleet.set_interceptors(())
-    report = checker.report().beside(baseline)
+    report = checker.report().without_known(baseline)
     complain("\n".join([f"\n{checker.title}\n\n{report}", *baseline.problems]))
     if json_path is not None:
         report.write_json(json_path)

@@ -12,7 +12,7 @@ from pyredis_cluster.cli.run.suite import Suite, run_once
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.points import Point
-from pyredis_cluster.finders.report.texts import condition_of, listener_text
+from pyredis_cluster.finders.report.texts import describe_fault, listener_text
 from pyredis_cluster.finders.strict import Campaign
 
 
@@ -60,7 +60,7 @@ async def replay(runner: Runner, point: Point, suite: Suite) -> int:
     Return 1 if the command passes only because the fault did not happen.
     """
     run, exit_code = await runner.run_with_fault(suite, point, run_once)
-    outcome = f"The command {'fails' if exit_code else 'passes'} {condition_of(run)}"
+    outcome = f"The command {'fails' if exit_code else 'passes'} {describe_fault(run)}"
     complain("\n  ".join([outcome, *map(listener_text, run.injection.listeners)]))
     if exit_code == 0 and run.hit is None:
         return 1

@@ -22,8 +22,8 @@ from pyredis_cluster.finders.callers import Locate
 from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.points import Point
-from pyredis_cluster.finders.record.failures import Failure, Verdict, without_varying
-from pyredis_cluster.finders.record.last_error import classes_in, last_error, last_exception
+from pyredis_cluster.finders.record.failures import Failure, Verdict, strip_varying_parts
+from pyredis_cluster.finders.record.last_error import exception_class_names, last_error, last_exception
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.report.progress_lines import ProgressLines
 from pyredis_cluster.finders.values import ErrorReply
@@ -71,7 +71,7 @@ class Runner:
             point,
             lambda: [fleet.deployment],
             outage_s=self.outage_s,
-            finds_lines=locate is not None,
+            finds_callers=locate is not None,
             locate=locate,
             is_detailed=self.is_detailed,
             is_follow_up=is_follow_up,
@@ -142,7 +142,7 @@ def _describe_failure(
         lines = [line for line in lines if line != error_line]
         lines.append(error_line)
     text = "\n".join([*lines, f"(exit code {exit_code})"])
-    return Failure(Verdict.EXIT_CODE, text, classes=classes_in(uncaught), last_error=uncaught)
+    return Failure(Verdict.EXIT_CODE, text, classes=exception_class_names(uncaught), last_error=uncaught)
 
 
 def _find_logged_error(run: Run, output: CapturedOutput, usual: Collection[str] | None) -> str:
@@ -217,7 +217,7 @@ class CapturedOutput:
 
 def _strip_varying_parts(line: str) -> str:
     """Return the line without the parts that vary from run to run, such as times."""
-    return without_varying(line).strip()
+    return strip_varying_parts(line).strip()
 
 
 def _strip_timestamps(line: str) -> str:

@@ -13,8 +13,8 @@ from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.finders.plan.steps import Test
 from pyredis_cluster.finders.plan.time_budget import TimeBudget
 from pyredis_cluster.finders.report.results import MatchedRun
-from pyredis_cluster.finders.report.search_report import Report
-from pyredis_cluster.finders.search import Request, Search
+from pyredis_cluster.finders.report.search_report import SearchReport
+from pyredis_cluster.finders.search import Search, SearchRequest
 
 _LEAST_LIMIT_S: Final = 570.0
 """With the start and the end of the nodes, that is ten minutes."""
@@ -27,7 +27,7 @@ class BugSearch:
     """The search that the options ask for."""
 
     runner: Runner
-    request: Request
+    request: SearchRequest
     json_path: Path | None
     is_verbose: bool
 
@@ -46,7 +46,7 @@ class BugSearch:
         time_budget = self._time_budget(normal_run.duration_s)
         search = Search([Test("", normal_run)], self.request, time_budget, traces=False)
         await self._run_plan(search, suite, output.steady_lines)
-        report = Report(
+        report = SearchReport(
             search.results,
             _replay_text,
             for_run=True,

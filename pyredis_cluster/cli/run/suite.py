@@ -46,7 +46,7 @@ def enable_call_sites(suite: Suite) -> Iterator[tuple[Suite, Locate]]:
     from pyredis_cluster.finders.remote_callers import RemoteCallers
 
     with contextlib.closing(RemoteCallers()) as callers:
-        yield replace(suite, templates={**suite.templates, **callers.variables}), callers.caller_of
+        yield replace(suite, templates={**suite.templates, **callers.variables}), callers.find_caller
 
 
 @contextlib.asynccontextmanager

@@ -110,13 +110,13 @@ def _make_check_tool(values: OptionValues) -> Tool:
     from pyredis_cluster.deployment.profiles.loading import load_profile
     from pyredis_cluster.finders.cluster_check.allow_list import AllowList
     from pyredis_cluster.finders.cluster_check.checker import Checker
-    from pyredis_cluster.finders.from_options import baseline_of
+    from pyredis_cluster.finders.from_options import read_baseline
 
     allowed = AllowList(values.get_all(options.CLUSTER_ALLOW))
     service = values.get(options.CHECK_FOR)
     profile = None if service is None else load_profile(service)
     new_checker = partial(Checker, allowed, profile=profile, for_cluster=values.is_set(options.CLUSTER_CHECK))
-    return partial(run_checked, new_checker, baseline_of(values), values.get(options.CLUSTER_CHECK_JSON))
+    return partial(run_checked, new_checker, read_baseline(values), values.get(options.CLUSTER_CHECK_JSON))
 
 
 def _make_fault_tool(values: OptionValues) -> Tool:
@@ -125,9 +125,9 @@ def _make_fault_tool(values: OptionValues) -> Tool:
     from pyredis_cluster.cli.run.runner import Runner
     from pyredis_cluster.cli.run.searching import BugSearch
     from pyredis_cluster.cli.up.report import complain
-    from pyredis_cluster.finders.from_options import choice_of, search_request_of
+    from pyredis_cluster.finders.from_options import build_choice, build_search_request
 
-    choice = choice_of(values)
+    choice = build_choice(values)
     runner = Runner(
         outage_s=choice.outage_s,
         allowed_codes=values.get_all(options.FAULT_ALLOW_EXIT),
@@ -140,7 +140,7 @@ def _make_fault_tool(values: OptionValues) -> Tool:
         complain(f"A replay leaves {json_path} as it is.")
         json_path = None
     if values.is_search:
-        request = search_request_of(values)
+        request = build_search_request(values)
         return BugSearch(runner, request, json_path, is_verbose=values.is_set(options.VERBOSE)).run
     if point is None:
         return partial(run_with_faults, runner, choice, json_path)

@@ -19,7 +19,7 @@ class _Entry(NamedTuple):
     pattern: str = _ANY
 
     def covers(self, rule: Rule, command: str, keys: Sequence[bytes]) -> bool:
-        """Whether each word of the entry matches a finding."""
+        """Return whether each word of the entry matches a finding."""
         container, _, subcommand = command.partition("|")
         if self.rule not in (_ANY, rule.name):
             return False
@@ -43,7 +43,7 @@ class AllowList:
         self._parsed = [_parse(entry) for entry in self.entries]
 
     def allows(self, rule: Rule, command: str, keys: Sequence[bytes]) -> bool:
-        """Whether an entry covers a finding. `command` is in lower case."""
+        """Return whether an entry covers a finding. `command` is in lower case."""
         return any(entry.covers(rule, command, keys) for entry in self._parsed)
 
 

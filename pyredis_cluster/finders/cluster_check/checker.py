@@ -14,7 +14,7 @@ from pyredis_cluster.deployment.events.request_texts import (
 )
 from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.execution.table import KEYLESS, ONE_KEY
-from pyredis_cluster.finders.callers import UNKNOWN, Caller, Locate, caller_of, is_application
+from pyredis_cluster.finders.callers import UNKNOWN, Caller, Locate, find_caller, is_application
 from pyredis_cluster.finders.cluster_check import of_service, rules, violations
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
 from pyredis_cluster.finders.cluster_check.findings import Finding, Findings, note_caller, slots_by_key
@@ -30,13 +30,13 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.cluster.driver import ClusterDriver
 
 _FOR_ALL_NODES: Final = (rules.ONE_NODE, rules.KEYSPACE_EVENTS)
-_MOST_LOCATED: Final = 32
-_OF_KEYLESS_APPLICATIONS: Final = frozenset({"publish", "subscribe", "psubscribe", "eval", "evalsha"})
+_MAX_CALLER_LOOKUPS: Final = 32
+_COUNTED_WITHOUT_KEYS: Final = frozenset({"publish", "subscribe", "psubscribe", "eval", "evalsha"})
 
 
 @dataclass(slots=True)
-class _Round:
-    """The uses of a command such as KEYS on a cluster. They are right if they reach all shards."""
+class _ShardCoverage:
+    """The nodes that a command such as KEYS has reached. It is correct if it reaches all shards."""
 
     shard_count: int
     nodes: set[str] = field(default_factory=set)
@@ -78,14 +78,14 @@ class Checker:
         """Forget the findings and counts."""
         self._findings = Findings()
         self._spread = Spread()
-        self._rounds: dict[str, _Round] = {}
+        self._shard_coverage: dict[str, _ShardCoverage] = {}
         self._request_count = 0
         self._allowed_count = 0
 
     def begin_test(self, test: str, allowed: AllowList) -> None:
         """Count the next requests as those of `test`, in which `allowed` accepts further cases."""
-        self._findings.merge(self._of_incomplete_rounds())
-        self._rounds = {}
+        self._findings.merge(self._findings_for_missed_shards())
+        self._shard_coverage = {}
         self._senders = {}
         self._test = test
         self._allowed = AllowList(self._always_allowed.entries + allowed.entries)
@@ -93,7 +93,7 @@ class Checker:
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
         """Check a request, and run it."""
         entry = session.server.table.find(argv)
-        if entry is not None and entry.takes(len(argv)) and self._checks(session):
+        if entry is not None and entry.takes(len(argv)) and self._should_check(session):
             self._check_request(session, entry, argv)
         server = session.server
         usual_release = server.service_release
@@ -108,15 +108,15 @@ class Checker:
         """Apply the rules of a cluster and of the profile to a request, and count it."""
         command = entry.command.name
         keys = _keys_of(session, entry, argv)
-        found = violations.of_request(session, entry, argv, keys) if self._for_cluster else []
+        found = violations.check_request(session, entry, argv, keys) if self._for_cluster else []
         is_counted = bool(keys or found)  # A handshake alone must not make the check pass.
         if self._for_cluster:
             self._note_wanted_scripts(command, argv)
             if self._is_harmless(session, command, argv):
                 found = [violation for violation in found if violation.rule is not rules.ONE_NODE]
         if self.profile is not None:
-            found = _joined(of_service.of_request(self.profile, session, entry, argv), found)
-            if found or command in _OF_KEYLESS_APPLICATIONS:
+            found = _merge_violations(of_service.check_request(self.profile, session, entry, argv), found)
+            if found or command in _COUNTED_WITHOUT_KEYS:
                 is_counted = True
         if is_counted:
             self._request_count += 1
@@ -124,8 +124,8 @@ class Checker:
         self._count_keys(keys, requests=0 if entry.key_mode == KEYLESS else 1)
         self._note_violations(session, found)
 
-    def _checks(self, session: Session) -> bool:
-        """Whether the requests of this session are checked now."""
+    def _should_check(self, session: Session) -> bool:
+        """Return whether the requests of this session are checked now."""
         return not self.is_paused and is_application(session)
 
     def _note_wanted_scripts(self, command: str, argv: Request) -> None:
@@ -136,29 +136,31 @@ class Checker:
             self._wanted_scripts.update(digest.lower() for digest in argv[2:])
 
     def _is_harmless(self, session: Session, command: str, argv: Request) -> bool:
-        """Whether this is a suite's own FLUSHDB, or a client loads a script on the node that lacked it."""
+        """Return whether this is the suite's own flush, or a reload of a script that the node lacked."""
         if command == "script|load":
             digest = hashlib.sha1(argv[2], usedforsecurity=False).hexdigest().encode()
             return digest in self._wanted_scripts
         if command in FLUSHES:
             caller = self._find_caller(session)
-            return caller.is_own or not caller.source
+            return caller.is_sent_by_test or not caller.source
         return False
 
     def _find_caller(self, session: Session) -> Caller:
-        """The code that has sent the current request, in this process or in another."""
+        """Return the code that has sent the current request, in this process or in another."""
         if self._locate is not None:
             return self._locate(session.address)
-        return caller_of(session.address)
+        return find_caller(session.address)
 
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
         """Check a command of a script."""
-        if not self._checks(caller):
+        if not self._should_check(caller):
             return
         keys = _keys_of(caller, entry, argv)
-        found = violations.of_script_call(caller, script, entry, argv, keys) if self._for_cluster else []
+        found = violations.check_script_call(caller, script, entry, argv, keys) if self._for_cluster else []
         if self.profile is not None:
-            found = _joined(of_service.of_script_call(self.profile, caller, script, entry, argv), found)
+            found = _merge_violations(
+                of_service.check_script_call(self.profile, caller, script, entry, argv), found
+            )
         if found and not self._request_count:  # A script without keys has not been counted.
             self._request_count = 1
         self._count_keys(keys, requests=0)
@@ -178,28 +180,30 @@ class Checker:
         for violation in found:
             caller = None
             if violation.rule.source:  # A profile's rule is only a warning for the suite's own requests.
-                caller = self._sender_of(session, violation)
-                if caller.is_of_suite:
-                    violation = violation._replace(rule=_as_set_up(violation.rule))
+                caller = self._find_sender(session, violation)
+                if caller.is_in_test_file:
+                    violation = violation._replace(rule=_downgrade_to_set_up_warning(violation.rule))
             if allowed.entries and allowed.allows(violation.rule, violation.command, violation.keys):
                 self._allowed_count += 1
             else:
-                self._add(session, violation, caller)
+                self._add_to_finding(session, violation, caller)
 
-    def _sender_of(self, session: Session, violation: violations.Violation) -> Caller:
-        """The code that sends a request. After many of a kind, the latest from the application will do."""
+    def _find_sender(self, session: Session, violation: violations.Violation) -> Caller:
+        """Find the caller of a request. After many similar requests, reuse the last result."""
         subject = (session.address, violation.command)
         count, caller = self._senders.get(subject, (0, UNKNOWN))
-        if count < _MOST_LOCATED or caller.is_of_suite or self._locate:
+        if count < _MAX_CALLER_LOOKUPS or caller.is_in_test_file or self._locate:
             caller = self._find_caller(session)
         self._senders[subject] = count + 1, caller
         return caller
 
-    def _add(self, session: Session, violation: violations.Violation, caller: Caller | None) -> None:
+    def _add_to_finding(
+        self, session: Session, violation: violations.Violation, caller: Caller | None
+    ) -> None:
         """Count a violation in its finding. `caller` is None if it has not been looked up yet."""
         keys = pick_one_key_per_slot(violation.keys)
         shapes = sorted(set(map(shape_of, keys)))
-        findings = self._findings_for(session, violation)
+        findings = self._select_findings(session, violation)
         finding = findings.group(violation.rule.name, command_text(violation.command), shapes)
         if not finding.count:
             finding.example = request_text(*violation.requests)
@@ -215,43 +219,43 @@ class Checker:
             note_caller(finding, caller, test)
 
     def _needs_caller(self, finding: Finding) -> bool:
-        """Whether to look up the caller of a finding's latest request, which is slower than a request."""
+        """Return whether to look up the caller of a finding's latest request. The lookup is slow."""
         if self._locate is not None:  # Only the other process knows which test is running.
             return True
         if self._test and finding.tests[-1:] != [self._test]:  # This is the first time in this test.
             return True
         is_power_of_two = finding.count.bit_count() == 1
-        return finding.count < _MOST_LOCATED or is_power_of_two
+        return finding.count < _MAX_CALLER_LOOKUPS or is_power_of_two
 
-    def _findings_for(self, session: Session, violation: violations.Violation) -> Findings:
-        """The collection for a violation. On a cluster, a command such as KEYS joins its `_Round`."""
+    def _select_findings(self, session: Session, violation: violations.Violation) -> Findings:
+        """Return the collection to which a violation belongs. Commands such as KEYS have their own."""
         server = session.server
         if server.cluster is None or violation.rule not in _FOR_ALL_NODES:
             return self._findings
         nodes = cast("ClusterDriver", server.cluster).core.state.nodes.values()
         shard_count = sum(1 for node in nodes if node.slot_count)
-        round_ = self._rounds.setdefault(violation.command, _Round(shard_count))
-        round_.nodes.add(server.run_id)
-        return round_.findings
+        coverage = self._shard_coverage.setdefault(violation.command, _ShardCoverage(shard_count))
+        coverage.nodes.add(server.run_id)
+        return coverage.findings
 
-    def _of_incomplete_rounds(self) -> list[Finding]:
-        """The findings for commands such as KEYS that have not reached all shards."""
+    def _findings_for_missed_shards(self) -> list[Finding]:
+        """Return the findings for commands such as KEYS that have not reached all shards."""
         findings: list[Finding] = []
-        for round_ in list(self._rounds.values()):
-            if len(round_.nodes) < round_.shard_count:
-                findings.extend(round_.findings)
+        for coverage in list(self._shard_coverage.values()):
+            if len(coverage.nodes) < coverage.shard_count:
+                findings.extend(coverage.findings)
         return findings
 
     def report(self) -> Report:
-        """The findings so far."""
+        """Return the findings so far."""
         findings = Findings()
-        findings.merge([*self._findings, *self._of_incomplete_rounds(), *self._spread.hot_slots()])
-        return Report(findings.by_line(), self._request_count, self._allowed_count)
+        findings.merge([*self._findings, *self._findings_for_missed_shards(), *self._spread.hot_slots()])
+        return Report(findings.join_by_line(), self._request_count, self._allowed_count)
 
     def export(self) -> dict[str, Any]:
-        """All that was collected, in built-in types, for `merge` in another process."""
+        """Return the findings and counts as built-in types, for `merge` in another process."""
         return {
-            "findings": list(map(asdict, [*self._findings, *self._of_incomplete_rounds()])),
+            "findings": list(map(asdict, [*self._findings, *self._findings_for_missed_shards()])),
             "spread": self._spread.counts,
             "requests": self._request_count,
             "allowed": self._allowed_count,
@@ -266,21 +270,21 @@ class Checker:
 
 
 def _keys_of(session: Session, entry: Entry, argv: Request) -> list[bytes]:
-    """The keys by which a cluster would route a request."""
+    """Return the keys by which a cluster would route a request."""
     if entry.key_mode == ONE_KEY:
         return argv[1:2]
     return routed_keys(session, entry, argv)
 
 
-def _joined(
+def _merge_violations(
     of_profile: list[violations.Violation], of_cluster: list[violations.Violation]
 ) -> list[violations.Violation]:
-    """The violations of the profile, and those of a cluster whose rule is not among them."""
+    """Return the profile's violations, plus the cluster's violations of other rules."""
     names = {violation.rule.name for violation in of_profile}
     return of_profile + [violation for violation in of_cluster if violation.rule.name not in names]
 
 
-def _as_set_up(rule: rules.Rule) -> rules.Rule:
+def _downgrade_to_set_up_warning(rule: rules.Rule) -> rules.Rule:
     """Turn a profile's rule into the warning for requests that the suite itself sends."""
     problem = f"{rule.problem}. The suite itself sends it, so this matters only if the suite is to run there"
     return replace(rule, name=rules.SET_UP.name, is_error=False, problem=problem)

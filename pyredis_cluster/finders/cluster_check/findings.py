@@ -22,7 +22,7 @@ class Finding:
 
     `rule` is the name of the rule, `shapes` are patterns such as `cart:*`, and `count` is the number of
     requests. `example` is the first of them, and `slots` maps some of its keys to their slots. `tests` has
-    the ids of the tests that sent them, and `lines` the places in the user's code, such as `shop.py:31`,
+    the ids of the tests that sent them, and `lines` the locations in the user's code, such as `shop.py:31`,
     which are in `functions`. `problem` and `advice` explain it. `source` is that of a profile's rule.
     `wrappers` are the user's functions, such as an `execute_command`, that the requests passed through.
     """
@@ -55,7 +55,7 @@ class Finding:
 
     @property
     def entries(self) -> list[str]:
-        """Its lines in a baseline."""
+        """The lines that list this finding in a baseline."""
         if not self.functions:
             return [f"{self.rule} {self.subject}"]
         return [f"{self.rule} {function}" for function in self.functions]
@@ -98,7 +98,7 @@ def _distinct(names: list[str]) -> list[str]:
 
 
 def slots_by_key(keys: Sequence[bytes]) -> dict[str, int]:
-    """The value of `Finding.slots` for these keys."""
+    """Map the text of each key to its slot."""
     return {word_text(key): key_slot(key) for key in keys}
 
 
@@ -109,7 +109,7 @@ class Findings:
         self._groups: dict[tuple[str, ...], Finding] = {}
 
     def __iter__(self) -> Iterator[Finding]:
-        """Errors come first, and within a rule the most frequent findings."""
+        """Iterate over the findings: errors first, and within a rule the most frequent first."""
         order = list(RULES)
         groups = list(self._groups.values())
         return iter(
@@ -117,7 +117,7 @@ class Findings:
         )
 
     def group(self, rule: str, command: str, shapes: list[str]) -> Finding:
-        """The finding for such requests. A new one has the count 0."""
+        """Return the finding for this rule, command and key shapes. Create it if it is new."""
         if finding := self._groups.get((rule, command, *shapes)):
             return finding
         if len(self._groups) >= _MOST_GROUPS:
@@ -129,45 +129,45 @@ class Findings:
         for other in others:
             self.group(other.rule, other.command, other.shapes).add(other)
 
-    def by_line(self) -> list[Finding]:
-        """The findings in their order, with those of one rule and one line joined. This changes them."""
+    def join_by_line(self) -> list[Finding]:
+        """Merge the findings that share a rule and a line, in place, and return them in order."""
         joined: list[Finding] = []
-        by_place: dict[_Place, Finding] = {}
+        by_key: dict[_LineKey, Finding] = {}
         for finding in self:
-            target = _finding_to_join(finding, by_place)
+            target = _finding_to_join(finding, by_key)
             if target is None:
                 target = finding
                 joined.append(finding)
             else:
                 target.add(finding)
                 target.shapes = _distinct(target.shapes + finding.shapes)
-            # The latest places come first, but a known place keeps its finding.
-            by_place = dict.fromkeys(_places_of(finding), target) | by_place
+            # The latest keys come first, but a known key keeps its finding.
+            by_key = dict.fromkeys(_line_keys(finding), target) | by_key
         return joined
 
 
-class _Place(NamedTuple):
-    """Findings that share a place are reported as one."""
+class _LineKey(NamedTuple):
+    """A rule at one line of code. Findings that share one are reported together."""
 
     rule: str
     command: str
     line: str
 
 
-def _places_of(finding: Finding) -> list[_Place]:
-    """A place for each line of a finding. The command matters only for the rules of a profile."""
+def _line_keys(finding: Finding) -> list[_LineKey]:
+    """Return a key for each line of a finding. Only a profile's rules include the command."""
     # One line may send several commands that a service refuses, each with its own fix.
     command = finding.command if finding.source else ""
-    return [_Place(finding.rule, command, line) for line in finding.lines]
+    return [_LineKey(finding.rule, command, line) for line in finding.lines]
 
 
-def _finding_to_join(finding: Finding, by_place: dict[_Place, Finding]) -> Finding | None:
-    """The earlier finding that shares a place with this one, if there is any."""
-    for place in _places_of(finding):
-        if place in by_place:
-            return by_place[place]
+def _finding_to_join(finding: Finding, by_key: dict[_LineKey, Finding]) -> Finding | None:
+    """Return the earlier finding with the same rule and line as this one, or None."""
+    for location in _line_keys(finding):
+        if location in by_key:
+            return by_key[location]
     if not finding.lines:  # Its line was missed, and is most likely that of the same command.
-        for earlier in by_place.values():
+        for earlier in by_key.values():
             if earlier.rule == finding.rule and earlier.command == finding.command:
                 return earlier
     return None

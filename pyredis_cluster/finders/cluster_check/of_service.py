@@ -1,4 +1,4 @@
-"""Decides what the service of a profile would refuse, and words that for the report."""
+"""Finds the requests that a managed service would refuse, and describes them for the report."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.deployment.profiles import breaches
-from pyredis_cluster.finders.callers import is_our_name
+from pyredis_cluster.finders.callers import is_internal_client_name
 from pyredis_cluster.finders.cluster_check import rules
-from pyredis_cluster.finders.cluster_check.violations import Violation, transaction_of
+from pyredis_cluster.finders.cluster_check.violations import Violation, transaction_requests
 from pyredis_cluster.finders.command_sets import SCRIPT_CALLS
 from pyredis_cluster.protocol.numbers import integer_or_none
 
@@ -18,9 +18,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Request, Session
     from pyredis_cluster.execution.table import Entry
 
-_FORGIVEN: Final = frozenset({"client|setinfo", "client|maint_notifications"})
+_OPTIONAL_HANDSHAKE: Final = frozenset({"client|setinfo", "client|maint_notifications"})
 """Client libraries send these when they connect, and go on after an error."""
-_OF_NODES: Final = frozenset({"psync", "replconf", "restore-asking"})
+_SENT_BY_NODES: Final = frozenset({"psync", "replconf", "restore-asking"})
 _PROBLEMS: Final = {
     rules.CROSS_SLOT.name: "has keys of several slots, which {service} refuses",
     rules.TRANSACTION.name: "begins a transaction with keys of several slots, which {service} refuses",
@@ -43,47 +43,47 @@ _FIXES: Final = {
 }
 
 
-def of_request(profile: Profile, session: Session, entry: Entry, argv: Request) -> list[Violation]:
-    """The rules of the service that a client's request breaks. Call this before the request runs."""
+def check_request(profile: Profile, session: Session, entry: Entry, argv: Request) -> list[Violation]:
+    """Return the rules of the service that a client's request breaks. Call this before the request runs."""
     name = breaches.full_name(entry, argv)
-    if name in _FORGIVEN or name in _OF_NODES:
+    if name in _OPTIONAL_HANDSHAKE or name in _SENT_BY_NODES:
         return []
-    if name == "client|setname" and is_our_name(argv[-1]):
+    if name == "client|setname" and is_internal_client_name(argv[-1]):
         return []
     if entry.subcommands and len(argv) > 1:
         return []  # This server does not know the subcommand either.
     breach = breaches.find_in_request(profile, session, entry, argv)
     if breach is None:
-        return _of_fixed_settings(profile, name, argv)
+        return _check_fixed_settings(profile, name, argv)
     requests = [argv]
     if breach.kind == "transaction":
         name = "multi"
-        requests = transaction_of(session)
+        requests = transaction_requests(session)
     violation = Violation(rules.RULES[breach.kind], name, breach.keys, requests)
-    return [_reworded(violation, profile, breach.rule)]
+    return [_reword_for_service(violation, profile, breach.rule)]
 
 
-def _of_fixed_settings(profile: Profile, name: str, argv: Request) -> list[Violation]:
-    """The violation of a request that needs a database or keyspace events which the service lacks.
+def _check_fixed_settings(profile: Profile, name: str, argv: Request) -> list[Violation]:
+    """Return a violation if a request needs a database or keyspace events that the service lacks.
 
     These are not breaches, because a server with the service's settings needs no rule for them.
     """
     setting = profile.find_fixing_rule("databases")
     if setting is not None and _highest_database(name, argv) >= int(setting.value["databases"]):
         violation = Violation(rules.DATABASE, name, keys=(), requests=[argv])
-        return [_reworded(violation, profile, setting)]
+        return [_reword_for_service(violation, profile, setting)]
     if name in ("subscribe", "psubscribe") and any(channel.startswith(b"__key") for channel in argv[1:]):
         setting = profile.find_fixing_rule("notify-keyspace-events")
         if setting is not None and not setting.value["notify-keyspace-events"]:
             violation = Violation(rules.NO_KEYSPACE_EVENTS, name, keys=(), requests=[argv])
-            return [_reworded(violation, profile, setting)]
+            return [_reword_for_service(violation, profile, setting)]
     return []
 
 
-def of_script_call(
+def check_script_call(
     profile: Profile, caller: Session, script: Request, entry: Entry, argv: Request
 ) -> list[Violation]:
-    """The rules of the service that the command `argv` breaks in the script that `script` has started."""
+    """Return the service's rules that the command `argv` breaks inside `script`."""
     breach = breaches.find_in_script_call(profile, caller, script, entry, argv)
     if breach is None:
         return []
@@ -99,11 +99,11 @@ def of_script_call(
     else:
         rule = rules.REFUSED_IN_SCRIPT
     violation = Violation(rule, name, breach.keys, [argv])
-    return [_reworded(violation, profile, breach.rule)]
+    return [_reword_for_service(violation, profile, breach.rule)]
 
 
 def _highest_database(name: str, argv: Request) -> int:
-    """The highest index of a database that a request names; 0 if it names none."""
+    """Return the highest index of a database that a request names, or 0 if it names none."""
     if name in ("select", "move"):
         indexes = argv[-1:]
     elif name == "swapdb":
@@ -115,8 +115,8 @@ def _highest_database(name: str, argv: Request) -> int:
     return max((integer_or_none(index) or 0 for index in indexes), default=0)
 
 
-def _reworded(violation: Violation, profile: Profile, broken: Rule) -> Violation:
-    """The violation with the problem, advice and source that apply to the `broken` rule of a service."""
+def _reword_for_service(violation: Violation, profile: Profile, broken: Rule) -> Violation:
+    """Return the violation with the problem, advice and source of the service's `broken` rule."""
     rule = violation.rule
     problem = _PROBLEMS.get(rule.name, rule.problem)
     reworded_rule = replace(
@@ -129,7 +129,7 @@ def _reworded(violation: Violation, profile: Profile, broken: Rule) -> Violation
 
 
 def _default_fix(rule: rules.Rule, command: str) -> str:
-    """The advice for a command that breaks a rule, if the profile has none."""
+    """Return the advice for a command that breaks a rule, if the profile has none."""
     if rule is rules.REFUSED_COMMAND:
         if command in _FIXES:
             return _FIXES[command]

@@ -32,8 +32,8 @@ class Report:
     allowed: int
     known: int = 0
 
-    def beside(self, baseline: Baseline) -> Report:
-        """The report without the findings of the baseline."""
+    def without_known(self, baseline: Baseline) -> Report:
+        """Return the report without the findings that the baseline lists."""
         new = [finding for finding in self.findings if not _is_known(finding, baseline)]
         return replace(self, findings=new, known=len(self.findings) - len(new))
 
@@ -58,13 +58,13 @@ class Report:
         return [finding for finding in self.findings if not finding.is_error]
 
     def failures(self) -> dict[str, str]:
-        """The title and text of each reason for `has_failed`."""
+        """Return the title and text of each reason for `has_failed`."""
         if not self.requests:
             return {"nothing was checked": _NOTHING_SEEN}
-        return {_heading_of(finding): _text_of(finding) for finding in self.errors}
+        return {_format_heading(finding): _format_finding(finding) for finding in self.errors}
 
     def json(self) -> str:
-        """The report as a JSON object with `errors`, `warnings`, `requests`, `allowed` and `known`."""
+        """Return the report as a JSON object with `errors`, `warnings`, `requests`, `allowed` and `known`."""
         content = {
             "errors": [asdict(finding) for finding in self.errors],
             "warnings": [asdict(finding) for finding in self.warnings],
@@ -88,41 +88,41 @@ class Report:
             summary += f"; {self.allowed} allowed"
         if self.known:
             summary += f"; {self.known} in the baseline"
-        paragraphs = [_text_of(finding) for finding in self.findings]
+        paragraphs = [_format_finding(finding) for finding in self.findings]
         return "\n\n".join([*paragraphs, f"{summary}."])
 
 
-def _heading_of(finding: Finding) -> str:
+def _format_heading(finding: Finding) -> str:
     severity = "error" if finding.is_error else "warning"
     return f"{severity} {finding.rule}: {finding.subject} ({counted(finding.count, 'time')})"
 
 
-def _text_of(finding: Finding) -> str:
-    """The heading and problem of a finding, and a labelled row for each of its details."""
+def _format_finding(finding: Finding) -> str:
+    """Format a finding as its heading, its problem, and a labelled row for each detail."""
     rows = {
         "example": finding.example,
         "keys": ", ".join(f"{key} (slot {slot})" for key, slot in finding.slots.items()),
-        "line": _some(finding.lines),
-        "test": _some(finding.tests),
+        "line": _format_first_few(finding.lines),
+        "test": _format_first_few(finding.tests),
         "fix": finding.advice,
         "source": finding.source,
     }
     lines = [f"  {label + ':':8} {text}" for label, text in rows.items() if text]
-    return "\n".join([_heading_of(finding), f"  It {finding.problem}.", *lines])
+    return "\n".join([_format_heading(finding), f"  It {finding.problem}.", *lines])
 
 
-def _some(texts: Sequence[str]) -> str:
-    """The first few texts, and the number of the others."""
+def _format_first_few(texts: Sequence[str]) -> str:
+    """Join the first few texts, and append the number of the others."""
     more = f" and {len(texts) - _MOST_LISTED} more" if len(texts) > _MOST_LISTED else ""
     return ", ".join(texts[:_MOST_LISTED]) + more
 
 
 def _is_known(finding: Finding, baseline: Baseline) -> bool:
-    """Whether the baseline has all entries of a finding, or lists it as an older version did."""
+    """Return whether the baseline has all entries of a finding, or lists it as an older version did."""
     entries = finding.entries
     if finding.source:
         # An older version did not apply a service's rules to the code that it took for tests.
-        entries = [entry for entry in entries if not baseline.took_for_test(entry)]
+        entries = [entry for entry in entries if not baseline.was_classified_as_test(entry)]
     if all(baseline.has(entry) for entry in entries):
         return True
-    return baseline.had(finding.rule, finding.command, finding.wrappers)
+    return baseline.has_legacy_entry(finding.rule, finding.command, finding.wrappers)

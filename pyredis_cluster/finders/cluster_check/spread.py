@@ -51,7 +51,7 @@ class Spread:
         self._slots.update(slots)
 
     def hot_slots(self) -> Iterator[Finding]:
-        """A finding for each slot with more than half of the keys or of the requests. O(keys)."""
+        """Yield a finding for each slot with more than half of the keys or of the requests. O(keys)."""
         requests, slots = self.counts
         request_count = sum(requests.values())
         keys_in = defaultdict(list)

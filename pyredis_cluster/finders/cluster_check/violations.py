@@ -31,23 +31,23 @@ class Violation(NamedTuple):
     requests: Sequence[Request]
 
 
-def of_request(session: Session, entry: Entry, argv: Request, keys: list[bytes]) -> list[Violation]:
-    """The rules that a client's request with these keys breaks. Call this before the request runs."""
+def check_request(session: Session, entry: Entry, argv: Request, keys: list[bytes]) -> list[Violation]:
+    """Return the rules that a client's request with these keys breaks. Call this before the request runs."""
     name = entry.command.name
     if name == "exec":
-        return list(_of_transaction(session, keys))
-    found = _of_command(session, entry, argv, keys)
+        return list(_check_transaction(session, keys))
+    found = _check_command(session, entry, argv, keys)
     if len(keys) > 1 and len(slots_of(keys)) > 1:
         is_split = name in _SPLIT_BY_CLIENTS and session.transaction is None
         found.append(Violation(rules.SPLIT if is_split else rules.CROSS_SLOT, name, keys, [argv]))
     return found
 
 
-def of_script_call(
+def check_script_call(
     caller: Session, script: Request, entry: Entry, argv: Request, keys: list[bytes]
 ) -> list[Violation]:
-    """The rules that the command `argv` with these keys breaks in the script that `script` has started."""
-    found = _of_command(caller, entry, argv, keys)
+    """Return the rules that the command `argv` breaks inside `script`."""
+    found = _check_command(caller, entry, argv, keys)
     key_count = int(script[2])
     declared = script[3 : 3 + key_count]
     undeclared = [key for key in keys if key not in declared]
@@ -60,7 +60,7 @@ def of_script_call(
     return found
 
 
-def _of_transaction(session: Session, keys: list[bytes]) -> Iterator[Violation]:
+def _check_transaction(session: Session, keys: list[bytes]) -> Iterator[Violation]:
     """Yield a violation if the watched keys and the queued commands are not all in one slot."""
     if session.transaction is None:
         return
@@ -71,11 +71,11 @@ def _of_transaction(session: Session, keys: list[bytes]) -> Iterator[Violation]:
     for entry, argv in queued:
         first_keys += routed_keys(session, entry, argv)[:1]
     if len(slots_of(watched + first_keys)) > 1:
-        yield Violation(rules.TRANSACTION, "multi", watched + keys, transaction_of(session))
+        yield Violation(rules.TRANSACTION, "multi", watched + keys, transaction_requests(session))
 
 
-def transaction_of(session: Session) -> list[Request]:
-    """The requests of the transaction that a client is about to run, from WATCH to EXEC."""
+def transaction_requests(session: Session) -> list[Request]:
+    """Return the requests of the transaction that a client is about to run, from WATCH to EXEC."""
     assert session.transaction is not None
     queued = [argv for _, argv in session.transaction.requests]
     requests = [[b"MULTI"], *queued, [b"EXEC"]]
@@ -84,12 +84,12 @@ def transaction_of(session: Session) -> list[Request]:
     return requests
 
 
-def _of_command(session: Session, entry: Entry, argv: Request, keys: list[bytes]) -> list[Violation]:
-    """The broken rules that are the same inside and outside of scripts."""
+def _check_command(session: Session, entry: Entry, argv: Request, keys: list[bytes]) -> list[Violation]:
+    """Return the violations of the rules that apply both inside and outside of scripts."""
     name = entry.command.name
     found = []
-    if name in _TESTS:
-        rule, is_broken = _TESTS[name]
+    if name in _RULES_BY_COMMAND:
+        rule, is_broken = _RULES_BY_COMMAND[name]
         if is_broken(session, entry, argv):
             found.append(Violation(rule, name, keys[:1], [argv]))
     for key in keys:
@@ -103,25 +103,25 @@ def _always(session: Session, entry: Entry, argv: Request) -> bool:
 
 
 def _lacks_database(session: Session, word: bytes) -> bool:
-    """Whether a word is the index of a database that a cluster would not have."""
+    """Return whether a word is the index of a database that a cluster would not have."""
     config = session.server.config
     count = config.integer("cluster-databases") if config.has("cluster-databases") else 1
     index = integer_or_none(word)
     return index is not None and index not in range(count)
 
 
-def _selects_other(session: Session, entry: Entry, argv: Request) -> bool:
-    """Whether SELECT names a database that a cluster would not have."""
+def _selects_missing_database(session: Session, entry: Entry, argv: Request) -> bool:
+    """Return whether SELECT names a database that a cluster would not have."""
     return _lacks_database(session, argv[1])
 
 
-def _moves_to_other(session: Session, entry: Entry, argv: Request) -> bool:
-    """Whether a cluster would refuse MOVE: always, unless it has several databases, including the target."""
+def _moves_to_missing_database(session: Session, entry: Entry, argv: Request) -> bool:
+    """Return whether MOVE targets a database that a cluster would not have."""
     return not session.server.config.has("cluster-databases") or _lacks_database(session, argv[2])
 
 
-def _copies_to_other(session: Session, entry: Entry, argv: Request) -> bool:
-    """Whether the DB option of COPY names a database that a cluster would not have."""
+def _copies_to_missing_database(session: Session, entry: Entry, argv: Request) -> bool:
+    """Return whether the DB option of COPY names a database that a cluster would not have."""
     return any(
         word.lower() == b"db" and _lacks_database(session, index) for word, index in pairwise(argv[3:])
     )
@@ -140,12 +140,12 @@ def _names_keyspace_channel(session: Session, entry: Entry, argv: Request) -> bo
     return any(channel.startswith(b"__key") for channel in argv[1:])
 
 
-_TESTS: Final[dict[str, tuple[rules.Rule, Callable[[Session, Entry, Request], bool]]]] = {
+_RULES_BY_COMMAND: Final[dict[str, tuple[rules.Rule, Callable[[Session, Entry, Request], bool]]]] = {
     name: (rule, is_broken)
     for names, rule, is_broken in (
-        ("select", rules.DATABASE, _selects_other),
-        ("move", rules.DATABASE, _moves_to_other),
-        ("copy", rules.DATABASE, _copies_to_other),
+        ("select", rules.DATABASE, _selects_missing_database),
+        ("move", rules.DATABASE, _moves_to_missing_database),
+        ("copy", rules.DATABASE, _copies_to_missing_database),
         ("swapdb", rules.DATABASE, _always),
         ("sort sort_ro", rules.SORT_PATTERN, _has_refused_pattern),
         ("eval evalsha eval_ro evalsha_ro fcall fcall_ro", rules.STANDALONE_ONLY, _declares_no_cluster),

@@ -6,35 +6,35 @@ import sys
 from typing import Any, Final
 
 from pyredis_cluster.finders.frameworks.aiohttp import Aiohttp
-from pyredis_cluster.finders.frameworks.base import Framework, Outcome
+from pyredis_cluster.finders.frameworks.base import CallOutcome, Framework
 from pyredis_cluster.finders.frameworks.celery import Celery
 from pyredis_cluster.finders.frameworks.click import Click
 from pyredis_cluster.finders.frameworks.django import Django
 from pyredis_cluster.finders.frameworks.flask import Flask
 from pyredis_cluster.finders.frameworks.httpx import Httpx
-from pyredis_cluster.finders.values import value_of
+from pyredis_cluster.finders.values import freeze_value
 
 _ALL: Final = (Aiohttp(), Celery(), Click(), Django(), Flask(), Httpx())
 TRANSPARENT: Final = frozenset(name for framework in _ALL for name in framework.transparent)
 DISPATCHERS: Final = tuple(name for framework in _ALL for name in framework.dispatchers)
 
 
-def in_use() -> list[Framework]:
-    """The frameworks that have been imported."""
+def imported_frameworks() -> list[Framework]:
+    """Return the frameworks that have been imported."""
     return [framework for framework in _ALL if any(name in sys.modules for name in framework.packages)]
 
 
-def outcome_of(result: object) -> Outcome:
-    """The value of a call's result, and any exception that a framework has caught in that call."""
-    for framework in in_use():
-        if framework.defines(result, framework.result_class):
-            return framework.outcome_of(result)
-    return value_of(result), None
+def read_outcome(result: object) -> CallOutcome:
+    """Return the value of a call's result, and any exception that a framework has caught in that call."""
+    for framework in imported_frameworks():
+        if framework.is_instance(result, framework.result_class):
+            return framework.read_outcome(result)
+    return freeze_value(result), None
 
 
-def own_copy(argument: Any, *, blocks_loop: bool) -> Any:
-    """A copy of a test client that can run beside the original. Any other argument is returned as it is."""
-    for framework in in_use():
-        if framework.defines(argument, framework.client_class):
+def copy_if_test_client(argument: Any, *, blocks_loop: bool) -> Any:
+    """Copy a test client so that it can run beside the original. Return any other value as it is."""
+    for framework in imported_frameworks():
+        if framework.is_instance(argument, framework.client_class):
             return framework.copy_client(argument, blocks_loop=blocks_loop)
     return argument

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import Any
 
-from pyredis_cluster.finders.frameworks.base import Framework, Outcome, http_outcome
+from pyredis_cluster.finders.frameworks.base import CallOutcome, Framework, http_outcome
 
 
 class Aiohttp(Framework):
-    """`client.post` returns a wrapper around the coroutine that makes the request."""
+    """The adapter for aiohttp, whose `client.post` returns a wrapper around the request's coroutine."""
 
     packages = ("aiohttp",)
     result_class = "ClientResponse"
     transparent = ("_BaseRequestContextManager.__aenter__", "_BaseRequestContextManager.send")
 
-    def outcome_of(self, result: Any) -> Outcome:
+    def read_outcome(self, result: Any) -> CallOutcome:
         body = result._body
         if not body:  # The test has not read the body yet, so it must stay in the buffer.
             body = b"".join(getattr(result.content, "_buffer", ()))

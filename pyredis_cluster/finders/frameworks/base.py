@@ -1,4 +1,4 @@
-"""The questions that the search asks about a framework."""
+"""The interface through which the search handles a framework."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from pyredis_cluster.finders.points import Obstacle
-from pyredis_cluster.finders.values import Response, Value, value_of
+from pyredis_cluster.finders.values import Response, Value, freeze_value
 
-Outcome = tuple[Value, BaseException | None]
+CallOutcome = tuple[Value, BaseException | None]
 """The result of a call, and any exception of the application that the framework has caught."""
 ThreadSetUp = Callable[[], contextlib.AbstractContextManager[object]]
 NO_ROW_LOCKS: Final = Obstacle(
@@ -19,7 +19,7 @@ NO_ROW_LOCKS: Final = Obstacle(
 
 
 class Framework:
-    """A subclass overrides what applies to its framework."""
+    """The base class of the framework adapters. A subclass overrides only what its framework needs."""
 
     packages: tuple[str, ...]
     result_class = ""
@@ -29,8 +29,8 @@ class Framework:
     dispatchers: tuple[str, ...] = ()
     """The functions that call hooks before and after a view, and are not to blame for what these do."""
 
-    def defines(self, instance: object, name: str) -> bool:
-        """Whether an object is an instance of the framework's class with this name."""
+    def is_instance(self, instance: object, name: str) -> bool:
+        """Return whether an object is an instance of the framework's class with this name."""
         for base in type(instance).__mro__:
             if base.__name__ != name:
                 continue
@@ -39,8 +39,8 @@ class Framework:
                 return True
         return False
 
-    def outcome_of(self, result: Any) -> Outcome:
-        """Read an instance of `result_class`."""
+    def read_outcome(self, result: Any) -> CallOutcome:
+        """Return the value of an instance of `result_class`, and any exception that it holds."""
         raise NotImplementedError
 
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
@@ -51,17 +51,17 @@ class Framework:
         """Reset global state that a run with a fault may have left behind."""
 
     @contextlib.contextmanager
-    def overlapping(self) -> Iterator[ThreadSetUp]:
-        """A context in which calls may overlap. It yields a context for each further thread.
+    def allow_overlap(self) -> Iterator[ThreadSetUp]:
+        """Prepare the framework for overlapping calls. Yield a context manager for each extra thread.
 
         At its end, it raises NotReachedError if the calls could not overlap as they would in production.
         """
         yield contextlib.nullcontext
 
 
-def http_outcome(status: int, headers: Any, body: object) -> Outcome:
-    """The outcome for an HTTP response. A redirection has its target in place of the body."""
+def http_outcome(status: int, headers: Any, body: object) -> CallOutcome:
+    """Return the outcome of an HTTP response. For a redirect, the target replaces the body."""
     if 300 <= status < 400:
         body = headers.get("Location", "").encode()
-    response = Response(status, value_of(body), is_error=status >= 400, is_crash=status == 500)
+    response = Response(status, freeze_value(body), is_error=status >= 400, is_crash=status == 500)
     return response, None

@@ -8,21 +8,21 @@ from collections.abc import Iterator
 from typing import Any
 from unittest.mock import patch
 
-from pyredis_cluster.finders.frameworks.base import Framework, Outcome, ThreadSetUp
-from pyredis_cluster.finders.values import value_of
+from pyredis_cluster.finders.frameworks.base import CallOutcome, Framework, ThreadSetUp
+from pyredis_cluster.finders.values import freeze_value
 
 
 class Celery(Framework):
-    """An eager task's result holds either its return value or its exception."""
+    """The adapter for Celery, whose eager results hold either a return value or an exception."""
 
     packages = ("celery",)
     result_class = "EagerResult"
 
-    def outcome_of(self, result: Any) -> Outcome:
+    def read_outcome(self, result: Any) -> CallOutcome:
         value = result.result
         if isinstance(value, BaseException):
             return None, value
-        return value_of(value), None
+        return freeze_value(value), None
 
     def clean_up(self) -> None:
         """Reset the stop flags. A worker that stops too late leaves them set, which stops later workers."""
@@ -30,7 +30,7 @@ class Celery(Framework):
             vars(state).update(should_stop=None, should_terminate=None)
 
     @contextlib.contextmanager
-    def overlapping(self) -> Iterator[ThreadSetUp]:
+    def allow_overlap(self) -> Iterator[ThreadSetUp]:
         """Restore the global flag that each eager task sets while it runs."""
         state = sys.modules.get("celery._state")
         if state is None:

@@ -13,8 +13,8 @@ from unittest.mock import patch
 
 from pyredis_cluster.finders.frameworks.base import (
     NO_ROW_LOCKS,
+    CallOutcome,
     Framework,
-    Outcome,
     ThreadSetUp,
     http_outcome,
 )
@@ -22,13 +22,13 @@ from pyredis_cluster.finders.points import NotReachedError
 
 
 class Django(Framework):
-    """Only the test's own database connection sees the rows of its transaction."""
+    """The adapter for Django. Only the test's own database connection sees the rows of its transaction."""
 
     packages = ("django",)
     result_class = "HttpResponseBase"
     client_class = "RequestFactory"
 
-    def outcome_of(self, result: Any) -> Outcome:
+    def read_outcome(self, result: Any) -> CallOutcome:
         chunks = vars(result).get("_container", ())  # A streaming response has none.
         return http_outcome(result.status_code, headers=result, body=b"".join(chunks))
 
@@ -38,7 +38,7 @@ class Django(Framework):
         return twin
 
     @contextlib.contextmanager
-    def overlapping(self) -> Iterator[ThreadSetUp]:
+    def allow_overlap(self) -> Iterator[ThreadSetUp]:
         """Share the connections that are in a transaction, and roll them back afterwards."""
         is_used = "django.db.models" in sys.modules and sys.modules["django.conf"].settings.configured
         if not is_used or asyncio._get_running_loop():
@@ -46,8 +46,8 @@ class Django(Framework):
             return
         db = sys.modules["django.db"]
         shared = [connection for connection in db.connections.all() if connection.in_atomic_block]
-        with _shared_and_rolled_back(db, shared), _noting_row_locks(db) as locking:
-            yield partial(_using_connections, db, shared)
+        with _share_and_roll_back(db, shared), _record_row_locks(db) as locking:
+            yield partial(_use_shared_connections, db, shared)
         for connection in locking:
             # Calls that share a connection also share its locks.
             if connection in shared or not connection.features.has_select_for_update:
@@ -55,8 +55,8 @@ class Django(Framework):
 
 
 @contextlib.contextmanager
-def _shared_and_rolled_back(db: Any, connections: list[Any]) -> Iterator[None]:
-    """A context in which any thread may use these connections. Its end rolls back their new writes."""
+def _share_and_roll_back(db: Any, connections: list[Any]) -> Iterator[None]:
+    """Let any thread use these connections, and roll back their new writes on exit."""
     with contextlib.ExitStack() as undoing:
         for connection in connections:
             connection.inc_thread_sharing()
@@ -67,8 +67,8 @@ def _shared_and_rolled_back(db: Any, connections: list[Any]) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def _noting_row_locks(db: Any) -> Iterator[list[Any]]:
-    """A context that yields a list, and adds the connection of each `select_for_update` to it."""
+def _record_row_locks(db: Any) -> Iterator[list[Any]]:
+    """Yield a list that collects the connection of each `select_for_update` in the block."""
     connections: list[Any] = []
     usual_lock = db.models.QuerySet.select_for_update
 
@@ -81,8 +81,8 @@ def _noting_row_locks(db: Any) -> Iterator[list[Any]]:
 
 
 @contextlib.contextmanager
-def _using_connections(db: Any, shared: list[Any]) -> Iterator[None]:
-    """A context in which this thread uses the `shared` connections. Its end closes the thread's others."""
+def _use_shared_connections(db: Any, shared: list[Any]) -> Iterator[None]:
+    """Make this thread use the `shared` connections, and close its other ones on exit."""
     for connection in shared:
         db.connections[connection.alias] = connection
     yield

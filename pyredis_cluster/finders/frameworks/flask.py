@@ -11,18 +11,18 @@ from functools import partial
 from typing import Any
 from unittest.mock import patch
 
-from pyredis_cluster.finders.frameworks.base import Framework, Outcome, ThreadSetUp, http_outcome
+from pyredis_cluster.finders.frameworks.base import CallOutcome, Framework, ThreadSetUp, http_outcome
 
 
 class Flask(Framework):
-    """In a test, requests may share contexts that in production each has to itself."""
+    """The adapter for Flask. It separates the contexts that requests share only in tests."""
 
     packages = ("werkzeug",)
     result_class = "Response"
     client_class = "Client"
     dispatchers = ("Flask.wsgi_app", "Flask.full_dispatch_request")
 
-    def outcome_of(self, result: Any) -> Outcome:
+    def read_outcome(self, result: Any) -> CallOutcome:
         is_finite = "Content-Length" in result.headers and not result.direct_passthrough
         body = result.get_data() if is_finite else None  # Reading a stream might never end.
         return http_outcome(result.status_code, result.headers, body)
@@ -36,8 +36,8 @@ class Flask(Framework):
         return twin
 
     @contextlib.contextmanager
-    def overlapping(self) -> Iterator[ThreadSetUp]:
-        """Give each request its own application context, and let no `with client` keep that afterwards."""
+    def allow_overlap(self) -> Iterator[ThreadSetUp]:
+        """Give each request its own application context, which `with client` does not preserve."""
         if "flask.testing" not in sys.modules:
             yield contextlib.nullcontext
             return
@@ -50,14 +50,14 @@ class Flask(Framework):
             twin._context_stack = contextlib.ExitStack()
             context = _context_without_flask()
             request = partial(usual_open, twin, *args, **options)
-            return context.run(_with_globals, client.application, _globals_of(client), request)
+            return context.run(_request_with_globals, client.application, _copy_globals(client), request)
 
         with patch.object(client_class, "open", open_alone):
             yield contextlib.nullcontext
 
 
 def _context_without_flask() -> contextvars.Context:
-    """A copy of the current context variables, without those of Flask and Werkzeug."""
+    """Return a copy of the current context variables, without those of Flask and Werkzeug."""
     context = contextvars.Context()
     for variable, value in contextvars.copy_context().items():
         if not variable.name.startswith(("flask.", "local_storage")):
@@ -65,8 +65,8 @@ def _context_without_flask() -> contextvars.Context:
     return context
 
 
-def _globals_of(client: Any) -> dict[str, Any]:
-    """The content of `flask.g`, if the test has pushed a context of the client's application."""
+def _copy_globals(client: Any) -> dict[str, Any]:
+    """Return the content of `flask.g`, if the test has pushed a context of the client's application."""
     flask = sys.modules["flask"]
     if not flask.has_app_context() or flask.current_app._get_current_object() is not client.application:
         return {}
@@ -77,12 +77,12 @@ def _globals_of(client: Any) -> dict[str, Any]:
 
 
 def _is_pushed_by_test(flask: Any) -> bool:
-    """Whether the application context that a client has kept was pushed before the request, too."""
+    """Return whether the application context that a client has kept was pushed before the request, too."""
     context = vars(flask.globals).get("app_ctx")
     return len(getattr(context, "_cv_tokens", ())) > 1
 
 
-def _with_globals(application: Any, values: dict[str, Any], request: Callable[[], Any]) -> Any:
+def _request_with_globals(application: Any, values: dict[str, Any], request: Callable[[], Any]) -> Any:
     """Make a request in a new application context, whose `flask.g` begins with these values."""
     if not values:
         return request()

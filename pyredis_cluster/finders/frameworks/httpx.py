@@ -5,17 +5,17 @@ from __future__ import annotations
 import copy
 from typing import Any
 
-from pyredis_cluster.finders.frameworks.base import Framework, Outcome, http_outcome
+from pyredis_cluster.finders.frameworks.base import CallOutcome, Framework, http_outcome
 
 
 class Httpx(Framework):
-    """Inside `with`, a `TestClient` runs all its requests in one event loop."""
+    """The adapter for httpx and requests. Inside `with`, a `TestClient` uses a single event loop."""
 
     packages = ("httpx", "httpx2", "requests")
     result_class = "Response"
     client_class = "BaseClient"
 
-    def outcome_of(self, result: Any) -> Outcome:
+    def read_outcome(self, result: Any) -> CallOutcome:
         return http_outcome(result.status_code or 0, result.headers, vars(result).get("_content"))
 
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:

@@ -26,7 +26,7 @@ _is_named_by_tempfile = re.compile(r"tmp[a-z0-9_]{8}").match
 
 
 class Phase(Enum):
-    """What is running."""
+    """The part of a test run that is executing."""
 
     UNWATCHED = auto()
     TEST = auto()
@@ -56,7 +56,10 @@ class Rehearsed:
 
 
 class Boundary:
-    """The limits of one test. `on_effect` gets each effect beyond them. `scratch` holds `tmp_path`."""
+    """Tracks what a test may touch, and passes any other effect to `on_effect`.
+
+    `scratch` holds `tmp_path`.
+    """
 
     def __init__(
         self, on_effect: Callable[[Obstacle], None], scratch: Path | None, rehearsed: Rehearsed | None = None
@@ -87,7 +90,7 @@ class Boundary:
         """Whether effects are only noted."""
         return self.phase in (Phase.TEST, Phase.TEARDOWN)
 
-    def cross(self, effect: Obstacle) -> None:
+    def report_effect(self, effect: Obstacle) -> None:
         """Report an effect before it happens. Raises Refused, or PermissionError in a teardown."""
         if self.phase in (Phase.REST, Phase.LAST_TEARDOWN):
             self._refuse_if_new(effect)
@@ -96,11 +99,11 @@ class Boundary:
         if self.phase is Phase.EXTRA_CALLS:
             raise Refused(effect.reason)
         if self.is_rehearsal:
-            self.rehearsed.effects.add((_users_line(), effect.advice))
+            self.rehearsed.effects.add((_current_project_line(), effect.advice))
 
     def _refuse_if_new(self, effect: Obstacle) -> None:
         """Refuse an effect that the rehearsal did not have. The results of the extra calls stay valid."""
-        if (_users_line(), effect.advice) in self.rehearsed.effects:
+        if (_current_project_line(), effect.advice) in self.rehearsed.effects:
             return
         if self.phase is Phase.LAST_TEARDOWN:  # After a BaseException, pytest would skip the other fixtures.
             raise PermissionError(effect.reason)
@@ -111,7 +114,7 @@ class Boundary:
         self._temporary.append(Path(os.path.realpath(path)))
 
     def is_temporary(self, name: str) -> bool:
-        """Whether a file is only for this run of the tests, so that extra calls may change it."""
+        """Return whether a file is only for this run of the tests, so that extra calls may change it."""
         path = Path(os.path.realpath(name))
         if "__pycache__" in path.parts or any(map(path.is_relative_to, self._temporary)):
             return True
@@ -121,7 +124,7 @@ class Boundary:
         return _is_named_by_tempfile(top_name) is not None
 
     def is_temporary_descriptor(self, fd: int) -> bool:
-        """Whether an open file has no name, or a temporary one."""
+        """Return whether an open file has no name, or a temporary one."""
         for path in self._temporary:
             with contextlib.suppress(OSError):
                 if os.path.samestat(os.fstat(fd), path.stat()):
@@ -132,28 +135,28 @@ class Boundary:
             return False
 
     def is_in_system_folder(self, name: str) -> bool:
-        """Whether a file is directly in the system's folder for temporary files."""
+        """Return whether a file is directly in the system's folder for temporary files."""
         return Path(os.path.realpath(name)).parent == self._system_folder
 
 
-def _users_line() -> str:
-    """The innermost running line of the project, if any."""
+def _current_project_line() -> str:
+    """Return the innermost line of the project on the current stack, or ""."""
     for frame in frames_from(sys._getframe(1)):
-        if PROJECT.file_of(frame).is_users:
+        if PROJECT.file_of(frame).is_project_code:
             return PROJECT.line_of(frame)
     return ""
 
 
 def calling_package() -> str:
-    """The innermost running package of the project or of a library that it uses."""
+    """Return the innermost package on the stack, other than Python and the test runner."""
     for frame in frames_from(sys._getframe(1)):
         if PROJECT.role_of(frame) is not Role.MACHINERY:
             return package_of(frame)
     return "the standard library"
 
 
-def is_work_of_runner(frame: FrameType) -> bool:
-    """Whether pytest or we have led to this frame, with only the standard library in between."""
+def is_called_by_runner(frame: FrameType) -> bool:
+    """Return whether pytest or pyredis-cluster called this frame, directly or via the stdlib."""
     for outer in frames_from(frame):
         name = str(outer.f_globals.get("__name__"))
         if outer.f_globals is vars(tracer) or name.startswith(f"{__package__}."):
@@ -166,11 +169,11 @@ def is_work_of_runner(frame: FrameType) -> bool:
 
 
 def is_called_by(*modules: str) -> bool:
-    """Whether one of these modules or packages runs between the user's code and this point."""
+    """Return whether one of these modules is on the stack below the project's innermost frame."""
     prefixes = tuple(f"{name}." for name in modules)
     for frame in frames_from(sys._getframe(1)):
         if f"{frame.f_globals.get('__name__')}.".startswith(prefixes):
             return True
-        if PROJECT.file_of(frame).is_users:
+        if PROJECT.file_of(frame).is_project_code:
             break
     return False

@@ -13,7 +13,7 @@ from pyredis_cluster.finders.guard.sql import NOT_ROLLED_BACK, Statement, is_tem
 
 
 class DjangoWatch:
-    """Writes are safe in a transaction that is not committed, and in a test that `is_flushed` at its end."""
+    """Reports Django's SQL writes, unless they are never committed or the database `is_flushed`."""
 
     def __init__(self, boundary: Boundary, *, is_flushed: bool) -> None:
         self._boundary = boundary
@@ -22,8 +22,8 @@ class DjangoWatch:
         """The connections on which the test has written."""
 
     @contextlib.contextmanager
-    def installed(self) -> Iterator[None]:
-        """A context in which all connections are watched."""
+    def install(self) -> Iterator[None]:
+        """Watch all of Django's database connections during the block."""
         if "django.db.backends.base.base" not in sys.modules:
             yield
             return
@@ -34,15 +34,15 @@ class DjangoWatch:
         usual_commit = connections.commit
 
         def execute(cursor: Any, sql: object, *args: Any, **options: Any) -> Any:
-            self._executes(cursor.db, Statement.of(str(sql)))
+            self._check_statement(cursor.db, Statement.classify(str(sql)))
             return usual_execute(cursor, sql, *args, **options)
 
         def callproc(cursor: Any, *args: Any, **options: Any) -> Any:
-            self._executes(cursor.db, Statement.OTHER)
+            self._check_statement(cursor.db, Statement.OTHER)
             return usual_callproc(cursor, *args, **options)
 
         def commit(connection: Any) -> None:
-            self._commits(connection)
+            self._check_commit(connection)
             usual_commit(connection)
 
         with (
@@ -51,7 +51,7 @@ class DjangoWatch:
         ):
             yield
 
-    def _executes(self, connection: Any, statement: Statement) -> None:
+    def _check_statement(self, connection: Any, statement: Statement) -> None:
         """Note a write within a transaction, and report any other statement with a lasting effect."""
         if not self._boundary.is_watched or statement is Statement.HARMLESS:
             return
@@ -60,18 +60,18 @@ class DjangoWatch:
         if statement is Statement.WRITE and connection.in_atomic_block:
             self._written.add(connection)
         else:
-            self._boundary.cross(NOT_ROLLED_BACK)
+            self._boundary.report_effect(NOT_ROLLED_BACK)
 
-    def _commits(self, connection: Any) -> None:
+    def _check_commit(self, connection: Any) -> None:
         """Report the commit of noted writes. Except in a rehearsal, roll them back first."""
         if not self._boundary.is_watched or connection not in self._written:
             return
         if not self._boundary.is_rehearsal:
             connection.rollback()  # With some drivers, the return to autocommit would commit the writes.
-        self._boundary.cross(NOT_ROLLED_BACK)
+        self._boundary.report_effect(NOT_ROLLED_BACK)
 
     def _is_disposable(self, connection: Any) -> bool:
-        """Whether the database is flushed after the test, or is a temporary one of SQLite."""
+        """Return whether the database is flushed after the test, or is a temporary one of SQLite."""
         if self._is_flushed:
             return True
         name = str(connection.settings_dict["NAME"])

@@ -19,7 +19,7 @@ from pyredis_cluster.finders.guard.boundary import (
     Boundary,
     calling_package,
     is_called_by,
-    is_work_of_runner,
+    is_called_by_runner,
 )
 from pyredis_cluster.finders.guard.sql import is_temporary_sqlite
 from pyredis_cluster.finders.points import Obstacle
@@ -40,45 +40,45 @@ _FILE_CLASSES: Final = frozenset({io.TextIOWrapper, io.BufferedWriter, io.Buffer
 
 
 class FileWatch:
-    """`handlers` has a function for each audit event that matters, which gets the event's arguments."""
+    """Reports changes to files and uses of processes. `handlers` maps audit events to their checks."""
 
     def __init__(self, boundary: Boundary) -> None:
         self._boundary = boundary
         self.handlers: dict[str, Callable[..., None]] = {
-            **dict.fromkeys(_PROCESS_EVENTS, self._uses_process),
-            **dict.fromkeys(_PATH_EVENTS, self._changes),
-            **dict.fromkeys(("os.remove", "os.rmdir"), self._removes),
-            **dict.fromkeys(("os.rename", "os.link", "os.symlink"), self._changes_both),
-            **dict.fromkeys(("tempfile.mkstemp", "tempfile.mkdtemp"), self._makes_temporary),
-            "open": self._opens,
-            "os.mkdir": self._creates,
-            "os.kill": self._signals,
-            "os.killpg": self._signals_group,
-            "shutil.rmtree": self._removes_tree,
-            "sqlite3.connect": self._opens_database,
+            **dict.fromkeys(_PROCESS_EVENTS, self._report_process_use),
+            **dict.fromkeys(_PATH_EVENTS, self._check_change),
+            **dict.fromkeys(("os.remove", "os.rmdir"), self._check_removal),
+            **dict.fromkeys(("os.rename", "os.link", "os.symlink"), self._check_source_and_target),
+            **dict.fromkeys(("tempfile.mkstemp", "tempfile.mkdtemp"), self._allow_temporary_path),
+            "open": self._check_open,
+            "os.mkdir": self._check_creation,
+            "os.kill": self._check_signal,
+            "os.killpg": self._check_group_signal,
+            "shutil.rmtree": self._check_tree_removal,
+            "sqlite3.connect": self._check_sqlite_open,
         }
 
     @contextlib.contextmanager
-    def watching_open_files(self) -> Iterator[None]:
-        """A context that also sees compiled code, such as `print`, write to an open file. O(objects)."""
+    def watch_open_files(self) -> Iterator[None]:
+        """Detect writes to open files during the block, even from compiled code. O(objects)."""
         files = [file for file in gc.get_objects() if type(file) in _FILE_CLASSES]
         with contextlib.ExitStack() as patches:
             for file in files:
-                patches.enter_context(patch.object(file, "write", _seen_by_profiler(file.write)))
+                patches.enter_context(patch.object(file, "write", _make_visible_to_profiler(file.write)))
             yield
 
-    def writes_to(self, file: object) -> None:
-        """Check the object of one of the `WRITING_METHODS`, which may have been opened long ago."""
+    def check_write(self, file: object) -> None:
+        """Check a call of one of the `WRITING_METHODS` on `file`, which may have been opened earlier."""
         is_os_module = file is os.write.__self__  # type: ignore[attr-defined]
         if is_os_module:
-            self._writes_to_descriptor()
+            self._check_descriptor_write()
         if isinstance(file, _csv.Writer):  # It only keeps the `write` method of its file.
             for method in gc.get_referents(file):
-                self.writes_to(getattr(method, "__self__", None))
+                self.check_write(getattr(method, "__self__", None))
         if isinstance(file, io.IOBase):
-            self._writes_to_stream(file)
+            self._check_stream_write(file)
 
-    def _writes_to_stream(self, file: io.IOBase) -> None:
+    def _check_stream_write(self, file: io.IOBase) -> None:
         """Check a write to a file object. A pipe leads to another process; standard streams are allowed."""
         buffer = getattr(file, "buffer", file)
         raw = getattr(buffer, "raw", buffer)
@@ -86,59 +86,59 @@ class FileWatch:
             return
         if not stat.S_ISFIFO(os.fstat(raw.fileno()).st_mode):
             if not ("a" in raw.mode and _is_log(raw.name)):
-                self._changes(raw.name)
+                self._check_change(raw.name)
         elif not is_called_by("logging", "_pytest._io", "execnet"):
-            self._uses_process()
+            self._report_process_use()
 
-    def _writes_to_descriptor(self) -> None:
+    def _check_descriptor_write(self) -> None:
         """Report a call of `os.write`, unless our servers or `tempfile` make it."""
         # The arguments of `os.write` cannot be seen, so its file may be any.
         if not is_called_by("pyredis_cluster.server", "tempfile"):
             reason = f"their tests write to a descriptor with os.write, in {calling_package()}"
-            self._boundary.cross(Obstacle(reason, MOCK_IT))
+            self._boundary.report_effect(Obstacle(reason, MOCK_IT))
 
-    def _opens(self, path: Any, mode: object, flags: int) -> None:
+    def _check_open(self, path: Any, mode: object, flags: int) -> None:
         """Check a file that is opened for writing."""
         if isinstance(path, int) or (flags & os.O_APPEND and _is_log(path)):
             return  # The writes to a descriptor are checked.
         # `tempfile` opens the folder in which it then creates its file.
         if flags & _WRITING_FLAGS and not os.path.isdir(path):
-            self._changes(path)
+            self._check_change(path)
 
-    def _opens_database(self, path: Any) -> None:
+    def _check_sqlite_open(self, path: Any) -> None:
         """Check a SQLite database that is opened, which creates a missing file."""
         name = os.fsdecode(path)
         if not is_temporary_sqlite(name, self._boundary):
-            self._creates(name.removeprefix("file:").partition("?")[0])
+            self._check_creation(name.removeprefix("file:").partition("?")[0])
 
-    def _creates(self, path: Any, *_: object) -> None:
+    def _check_creation(self, path: Any, *_: object) -> None:
         if not os.path.exists(path):
-            self._changes(path)
+            self._check_change(path)
 
-    def _makes_temporary(self, path: Any) -> None:
+    def _allow_temporary_path(self, path: Any) -> None:
         """Allow changes to a path that `tempfile` creates in the system's temporary folder."""
         if self._boundary.is_in_system_folder(os.fsdecode(path)):
             self._boundary.add_temporary(os.fsdecode(path))
 
-    def _removes(self, path: Any, folder_fd: int) -> None:
+    def _check_removal(self, path: Any, folder_fd: int) -> None:
         """Check a removal. `folder_fd` is negative unless the path is relative to an open folder."""
         # `rmtree` removes by relative names, and its folder was checked.
         if folder_fd < 0 or not is_called_by("shutil"):
-            self._removes_tree(path)
+            self._check_tree_removal(path)
 
-    def _removes_tree(self, path: Any, *_: object) -> None:
-        """Check the removal of a file or folder. A fixture may clean up."""
+    def _check_tree_removal(self, path: Any, *_: object) -> None:
+        """Check the removal of a file or folder. Removals during teardown are allowed."""
         if not self._boundary.is_tearing_down:
-            self._changes(path)
+            self._check_change(path)
 
-    def _changes_both(self, source: Any, target: Any, *_: object) -> None:
-        self._changes(source)
-        self._changes(target)
+    def _check_source_and_target(self, source: Any, target: Any, *_: object) -> None:
+        self._check_change(source)
+        self._check_change(target)
 
-    def _changes(self, path: Any, *_: object) -> None:
-        """Report a change to a file, unless it is temporary, a log, or of our servers or pytest."""
+    def _check_change(self, path: Any, *_: object) -> None:
+        """Report a change to a file, unless the file is temporary, a log, or belongs to us or pytest."""
         if isinstance(path, int):
-            if self._boundary.is_temporary_descriptor(path) or is_work_of_runner(sys._getframe()):
+            if self._boundary.is_temporary_descriptor(path) or is_called_by_runner(sys._getframe()):
                 return
             name = f"descriptor {path}"
         else:
@@ -147,28 +147,28 @@ class FileWatch:
                 return
         if not is_called_by("logging", "pyredis_cluster.server", "pyredis_cluster.deployment.ports"):
             reason = f"their tests change files that are not temporary, such as {os.path.basename(name)}"
-            self._boundary.cross(Obstacle(reason, _MOVE_IT))
+            self._boundary.report_effect(Obstacle(reason, _MOVE_IT))
 
-    def _signals(self, pid: int, number: int) -> None:
+    def _check_signal(self, pid: int, number: int) -> None:
         """Report a signal to another process. Signal 0 only asks whether that exists."""
         if number != 0 and pid != os.getpid():
-            self._signals_group()
+            self._check_group_signal()
 
-    def _signals_group(self, *_: object) -> None:
-        """Report a signal, unless a fixture cleans up."""
+    def _check_group_signal(self, *_: object) -> None:
+        """Report a signal to other processes, unless it is sent during teardown."""
         if not self._boundary.is_tearing_down:
-            self._uses_process()
+            self._report_process_use()
 
-    def _uses_process(self, *_: object) -> None:
-        self._boundary.cross(PROCESSES)
+    def _report_process_use(self, *_: object) -> None:
+        self._boundary.report_effect(PROCESSES)
 
 
 def _is_log(path: Any) -> bool:
-    """Whether a file is named like `app.log` or `app.log.1`."""
+    """Return whether a file is named like `app.log` or `app.log.1`."""
     return not isinstance(path, int) and ".log" in PurePath(os.fsdecode(path)).suffixes
 
 
-def _seen_by_profiler(write: Callable[[Any], int]) -> Callable[[Any], int]:
+def _make_visible_to_profiler(write: Callable[[Any], int]) -> Callable[[Any], int]:
     """Wrap `write` in Python code, because a profile function sees only the calls from such code."""
 
     def write_from_python(data: Any) -> int:

@@ -5,7 +5,7 @@ nothing else. So anything that cannot be seen counts as an outside effect, and f
 
 1. A call is repeated only if a rehearsal of its test had no outside effect from that call on. Later effects
    count, because the test may send off what the call has left in memory.
-2. A call is moved to the place of another only if it has the same surroundings there (`surroundings.py`).
+2. A call is moved to the position of another only if the same patches apply there (`patch_snapshot.py`).
 3. If an extra call is about to have an outside effect all the same, it is ended with an exception.
 4. After extra calls, the rest of the test and its teardown may only have the effects of the rehearsal.
 """
@@ -30,7 +30,7 @@ from pyredis_cluster.finders.guard.handovers import HANDOVERS, HandoverWatch
 from pyredis_cluster.finders.guard.loops import LoopWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
 from pyredis_cluster.finders.guard.references import is_plain
-from pyredis_cluster.finders.guard.sql import DRIVER_METHODS, check_driver_call, is_driver, is_of_driver
+from pyredis_cluster.finders.guard.sql import DRIVER_METHODS, check_driver_call, is_driver, is_driver_class
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
 from pyredis_cluster.finders.guard.unseen import UnseenWatch
 from pyredis_cluster.finders.inject.stage import Actor
@@ -52,7 +52,7 @@ _WATCHING: Final[list[Guard]] = []
 
 
 class Guard:
-    """Reports effects to `boundary`. For the options, see the watches that get them.
+    """Installs the watches for files, network, SQL, threads and compiled code, which report to `boundary`.
 
     Audit events show new files, connections and processes. A profile function shows the use of open files
     and of SQL drivers, compiled code, and work that is handed to the background.
@@ -82,42 +82,42 @@ class Guard:
         self._has_made_extra_calls = False
 
     @contextlib.contextmanager
-    def installed(self) -> Iterator[None]:
-        """A context for a whole run of the test, with its fixtures."""
+    def install(self) -> Iterator[None]:
+        """Install the watches for a whole run of the test, including its fixtures."""
         _add_audit_hook()
         with (
-            self._network.installed(),
-            self._loops.installed(),
-            self._django.installed(),
-            self.sqlalchemy.installed(),
+            self._network.install(),
+            self._loops.install(),
+            self._django.install(),
+            self.sqlalchemy.install(),
         ):
             yield
 
     @contextlib.contextmanager
-    def rehearsing(self) -> Iterator[None]:
-        """Like `installed`, for a rehearsal. It also reports the work that outlives the run."""
-        self._handovers.note_receivers()
-        with self.installed():
+    def install_for_rehearsal(self) -> Iterator[None]:
+        """Install the watches, and on exit report any background work that outlives the run."""
+        self._handovers.note_existing_workers()
+        with self.install():
             yield
         self._handovers.check_leftovers()
 
     @contextlib.contextmanager
-    def observing(self) -> Iterator[None]:
-        """A context for the test's own code in a rehearsal, whose effects are reported and take place."""
-        with self._stopping(then=Phase.TEARDOWN):
+    def observe_test(self) -> Iterator[None]:
+        """Watch the test's own code in a rehearsal. Its effects are reported, but not prevented."""
+        with self._stop_on_exit(then=Phase.TEARDOWN):
             self._start(Phase.TEST)
             yield
 
-    def awaiting_extra_calls(self) -> contextlib.AbstractContextManager[None]:
-        """A context for the test's own code, which is guarded from the first extra call on."""
-        return self._stopping(then=Phase.UNWATCHED)
+    def guard_test(self) -> contextlib.AbstractContextManager[None]:
+        """Return a context manager for the test's body, which is guarded from the first extra call on."""
+        return self._stop_on_exit(then=Phase.UNWATCHED)
 
     @contextlib.contextmanager
-    def refusing(self) -> Iterator[None]:
-        """A context within `awaiting_extra_calls` for these calls, whose effects are reported and refused."""
+    def refuse_effects(self) -> Iterator[None]:
+        """Report and prevent the effects of the extra calls in the block. Use it inside `guard_test`."""
         self._has_made_extra_calls = True
         try:
-            with self._files.watching_open_files():
+            with self._files.watch_open_files():
                 self._start(Phase.EXTRA_CALLS)
                 try:
                     yield
@@ -128,23 +128,23 @@ class Guard:
             self.sqlalchemy.release_locks()
 
     @contextlib.contextmanager
-    def tearing_down(self) -> Iterator[None]:
-        """A context for the teardown, which is watched in a rehearsal or after extra calls."""
+    def watch_teardown(self) -> Iterator[None]:
+        """Watch the teardown of the fixtures, if this is a rehearsal or extra calls were made."""
         phase = self._boundary.phase
         if phase is not Phase.TEARDOWN and not self._has_made_extra_calls:
             yield
             return
-        with self._stopping(then=phase):
+        with self._stop_on_exit(then=phase):
             self._boundary.is_tearing_down = True
             self._start(Phase.LAST_TEARDOWN if self._has_made_extra_calls else Phase.TEARDOWN)
             yield
 
-    def unwatched_connection(self) -> Obstacle | None:
-        """The obstacle if compiled code has a connection to the outside, whose use cannot be seen."""
-        return self._loops.unwatched_transport() or self._network.unwatched_connection()
+    def find_unwatched_connection(self) -> Obstacle | None:
+        """Return an obstacle if compiled code has an outside connection that we cannot watch."""
+        return self._loops.find_unwatched_transport() or self._network.find_unwatched_connection()
 
     def _start(self, phase: Phase) -> None:
-        """Begin to get audit and profile events, within `_stopping`."""
+        """Start receiving audit and profile events. Call this inside `_stop_on_exit`."""
         self._our_threads = {
             thread.ident for thread in threading.enumerate() if thread.name == "pyredis-cluster"
         }
@@ -155,8 +155,8 @@ class Guard:
         _WATCHING.append(self)
 
     @contextlib.contextmanager
-    def _stopping(self, *, then: Phase) -> Iterator[None]:
-        """A context at whose end this guard gets no more events. `then` is the phase after it."""
+    def _stop_on_exit(self, *, then: Phase) -> Iterator[None]:
+        """Stop receiving events when the block exits, and switch to the phase `then`."""
         previous_profile = sys.getprofile()
         previous_thread_profile = threading.getprofile()
         try:
@@ -172,7 +172,7 @@ class Guard:
                 threading.setprofile(previous_thread_profile)
 
     def on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
-        """Check an event of any thread."""
+        """Pass an audit event of any thread to the watch that handles it."""
         if threading.get_ident() in self._our_threads or event == "sys.setprofile":
             return
         # The thread may be older than this guard. Python also removes a profile function that has raised.
@@ -181,50 +181,50 @@ class Guard:
         if handler := self._handlers.get(event):
             handler(*arguments)
         else:
-            self._unseen.audits(event, arguments)
+            self._unseen.check_audit_event(event, arguments)
 
     def _on_profile_event(self, frame: FrameType, event: str, argument: Any) -> None:
-        """Check each call and return. Threads may call this after the watch."""
+        """Check each call and return. Other threads may still call this after the guard has stopped."""
         if not self._is_on:
             _stop_if_abandoned(frame)
         elif event == "c_call":
             if argument.__name__ in _WATCHED_NAMES:
-                self._calls_compiled(argument, frame)
-            self._unseen.calls(argument, frame)
+                self._check_compiled_call(argument, frame)
+            self._unseen.check_built_in_call(argument, frame)
         elif event == "call":
-            self._enters(frame)
+            self._check_python_call(frame)
         elif event == "return" and not is_plain(argument):
             if type(argument) is Future and frame.f_code.co_qualname == "ThreadPoolExecutor.submit":
-                self._handovers.submits(argument, frame.f_back)
-            self._unseen.returns(argument, frame)
+                self._handovers.note_future(argument, frame.f_back)
+            self._unseen.check_return_value(argument, frame)
 
-    def _calls_compiled(self, function: Any, caller: FrameType) -> None:
+    def _check_compiled_call(self, function: Any, caller: FrameType) -> None:
         """Check whether a compiled function writes, sends, uses a SQL driver, or hands work over."""
         name = function.__name__
         receiver = function.__self__
         if name in WRITING_METHODS:
-            self._files.writes_to(receiver)
-        elif name in DRIVER_METHODS and is_of_driver(type(receiver)):
+            self._files.check_write(receiver)
+        elif name in DRIVER_METHODS and is_driver_class(type(receiver)):
             check_driver_call(receiver, self._boundary)
         elif name in ("put", "put_nowait") and isinstance(receiver, queue.SimpleQueue):
             self._handovers.check(caller, receiver)
         elif name in ("send", "sendall") and isinstance(receiver, _socket.socket):
-            self._network.uses(receiver)
+            self._network.check_socket(receiver)
         elif name == "start_new_thread":
             self._handovers.check(caller)
 
-    def _enters(self, frame: FrameType) -> None:
-        """Check a function in Python that begins or is resumed."""
+    def _check_python_call(self, frame: FrameType) -> None:
+        """Check a Python function that starts or resumes."""
         if self._boundary.phase is not Phase.EXTRA_CALLS and isinstance(GATE.get(), Actor):
             _stop_if_abandoned(frame)
         code = frame.f_code
         if code.co_name in _WATCHED_NAMES:
-            self._enters_watched(frame)
+            self._check_watched_function(frame)
         if frame.f_globals.get("__name__") in self._handovers.worker_modules:
-            self._handovers.enters_worker_module(frame)
-        self._unseen.enters(frame, code)
+            self._handovers.check_worker_call(frame)
+        self._unseen.check_python_call(frame, code)
 
-    def _enters_watched(self, frame: FrameType) -> None:
+    def _check_watched_function(self, frame: FrameType) -> None:
         """Check whether a Python function belongs to a SQL driver, or hands work to the background."""
         code = frame.f_code
         if code.co_name in DRIVER_METHODS and frame.f_globals.get("__package__") in self._drivers:
@@ -232,14 +232,14 @@ class Guard:
         elif code.co_qualname in HANDOVERS and PROJECT.role_of(frame) is Role.MACHINERY:
             self._handovers.check(frame.f_back, frame.f_locals.get("self"))
         elif code.co_qualname == "Handler.handle" and frame.f_globals.get("__name__") == "logging":
-            self._handovers.logs(frame.f_locals["self"])
+            self._handovers.check_log_handler(frame.f_locals["self"])
 
 
 def _stop_if_abandoned(frame: FrameType) -> None:
-    """End an extra call that hung, and wakes up after its pair: the test's patches may be gone by now."""
+    """Abort an extra call that hung and resumes after its pair, when the patches may be gone."""
     if not isinstance(GATE.get(), Actor):
         sys.setprofile(None)
-    elif PROJECT.file_of(frame).is_users:
+    elif PROJECT.file_of(frame).is_project_code:
         raise Refused("the pair is over")
 
 

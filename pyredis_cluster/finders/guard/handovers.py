@@ -45,7 +45,7 @@ _THREAD_END_S: Final = 0.2
 
 
 class HandoverWatch:
-    """A rehearsal notes the project's lines that hand work over."""
+    """Reports work that is handed to threads, tasks or timers, and may outlast the test."""
 
     def __init__(self, boundary: Boundary) -> None:
         self._boundary = boundary
@@ -57,8 +57,8 @@ class HandoverWatch:
         self.worker_modules: set[str] = set()
         """The modules of these methods."""
 
-    def note_receivers(self) -> None:
-        """Before the fixtures of a rehearsal, note the queues and workers that exist already. O(objects)."""
+    def note_existing_workers(self) -> None:
+        """Note the queues and workers that exist before the fixtures are set up. O(objects)."""
         queues = (queue.Queue, queue.SimpleQueue, asyncio.Queue)
         self._old_queues = {id(each): each for each in gc.get_objects() if issubclass(type(each), queues)}
         for thread_id, innermost in sys._current_frames().items():
@@ -77,33 +77,33 @@ class HandoverWatch:
         known_lines = self._boundary.rehearsed.handover_lines
         if not self._boundary.is_rehearsal:
             if line not in known_lines:
-                self._boundary.cross(BACKGROUND)
+                self._boundary.report_effect(BACKGROUND)
             return
         known_lines.add(line)
         if is_called_by(*_POOLS):
             return
         if id(receiver) in self._old_queues:
-            self._boundary.cross(_OUTLIVING)
+            self._boundary.report_effect(_OUTLIVING)
         elif isinstance(receiver, threading.Thread):
             self._started.append(receiver)
 
-    def submits(self, future: Any, caller: FrameType | None) -> None:
+    def note_future(self, future: Any, caller: FrameType | None) -> None:
         """Note the future of a job that an executor has accepted."""
         if self._boundary.is_rehearsal and future is not None and _responsible_line(caller) is not None:
             self._futures.append(future)
 
-    def enters_worker_module(self, frame: FrameType) -> None:
-        """Report the call of a method of an object that has its own thread, as a batching exporter does."""
+    def check_worker_call(self, frame: FrameType) -> None:
+        """Report a method call on an object with its own thread, such as a batching exporter."""
         is_workers = id(frame.f_locals.get("self")) in self._old_workers
         if is_workers and _responsible_line(frame.f_back) is not None and not is_called_by(*_POOLS):
-            self._boundary.cross(_OUTLIVING)
+            self._boundary.report_effect(_OUTLIVING)
 
-    def logs(self, handler: object) -> None:
-        """Report a record for a log handler that may keep it, and send it after the test."""
+    def check_log_handler(self, handler: object) -> None:
+        """Report a log handler that may buffer a record, and send it after the test."""
         names = [f"{kind.__module__}.{kind.__qualname__}" for kind in type(handler).__mro__]
         if harmless.LOG_HANDLERS.isdisjoint(names) and not _discards_records(handler):
             reason = f"their tests log to a {type(handler).__name__}, which may send its records elsewhere"
-            self._boundary.cross(Obstacle(reason, "Remove that log handler in the tests."))
+            self._boundary.report_effect(Obstacle(reason, "Remove that log handler in the tests."))
 
     def check_leftovers(self) -> None:
         """After the teardown of a rehearsal, report the threads and jobs of the test that have not ended."""
@@ -111,26 +111,29 @@ class HandoverWatch:
             if thread.is_alive():
                 thread.join(_THREAD_END_S)
             if thread.is_alive():
-                self._boundary.cross(_OUTLIVING)
+                self._boundary.report_effect(_OUTLIVING)
                 return
         if not all(future.done() for future in self._futures):
-            self._boundary.cross(BACKGROUND)
+            self._boundary.report_effect(BACKGROUND)
 
 
 def _discards_records(handler: object) -> bool:
-    """Whether a log handler's `emit` has an empty body, as in a project's own NullHandler."""
+    """Return whether a log handler's `emit` has an empty body, as in a project's own NullHandler."""
     code = getattr(getattr(handler, "emit", None), "__code__", None)
     return code is not None and not code.co_names and not code.co_freevars
 
 
 def _responsible_line(caller: FrameType | None) -> str | None:
-    """The innermost line of the project; None if the work is only a pause, a Redis client's, or our own."""
+    """Return the project's line that hands work over.
+
+    Return None for sleeps, Redis clients and our own code.
+    """
     for frame in frames_from(caller):
         if frame.f_globals is vars(tracer) or frame.f_globals.get("__package__") == __package__:
             # These wrap some of the functions.
             continue
         file = PROJECT.file_of(frame)
-        if file.is_users:
+        if file.is_project_code:
             return PROJECT.line_of(frame)
         if file.role is Role.CLIENT or package_of(frame) == "pyredis_cluster":
             return None

@@ -21,7 +21,7 @@ _Checks = dict[str, Callable[..., None]]
 
 
 class LoopWatch:
-    """Passes the effects of these loops on to the watches that would see them on asyncio's selector loop."""
+    """Forwards the I/O of compiled event loops to the network and handover watches."""
 
     def __init__(self, boundary: Boundary, network: NetworkWatch, handovers: HandoverWatch) -> None:
         self._boundary = boundary
@@ -29,17 +29,17 @@ class LoopWatch:
         self._handovers = handovers
 
     @contextlib.contextmanager
-    def installed(self) -> Iterator[None]:
-        """A context in which all such loops are watched."""
+    def install(self) -> Iterator[None]:
+        """Watch uvloop and the Windows proactor loop during the block."""
         with contextlib.ExitStack() as patches:
             if uvloop := sys.modules.get("uvloop"):
-                _add_checks(uvloop.Loop, self._checks_of_uvloop(), patches)
+                _add_checks(uvloop.Loop, self._uvloop_checks(), patches)
             if windows_events := sys.modules.get("asyncio.windows_events"):
-                _add_checks(windows_events.IocpProactor, self._checks_of_proactor(), patches)
+                _add_checks(windows_events.IocpProactor, self._proactor_checks(), patches)
             yield
 
-    def unwatched_transport(self) -> Obstacle | None:
-        """The obstacle if uvloop has a way out already, since its writes cannot be seen. O(objects)."""
+    def find_unwatched_transport(self) -> Obstacle | None:
+        """Return an obstacle if uvloop already has an outside connection or a process. O(objects)."""
         if "uvloop" not in sys.modules:
             return None
         transport_class = sys.modules["uvloop.loop"].UVBaseTransport
@@ -48,86 +48,92 @@ class LoopWatch:
             kind = type(instance)
             if kind is process_class and instance.get_returncode() is None:
                 return PROCESSES
-            if issubclass(kind, transport_class) and not instance.is_closing() and self._leads_out(instance):
+            if (
+                issubclass(kind, transport_class)
+                and not instance.is_closing()
+                and self._is_external(instance)
+            ):
                 return Obstacle(
                     "uvloop has a connection or pipe to the outside, whose use cannot be seen",
                     "Replace it with a mock in the test, or run the test on asyncio's own loop.",
                 )
         return None
 
-    def _leads_out(self, transport: Any) -> bool:
-        """Whether a transport of uvloop can write to anything but a socket of this process."""
+    def _is_external(self, transport: Any) -> bool:
+        """Return whether a transport of uvloop can write to anything but a socket of this process."""
         kind = type(transport).__name__
         if kind == "ReadUnixTransport":
             return False
         peer = transport.get_extra_info("peername")
         if not peer:
             return kind not in ("UnixTransport", "TCPTransport")
-        return not self._network.is_own(peer)
+        return not self._network.is_own_address(peer)
 
-    def _checks_of_uvloop(self) -> _Checks:
+    def _uvloop_checks(self) -> _Checks:
         return {
-            "create_connection": self._connects,
-            "create_unix_connection": self._connects_to_path,
-            "create_datagram_endpoint": self._opens_datagram_endpoint,
-            "sock_connect": self._network.uses,
-            "sock_sendall": self._sends,
+            "create_connection": self._check_connection,
+            "create_unix_connection": self._check_unix_connection,
+            "create_datagram_endpoint": self._report_datagram_endpoint,
+            "sock_connect": self._network.check_socket,
+            "sock_sendall": self._check_send,
             **dict.fromkeys(
-                ("subprocess_exec", "subprocess_shell", "connect_write_pipe"), self._uses_process
+                ("subprocess_exec", "subprocess_shell", "connect_write_pipe"), self._report_process_use
             ),
-            **dict.fromkeys(("create_task", "call_later", "call_at"), self._hands_over),
+            **dict.fromkeys(("create_task", "call_later", "call_at"), self._check_handover),
         }
 
-    def _checks_of_proactor(self) -> _Checks:
+    def _proactor_checks(self) -> _Checks:
         return {
-            "connect": self._network.uses,
-            "send": self._sends,
-            "sendfile": self._sends,
-            "sendto": self._sends_to,
-            "connect_pipe": self._uses_process,
+            "connect": self._network.check_socket,
+            "send": self._check_send,
+            "sendfile": self._check_send,
+            "sendto": self._check_sendto,
+            "connect_pipe": self._report_process_use,
         }
 
-    def _connects(self, protocol_factory: object, host: Any = None, port: Any = None, **options: Any) -> None:
+    def _check_connection(
+        self, protocol_factory: object, host: Any = None, port: Any = None, **options: Any
+    ) -> None:
         if options.get("sock") is not None:
-            self._network.uses(options["sock"])
+            self._network.check_socket(options["sock"])
         else:
-            self._network.reaches((host or "", int(port) if str(port).isdigit() else port))
+            self._network.check_address((host or "", int(port) if str(port).isdigit() else port))
 
-    def _connects_to_path(self, protocol_factory: object, path: Any = None, **options: Any) -> None:
+    def _check_unix_connection(self, protocol_factory: object, path: Any = None, **options: Any) -> None:
         if options.get("sock") is not None:
-            self._network.uses(options["sock"])
+            self._network.check_socket(options["sock"])
         else:
-            self._network.reaches(str(path))
+            self._network.check_address(str(path))
 
-    def _opens_datagram_endpoint(self, *_: object, **options: object) -> None:
+    def _report_datagram_endpoint(self, *_: object, **options: object) -> None:
         if self._boundary.sees_effects:
             advice = "Replace that with a mock in the test, or run the test on asyncio's own loop."
-            self._boundary.cross(Obstacle("their tests send datagrams with uvloop", advice))
+            self._boundary.report_effect(Obstacle("their tests send datagrams with uvloop", advice))
 
-    def _sends(self, sock: Any, *_: object, **options: object) -> None:
+    def _check_send(self, sock: Any, *_: object, **options: object) -> None:
         if hasattr(sock, "getpeername"):
-            self._network.uses(sock)
+            self._network.check_socket(sock)
         else:  # a pipe
-            self._uses_process()
+            self._report_process_use()
 
-    def _sends_to(self, conn: Any, buf: object, flags: int = 0, addr: Any = None) -> None:
-        self._network.uses(conn, addr)
+    def _check_sendto(self, conn: Any, buf: object, flags: int = 0, addr: Any = None) -> None:
+        self._network.check_socket(conn, addr)
 
-    def _uses_process(self, *_: object, **options: object) -> None:
+    def _report_process_use(self, *_: object, **options: object) -> None:
         if self._boundary.sees_effects:
-            self._boundary.cross(PROCESSES)
+            self._boundary.report_effect(PROCESSES)
 
-    def _hands_over(self, *_: object, **options: object) -> None:
+    def _check_handover(self, *_: object, **options: object) -> None:
         if self._boundary.sees_effects:
             self._handovers.check(sys._getframe(2))
 
 
 def _add_checks(kind: type, checks: _Checks, patches: contextlib.ExitStack) -> None:
     for name, check in checks.items():
-        patches.enter_context(patch.object(kind, name, _checked(getattr(kind, name), check)))
+        patches.enter_context(patch.object(kind, name, _wrap_with_check(getattr(kind, name), check)))
 
 
-def _checked(method: Any, check: Callable[..., None]) -> Any:
+def _wrap_with_check(method: Any, check: Callable[..., None]) -> Any:
     @wraps(method)
     def checked(loop: object, /, *args: Any, **options: Any) -> Any:
         check(*args, **options)

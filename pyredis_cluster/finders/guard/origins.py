@@ -15,36 +15,36 @@ _FRONTS: Final = ("ctypes", "shelve", "multiprocessing.shared_memory", "multipro
 _FUNCTION_CLASSES: Final = ("cython_function_or_method", "fused_cython_function", "nb_func", "nb_method")
 
 
-def origins_of(value: Any) -> tuple[str, ...]:
-    """The names of the compiled modules whose code may run when a value is used."""
+def compiled_modules_behind(value: Any) -> tuple[str, ...]:
+    """Return the names of the compiled modules whose code may run when a value is used."""
     kind = type(value)
     if kind is BuiltinFunctionType:
-        return (origin_of_function(value),)
+        return (defining_module(value),)
     if kind is MethodType:
-        return origins_of(value.__func__)
+        return compiled_modules_behind(value.__func__)
     if kind is partial:
-        return origins_of(value.func)
+        return compiled_modules_behind(value.func)
     if kind is memoryview:
-        return _origins_of_view(value)
+        return _modules_behind_view(value)
     if kind.__name__ in _FUNCTION_CLASSES:
         return (str(value.__module__),)
-    return _origins_of_class(value if issubclass(kind, type) else kind)
+    return _modules_behind_class(value if issubclass(kind, type) else kind)
 
 
-def origin_of_function(function: Any) -> str:
-    """The name of the module that defines a built-in function or method."""
+def defining_module(function: Any) -> str:
+    """Return the name of the module that defines a built-in function or method."""
     owner = function.__self__
     kind = type(owner)
     if kind is ModuleType:
-        return _name_of_module(owner)
+        return _importable_name(owner)
     if function.__module__:
         return str(function.__module__)
-    return _origin_of_method(owner if issubclass(kind, type) else kind, function.__name__)
+    return _module_defining_method(owner if issubclass(kind, type) else kind, function.__name__)
 
 
 @lru_cache(maxsize=1024)
-def _name_of_module(module: ModuleType) -> str:
-    """The name of a module, or of the extension that contains it. PyO3 gives submodules bare names."""
+def _importable_name(module: ModuleType) -> str:
+    """Return the name of a module, or of the extension that contains it. PyO3 gives submodules bare names."""
     if sys.modules.get(module.__name__) is not module:
         for name, extension in list(sys.modules.items()):
             if _is_extension(extension) and _contains(extension, module):
@@ -53,32 +53,32 @@ def _name_of_module(module: ModuleType) -> str:
 
 
 def _contains(outer: ModuleType, module: ModuleType) -> bool:
-    """Whether `module` is a submodule of `outer` that cannot be imported by its own name."""
+    """Return whether `module` is a submodule of `outer` that cannot be imported by its own name."""
     inner = [each for each in vars(outer).values() if type(each) is ModuleType and each.__spec__ is None]
     return module in inner or any(member is module for each in inner for member in vars(each).values())
 
 
-def _origins_of_view(view: memoryview) -> tuple[str, ...]:
+def _modules_behind_view(view: memoryview) -> tuple[str, ...]:
     try:
-        return origins_of(view.obj)
+        return compiled_modules_behind(view.obj)
     except ValueError:  # It was released.
         return ()
 
 
-def _origin_of_method(kind: type, name: str) -> str:
-    """The module of the first compiled base that has this method."""
+def _module_defining_method(kind: type, name: str) -> str:
+    """Return the module of the first compiled base that has this method."""
     for base in kind.__mro__:
         if name in vars(base) and (origin := _compiled_module_of(_ById(base))):
             return origin
     return "builtins"
 
 
-def _origins_of_class(kind: type) -> tuple[str, ...]:
-    return _origins_of_bases(_ById(kind))
+def _modules_behind_class(kind: type) -> tuple[str, ...]:
+    return _modules_behind_bases(_ById(kind))
 
 
 class _ById:
-    """A class as the key of a cache. Its metaclass may have made it unhashable."""
+    """Wraps a class as a cache key that compares by identity. A metaclass may make a class unhashable."""
 
     __slots__ = ("kind",)
 
@@ -93,7 +93,7 @@ class _ById:
 
 
 @lru_cache(maxsize=4096)
-def _origins_of_bases(key: _ById) -> tuple[str, ...]:
+def _modules_behind_bases(key: _ById) -> tuple[str, ...]:
     origins = (_compiled_module_of(_ById(base)) for base in key.kind.__mro__)
     # The common base of pybind11's classes does nothing by itself.
     return tuple(origin for origin in origins if origin not in ("", "builtins", "pybind11_builtins"))
@@ -101,7 +101,7 @@ def _origins_of_bases(key: _ById) -> tuple[str, ...]:
 
 @lru_cache(maxsize=4096)
 def _compiled_module_of(key: _ById) -> str:
-    """The module of a class that is itself compiled; empty for a class in Python."""
+    """Return the module of a class that is itself compiled, or "" for a class in Python."""
     kind = key.kind
     name = vars(kind).get("__module__")
     if not isinstance(name, str):
@@ -112,12 +112,12 @@ def _compiled_module_of(key: _ById) -> str:
         return ""
     is_unnamed = name == "builtins" and kind.__flags__ & (_IS_HEAP_TYPE | _IS_IMMUTABLE_TYPE) == _IS_HEAP_TYPE
     if is_unnamed or not name:  # as with PyO3
-        return _extension_with(kind)
+        return _find_exporting_extension(kind)
     return name if name in sys.modules else _full_name(name, kind)
 
 
 def _full_name(name: str, kind: type) -> str:
-    """The import name of the extension that exports a class. Some classes leave its package out."""
+    """Return the import name of the extension that exports a class. Some classes leave its package out."""
     for full_name, module in list(sys.modules.items()):
         if full_name.endswith(f".{name}") and _exports(module, kind):
             return full_name
@@ -125,7 +125,7 @@ def _full_name(name: str, kind: type) -> str:
 
 
 def _has_compiled_methods(kind: type) -> bool:
-    """Whether a class has a compiled method or constructor of its own."""
+    """Return whether a class has a compiled method or constructor of its own."""
     for member in list(vars(kind).values()):
         if type(member) in (MethodDescriptorType, WrapperDescriptorType) and member.__objclass__ is kind:
             return True
@@ -142,8 +142,8 @@ def _is_extension(module: object) -> bool:
     return str(vars(module).get("__file__")).endswith(tuple(EXTENSION_SUFFIXES))
 
 
-def _extension_with(kind: type) -> str:
-    """The name of the extension that exports a class, or else the name of the class."""
+def _find_exporting_extension(kind: type) -> str:
+    """Return the name of the extension that exports a class, or else the name of the class."""
     for name, module in list(sys.modules.items()):
         if _exports(module, kind):
             return name

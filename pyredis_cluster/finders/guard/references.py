@@ -15,13 +15,13 @@ _PLAIN: Final = frozenset({type(None), bool, int, float, str, bytes, FunctionTyp
 
 
 def is_plain(value: object) -> bool:
-    """Whether a value is of a simple type, which brings no compiled code with it."""
+    """Return whether a value is of a simple type, which brings no compiled code with it."""
     kind = type(value)
     return type(kind) is type and kind in _PLAIN  # Another metaclass may have made its class unhashable.
 
 
 def reachable_from(frame: FrameType, *, with_items: bool) -> Iterator[object]:
-    """Yield a frame's variables, the globals that its code names, and their attributes that it names.
+    """Yield a frame's variables, and the globals and attributes that its code mentions.
 
     `with_items` adds the content of small containers.
     """
@@ -37,12 +37,12 @@ def reachable_from(frame: FrameType, *, with_items: bool) -> Iterator[object]:
             return
         level = []
         for value in new.values():
-            level += _attributes_of(value, names)
+            level += _named_attributes(value, names)
             if with_items:
-                level += _items_of(value)
+                level += _small_container_items(value)
 
 
-def _attributes_of(value: Any, names: tuple[str, ...]) -> Iterator[object]:
+def _named_attributes(value: Any, names: tuple[str, ...]) -> Iterator[object]:
     """Yield the stored attributes with these names, of an object and of its classes."""
     kind = type(value)
     for base in (value if issubclass(kind, type) else kind).__mro__[:-1]:
@@ -63,7 +63,7 @@ def _attributes_of(value: Any, names: tuple[str, ...]) -> Iterator[object]:
                 yield from [stored[name] for name in names if name in stored]
 
 
-def _items_of(value: Any) -> list[object]:
+def _small_container_items(value: Any) -> list[object]:
     if type(value) is dict and len(value) <= _MOST_ITEMS:
         return list(value.values())
     if (type(value) is list or type(value) is tuple) and len(value) <= _MOST_ITEMS:

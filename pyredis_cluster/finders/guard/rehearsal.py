@@ -18,11 +18,11 @@ from pyredis_cluster.finders.record.tracer import Tracer
 from pyredis_cluster.finders.senders import frames_from
 
 CallId = tuple[SourceLocation | None, int]
-"""The `place` and the `occurrence` of a call, which are the same in each run."""
+"""The `location` and the `occurrence` of a call, which are the same in each run."""
 
 
 class Rehearsal(Tracer):
-    """Charges each outside effect to all calls that have begun before it."""
+    """Traces a run without extra calls, and attributes each outside effect to all earlier calls."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -32,15 +32,15 @@ class Rehearsal(Tracer):
         """The first effect since the start of each span. The latest spans may have none yet."""
 
     @contextlib.contextmanager
-    def tracing(self) -> Iterator[None]:
-        """A context in which calls are traced, and the start of a timer counts as an effect."""
+    def trace(self) -> Iterator[None]:
+        """Trace calls during the block, and count the start of a timer as an effect."""
 
         def start(timer: threading.Timer) -> None:
             # A timer that the test cancels runs no code, but those of extra calls would not be cancelled.
             self.note_effect(BACKGROUND)
             threading.Thread.start(timer)
 
-        with super().tracing(), patch.object(threading.Timer, "start", start):
+        with super().trace(), patch.object(threading.Timer, "start", start):
             yield
 
     def watch(self, span: Span, frame: FrameType) -> Any:
@@ -49,33 +49,33 @@ class Rehearsal(Tracer):
         return super().watch(span, frame)
 
     def note_effect(self, effect: Obstacle) -> None:
-        """Charge an effect to each span that has none yet, unless the test itself causes it between calls."""
+        """Attribute an effect to each span that has none yet, unless the test causes it between calls."""
         if self.is_on and not self.running and _is_in_test_itself():
             return
         uncharged_count = len(self._spans) - len(self._effects)
         self._effects += [effect] * uncharged_count
 
     def obstacles(self) -> dict[CallId, Obstacle | None]:
-        """For each call of the run, why it must not be repeated; None if it may."""
+        """Map each call of the run to the reason why it must not be repeated, or to None."""
         found: dict[Span, Obstacle] = dict(zip(self._spans, self._effects, strict=False))
         for span in self._spans:
-            for starter in _outlived_by(span):
+            for starter in _outlived_ancestors(span):
                 found.setdefault(starter, BACKGROUND)
-        return {(span.place, span.facts["occurrence"]): found.get(span) for span in self._spans}
+        return {(span.location, span.facts["occurrence"]): found.get(span) for span in self._spans}
 
 
 def _is_in_test_itself() -> bool:
-    """Whether a test function is running, with nothing but the standard library below it."""
+    """Return whether a test function is running, with nothing but the standard library below it."""
     for frame in frames_from(sys._getframe(1)):
         if (role := PROJECT.role_of(frame)) is not Role.MACHINERY:
             return role is Role.TEST
     return False
 
 
-def _outlived_by(span: Span) -> Iterator[Span]:
-    """The spans that have started the user's code of `span` in a thread or task, and ended before it."""
+def _outlived_ancestors(span: Span) -> Iterator[Span]:
+    """Yield the spans that started `span` in another thread or task, and ended before it did."""
     # A generator does no work by itself. The event loop closes an unfinished one in a task of its own.
-    if not span.is_users or span.facts["is_generator"]:
+    if not span.is_project_code or span.facts["is_generator"]:
         return
     outer = span.parent
     while outer is not None:

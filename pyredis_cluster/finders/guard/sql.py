@@ -42,9 +42,9 @@ class Statement(Enum):
     """It may end the transaction, as COMMIT does, and in some databases any change of the schema."""
 
     @classmethod
-    def of(cls, text: str) -> Statement:
+    def classify(cls, text: str) -> Statement:
         """Classify a statement."""
-        verb = verb_of(text)
+        verb = first_keyword(text)
         if _SECOND_STATEMENT.search(text):
             return cls.OTHER
         if verb in ("SELECT", "WITH"):
@@ -56,19 +56,19 @@ class Statement(Enum):
         return cls.OTHER
 
 
-def verb_of(statement: str) -> str:
-    """The first word of a statement, in upper case."""
+def first_keyword(statement: str) -> str:
+    """Return the first word of a statement, in upper case."""
     found = _FIRST_WORD.match(statement)
     return found[1].upper() if found else ""
 
 
 def is_driver(package: str) -> bool:
-    """Whether a package is a SQL driver. PEP 249 requires each to have `paramstyle`."""
+    """Return whether a package is a SQL driver. PEP 249 requires each to have `paramstyle`."""
     return "paramstyle" in getattr(sys.modules.get(package), "__dict__", ())
 
 
-def is_of_driver(kind: type) -> bool:
-    """Whether a class, or one of its bases, belongs to a SQL driver."""
+def is_driver_class(kind: type) -> bool:
+    """Return whether a class, or one of its bases, belongs to a SQL driver."""
     for base in type.mro(kind):
         package, _, _ = str(getattr(base, "__module__", "")).partition(".")
         if is_driver(package):
@@ -77,19 +77,19 @@ def is_of_driver(kind: type) -> bool:
 
 
 def is_temporary_sqlite(name: str, boundary: Boundary) -> bool:
-    """Whether the SQLite database with this name is in memory, or in a temporary file."""
+    """Return whether the SQLite database with this name is in memory, or in a temporary file."""
     return not name or ":memory:" in name or "mode=memory" in name or boundary.is_temporary(name)
 
 
 def check_driver_call(receiver: object, boundary: Boundary) -> None:
     """Report a call of one of the `DRIVER_METHODS` on a driver's connection or cursor."""
-    if is_called_by(*ORMS, "coverage") or _is_of_temporary_sqlite(receiver, boundary):
+    if is_called_by(*ORMS, "coverage") or _uses_temporary_sqlite(receiver, boundary):
         return
-    boundary.cross(_UNSEEN)
+    boundary.report_effect(_UNSEEN)
 
 
-def _is_of_temporary_sqlite(receiver: Any, boundary: Boundary) -> bool:
-    """Whether this is a connection or cursor of sqlite3 whose databases are all temporary."""
+def _uses_temporary_sqlite(receiver: Any, boundary: Boundary) -> bool:
+    """Return whether this is a connection or cursor of sqlite3 whose databases are all temporary."""
     sqlite3 = sys.modules.get("sqlite3")
     if sqlite3 is None or not isinstance(receiver, (sqlite3.Connection, sqlite3.Cursor)):
         return False

@@ -14,8 +14,8 @@ from types import BuiltinFunctionType, CodeType, FrameType, ModuleType
 from typing import Any, Final
 
 from pyredis_cluster.finders.guard import harmless
-from pyredis_cluster.finders.guard.boundary import Boundary, Phase, is_called_by, is_work_of_runner
-from pyredis_cluster.finders.guard.origins import origin_of_function, origins_of
+from pyredis_cluster.finders.guard.boundary import Boundary, Phase, is_called_by, is_called_by_runner
+from pyredis_cluster.finders.guard.origins import compiled_modules_behind, defining_module
 from pyredis_cluster.finders.guard.references import reachable_from
 from pyredis_cluster.finders.guard.sql import is_driver
 from pyredis_cluster.finders.inject.stage import Actor
@@ -33,7 +33,7 @@ _MOCK_IT: Final = "Replace it with a mock in the test, or check them with try_in
 
 
 class UnseenWatch:
-    """`packages` are those that the user has declared harmless."""
+    """Reports the use of code whose effects cannot be watched. The user has declared `packages` harmless."""
 
     def __init__(self, boundary: Boundary, packages: Collection[str]) -> None:
         self._boundary = boundary
@@ -44,7 +44,7 @@ class UnseenWatch:
         self._cleared_built_ins: dict[tuple[int, str], object] = {}
         """The module or class of each harmless built-in function, by its id and the function's name."""
 
-    def calls(self, function: Any, caller: FrameType) -> None:
+    def check_built_in_call(self, function: Any, caller: FrameType) -> None:
         """Check the call of a built-in function or method."""
         owner = function.__self__
         kind = type(owner)
@@ -59,36 +59,36 @@ class UnseenWatch:
 
     def _check_built_in(self, function: Any, caller: FrameType) -> bool:
         """Report the call of a built-in function, unless it is harmless. Returns whether it is."""
-        origin, name = origin_of_function(function), function.__name__
+        origin, name = defining_module(function), function.__name__
         if origin not in harmless.STANDARD_FUNCTIONS:
-            return self._uses(origin, caller)
+            return self._check_module(origin, caller)
         is_method = type(function.__self__) is not ModuleType
         is_helper = is_method or name.startswith(("_path_", "_get", "_is", "_find"))
         if is_helper or name in harmless.STANDARD_FUNCTIONS[origin]:
             return True
-        return self._uses(origin, caller, f"{origin}.{name}")
+        return self._check_module(origin, caller, f"{origin}.{name}")
 
-    def enters(self, frame: FrameType, code: CodeType) -> None:
-        """Check a function in Python that begins or is resumed."""
+    def check_python_call(self, frame: FrameType, code: CodeType) -> None:
+        """Check a Python function that starts or resumes, and the objects that it can reach."""
         if id(code) in self._cleared:
             return
         file = PROJECT.file_of(frame)
         if file.role in (Role.MACHINERY, Role.CLIENT):
             self._cleared[id(code)] = code
             return
-        is_known = file.is_users or self._enters_library(frame)
-        values = [*reachable_from(frame, with_items=file.is_users), asyncio._get_running_loop()]
-        are_harmless = [self._holds(value, frame) for value in values]
-        if is_known and not file.is_users and all(are_harmless):
+        is_known = file.is_project_code or self._check_library(frame)
+        values = [*reachable_from(frame, with_items=file.is_project_code), asyncio._get_running_loop()]
+        are_harmless = [self._check_value(value, frame) for value in values]
+        if is_known and not file.is_project_code and all(are_harmless):
             self._cleared[id(code)] = code
 
-    def returns(self, value: object, frame: FrameType) -> None:
+    def check_return_value(self, value: object, frame: FrameType) -> None:
         """Check a value that a function returns to the project's code."""
         caller = frame.f_back
-        if caller is not None and PROJECT.file_of(caller).is_users:
-            self._holds(value, caller)
+        if caller is not None and PROJECT.file_of(caller).is_project_code:
+            self._check_value(value, caller)
 
-    def audits(self, event: str, arguments: tuple[Any, ...]) -> None:
+    def check_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         """Check an audit event that no other watch handles."""
         package, _, _ = event.partition(".")
         if event in harmless.AUDIT_EVENTS or package in harmless.AUDIT_EVENTS or package in self._declared:
@@ -99,10 +99,10 @@ class UnseenWatch:
                 package, caller, f"their tests cause the audit event {event}, which may have effects"
             )
         elif arguments[1] is not None and not _is_standard(arguments[0]):  # An extension is being loaded.
-            self._uses(arguments[0], caller)
+            self._check_module(arguments[0], caller)
 
-    def _enters_library(self, frame: FrameType) -> bool:
-        """Note a library in a rehearsal, and report another one in an extra call. Returns if it is known."""
+    def _check_library(self, frame: FrameType) -> bool:
+        """Return whether a library is known. Record it in a rehearsal, and report a new one later."""
         package = package_of(frame)
         libraries = self._boundary.rehearsed.libraries
         if self._boundary.is_rehearsal:
@@ -111,27 +111,27 @@ class UnseenWatch:
             return True
         is_in_extra_call = self._boundary.phase is Phase.EXTRA_CALLS and isinstance(GATE.get(), Actor)
         if is_in_extra_call and not _is_called_by_python(frame) and not _is_needed_by_orm(package):
-            self._boundary.cross(
+            self._boundary.report_effect(
                 Obstacle(
                     f"an extra call would enter {package}, which their tests do not use",
-                    f"Let the test reach that branch, or mock {package}. {_declare_it(package)}",
+                    f"Let the test reach that branch, or mock {package}. {_harmless_package_hint(package)}",
                 )
             )
         return False
 
-    def _holds(self, value: object, frame: FrameType) -> bool:
+    def _check_value(self, value: object, frame: FrameType) -> bool:
         """Check a value that a frame may use. Returns whether it is harmless wherever it is used."""
         is_harmless = True
-        for origin in origins_of(value):
-            # `calls` sees the use of these, and knows more about them.
+        for origin in compiled_modules_behind(value):
+            # `check_built_in_call` sees the use of these, and knows more about them.
             if origin in harmless.STANDARD_FUNCTIONS or (
                 type(value) is BuiltinFunctionType and _is_standard(origin)
             ):
                 continue
-            is_harmless &= self._uses(origin, frame)
+            is_harmless &= self._check_module(origin, frame)
         return is_harmless
 
-    def _uses(self, origin: str, frame: FrameType, name: str = "") -> bool:
+    def _check_module(self, origin: str, frame: FrameType, name: str = "") -> bool:
         """Report the use of a compiled module, unless it is harmless. Returns whether it is."""
         package, _, _ = origin.partition(".")
         if package in self._harmless or origin == "os":  # `os` only has the classes of results.
@@ -144,10 +144,10 @@ class UnseenWatch:
         return False
 
     def _report(self, package: str, frame: FrameType, reason: str) -> None:
-        if is_work_of_runner(frame):
+        if is_called_by_runner(frame):
             return
-        advice = _MOCK_IT if _is_standard(package) else f"{_MOCK_IT} {_declare_it(package)}"
-        self._boundary.cross(Obstacle(reason, advice))
+        advice = _MOCK_IT if _is_standard(package) else f"{_MOCK_IT} {_harmless_package_hint(package)}"
+        self._boundary.report_effect(Obstacle(reason, advice))
 
 
 def _is_called_by_python(frame: FrameType) -> bool:
@@ -155,7 +155,7 @@ def _is_called_by_python(frame: FrameType) -> bool:
 
 
 def _is_needed_by_orm(package: str) -> bool:
-    """Whether an ORM uses a package for its connections: the thread of an extra call may need a new one."""
+    """Return whether an ORM is using this package to connect, as it may in an extra call's thread."""
     return (is_driver(package) or package == "asgiref") and is_called_by(*_ORMS)
 
 
@@ -163,5 +163,5 @@ def _is_standard(module: str) -> bool:
     return module.partition(".")[0] in sys.stdlib_module_names
 
 
-def _declare_it(package: str) -> str:
+def _harmless_package_hint(package: str) -> str:
     return f"If it only computes, pass --redis-harmless-packages={package}."

@@ -1,4 +1,4 @@
-"""The course of one fault, from the request at which it begins to the end of the test."""
+"""The state and shared steps of one fault, from its request to the end of the test."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.finders.callers import is_application
 from pyredis_cluster.finders.faults import Trait, When
-from pyredis_cluster.finders.inject.connections import cork, replies_withheld
-from pyredis_cluster.finders.inject.waiters import waiters_among
+from pyredis_cluster.finders.inject.connections import cork, withhold_replies
+from pyredis_cluster.finders.inject.waiters import find_waiters
 from pyredis_cluster.finders.points import NotReachedError, Obstacle, Point
 from pyredis_cluster.server import real_time
 from pyredis_cluster.server.errors import MissingError
@@ -36,7 +36,7 @@ class FaultSettings(NamedTuple):
 
 
 class ActiveFault:
-    """One fault at the request `arrival`, which `traffic` holds together with all others.
+    """A fault in progress. It begins at the request `arrival`, while `traffic` holds all requests.
 
     It offers the steps that the declarations in `kinds.py` share, and decides how long the fault lasts.
     """
@@ -60,7 +60,7 @@ class ActiveFault:
         """When the fault has happened. A request that had to wait in one run may get its reply in another."""
         self.has_happened = False
         """Whether the fault has come about, and only lasts or is being undone."""
-        self.lasts_for_good = False
+        self.is_permanent = False
         """Whether the fault has come about, and goes on until `end`."""
         self.is_over = False
         """Whether `end` was called."""
@@ -84,7 +84,7 @@ class ActiveFault:
         self.shard.deployment.on_end.append(self.end)
         try:
             if point.when is not When.BEFORE:
-                await self._reply_first()
+                await self._reply_before_fault()
             elif point.fault.has(Trait.OF_NODES):
                 await self.shard.catch_up()
             await cause(self)
@@ -92,23 +92,23 @@ class ActiveFault:
             self.shard.deployment.on_end.remove(self.end)
 
     def wake_at(self, is_awaited: Callable[[Session, Arrival | None], bool]) -> None:
-        """Let `last` return at the first request for which `is_awaited` is true."""
+        """Make `keep_active` return at the first request for which `is_awaited` is true."""
         self._is_awaited = is_awaited
 
-    def hear(self, session: Session, arrival: Arrival | None) -> None:
+    def note_request(self, session: Session, arrival: Arrival | None) -> None:
         """Wake the fault if it awaits this request. `arrival` is None for a request that is not recorded."""
         if self._is_awaited(session, arrival):
             self.has_awaited_request = True
             self._woken.set()
 
-    def hurry(self) -> None:
-        """Let a fault that would pass by itself, such as an outage, pass now."""
+    def end_if_temporary(self) -> None:
+        """End a temporary fault, such as an outage, now. A permanent fault continues."""
         self._is_hurried = True
-        if not self.lasts_for_good:
+        if not self.is_permanent:
             self._woken.set()
 
     def fast_forward(self, seconds: float) -> float:
-        """Count a pause that the calling thread or task skips. Returns the part that falls into this phase.
+        """Deduct a client's skipped backoff from the fault's remaining time. Return the seconds deducted.
 
         The phase ends when the real time and the skipped pauses of one client add up to its duration.
         """
@@ -130,28 +130,28 @@ class ActiveFault:
         self.is_over = True
         self._woken.set()
 
-    async def last(self, limit_s: float = math.inf, *, holds_client: bool = False) -> None:
-        """Let traffic go on, and wait for `limit_s` real seconds, the awaited request, or `end`.
+    async def keep_active(self, limit_s: float = math.inf, *, holds_client: bool = False) -> None:
+        """Resume traffic, and keep the fault for `limit_s` real seconds, or until it is woken.
 
         With `holds_client`, the requests of the faulted connection stay held.
         """
         self.has_happened = True
-        self.lasts_for_good = limit_s == math.inf
+        self.is_permanent = limit_s == math.inf
         if self._is_hurried and not self.is_over:
-            # An earlier `hurry` skips each passing phase, but must not end a permanent one.
-            if self.lasts_for_good:
+            # An earlier `end_if_temporary` skips each passing phase, but must not end a permanent one.
+            if self.is_permanent:
                 self._woken.clear()
             else:
                 self._woken.set()
         self.traffic.suspended = self.session if holds_client else None
         self.traffic.resume()
-        await self._until_woken(limit_s)
+        await self._wait_until_woken(limit_s)
         if not self.is_over:
             self._woken.clear()  # Another phase may follow.
         elif not self.events:
             self.events = list(self.shard.deployment.node_host.timeline.events)
 
-    async def _until_woken(self, limit_s: float) -> None:
+    async def _wait_until_woken(self, limit_s: float) -> None:
         """Wait until the fault is woken, or for `limit_s` real seconds, which `fast_forward` can shorten."""
         if limit_s == math.inf:
             await self._woken.wait()
@@ -165,10 +165,10 @@ class ActiveFault:
             self._due_s = None
             timer.cancel()
 
-    async def _reply_first(self) -> None:
+    async def _reply_before_fault(self) -> None:
         """Execute the request, and send any reply so that it arrives together with the fault."""
         await self.shard.catch_up()
-        with replies_withheld(self.session):
+        with withhold_replies(self.session):
             self.traffic.release(self.session)
             when = self.arrival.ending
             if when is None:
@@ -176,11 +176,11 @@ class ActiveFault:
             self.when = when
             # A slow script has to end, and an acknowledged write must not be lost.
             if when is When.AFTER:
-                await self._until_replied()
+                await self._wait_for_reply()
             await self.shard.catch_up()
             cork(self.session)
 
-    async def _until_replied(self) -> None:
+    async def _wait_for_reply(self) -> None:
         """Wait until the request is no longer blocked. Raises MissingError if the test ends first."""
         await until(lambda: self.session.blocked is None or self.is_over, math.inf, "")
         if self.session.blocked is not None:
@@ -193,7 +193,7 @@ class ActiveFault:
             # The command may wait for another client.
             self.traffic.suspended = self.session
             self.traffic.resume()
-            await self._until_replied()
+            await self._wait_for_reply()
             self.traffic.stop()
 
     def close_connection(self) -> None:
@@ -201,13 +201,13 @@ class ActiveFault:
         if not self.session.is_closing:
             self.session.close(after_flush=False)
 
-    def note_listeners_of(self, nodes: Iterable[LocalNode]) -> None:
+    def track_listeners(self, nodes: Iterable[LocalNode]) -> None:
         """Note the application's subscribed or blocked clients on nodes that are about to be killed."""
         for node in nodes:
             sessions = filter(is_application, node.server.state.sessions.values())
-            self.listeners.add(waiters_among(sessions))
+            self.listeners.add(find_waiters(sessions))
 
     async def kill_primary(self) -> None:
         """Kill the node that has received the request, and wait for the failover if it has replicas."""
-        self.note_listeners_of([self.shard.node])
+        self.track_listeners([self.shard.node])
         await self.shard.replace_primary(self.shard.node.kill)

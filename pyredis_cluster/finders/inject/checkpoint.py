@@ -44,7 +44,7 @@ class Checkpoint:
             state.update_time()
             self._time_ms = state.keyspace.now_ms
             self._functions = list(state.function_libraries)
-            self._of_modules = state.modules.restoring_requests()
+            self._module_requests = state.modules.restoring_requests()
 
     def _primaries(self) -> list[LocalNode]:
         running = self.deployment.running
@@ -62,8 +62,8 @@ class Checkpoint:
         for server in servers:
             server.state.update_time()
             self._restore_definitions(server)
-        originals = self._originals(self.changed())
-        if all(_has_owner_among(servers, key) for _, key in originals):
+        originals = self._original_copies(self.changed())
+        if all(_has_owner(servers, key) for _, key in originals):
             self._views = []  # They are needed only for keys whose primary is down.
         self.write(originals, is_original=True)
         if not self._views:
@@ -78,7 +78,7 @@ class Checkpoint:
                 view.shelve(shelf)
 
     def changed(self) -> set[Location]:
-        """The keys that may differ from the checkpoint."""
+        """Return the keys that may differ from the checkpoint."""
         locations = set(self._timed).union(*(view.changed() for view in self._views))
         present = {node.server.state.keyspace for node in self._primaries()}
         watched = {view.keyspace for view in self._views}
@@ -89,16 +89,16 @@ class Checkpoint:
 
     def differences(self) -> Copies:
         """Copy the keys whose values differ from the checkpoint. A deleted key has None."""
-        originals = self._originals(self.changed())
-        present = Checkpoint(self.deployment)._originals(set(originals))
+        originals = self._original_copies(self.changed())
+        present = Checkpoint(self.deployment)._original_copies(set(originals))
         differences: Copies = {}
         for location, copy in present.items():
             if _content_of(copy) != _content_of(originals[location]):
                 differences[location] = copy
         return differences
 
-    def _originals(self, locations: set[Location]) -> Copies:
-        """These keys as they were at the checkpoint, sorted. A key that was missing or expired has None."""
+    def _original_copies(self, locations: set[Location]) -> Copies:
+        """Return these keys as they were at the checkpoint, sorted. A missing key maps to None."""
         ordered = sorted(locations)
         originals: Copies = dict.fromkeys(ordered)
         for view in self._views:
@@ -129,8 +129,8 @@ class Checkpoint:
 
     def _restore_definitions(self, server: Server) -> None:
         """Restore the function libraries, and the modules' definitions such as search indexes, if changed."""
-        if server.state.modules.restoring_requests() != self._of_modules:
-            apply_unchecked(server, [[b"FLUSHALL", b"SYNC"], *self._of_modules])
+        if server.state.modules.restoring_requests() != self._module_requests:
+            apply_unchecked(server, [[b"FLUSHALL", b"SYNC"], *self._module_requests])
         if list(server.state.function_libraries) != self._functions:
             loads = [[b"FUNCTION", b"LOAD", code] for code in self._functions]
             apply_unchecked(server, [[b"FUNCTION", b"FLUSH"], *loads])
@@ -145,7 +145,7 @@ class Checkpoint:
 def _restoring_request(
     server: Server, location: Location, copy: Copy | None, delay_ms: int
 ) -> list[bytes] | None:
-    """The request that makes a key equal to its copy, or deletes a stray key; None if none is needed."""
+    """Return the request that restores or deletes a key, or None if the key is unchanged."""
     db_number, key = location
     db = server.state.keyspace.databases[db_number]
     if copy is None or not _owns(server, key):
@@ -159,12 +159,12 @@ def _content_of(copy: Copy | None) -> object:
     return None if copy is None else copy.content
 
 
-def _has_owner_among(servers: list[Server], key: bytes) -> bool:
+def _has_owner(servers: list[Server], key: bytes) -> bool:
     return any(_owns(server, key) for server in servers)
 
 
 def _owns(server: Server, key: bytes) -> bool:
-    """Whether a primary serves the slot of a key. Outside a cluster, it serves all keys."""
+    """Return whether a primary serves the slot of a key. Outside a cluster, it serves all keys."""
     if server.cluster is None:
         return True
     state = server.cluster.core.state

@@ -23,8 +23,8 @@ _BACKLOG: Final = 128
 
 
 @contextlib.contextmanager
-def replies_withheld(session: Session) -> Iterator[None]:
-    """A context in which the server sends a client nothing. The output is sent at its end."""
+def withhold_replies(session: Session) -> Iterator[None]:
+    """Buffer the server's output to a client, and send it when the block exits."""
     faults = session.server.faults
     assert faults is not None
     trouble = WireTrouble(blocks_out=True, client_id=session.id)
@@ -51,8 +51,8 @@ def cork(session: Session) -> None:
 
 
 @contextlib.contextmanager
-def vanished(node: LocalNode) -> Iterator[None]:
-    """Kill a node. Until the context ends, its port and its clients' connections stay, but are silent."""
+def kill_silently(node: LocalNode) -> Iterator[None]:
+    """Kill a node, but keep its port and connections open and silent until the block exits."""
     server = node.server
     NodeFaults(server).black_hole()
     sessions = filter(is_application, server.state.sessions.values())

@@ -23,17 +23,17 @@ class Declaration(ABC):
 
     @staticmethod
     def applies_to(arrival: Arrival, shard: Shard) -> bool:
-        """Whether a request and the topology allow the fault. Called before each request, so keep it fast."""
+        """Return whether this request and topology allow the fault. This runs for every request."""
         return True
 
     @staticmethod
     def applies_in_run(sent: Sent, history: History) -> bool:
-        """Whether the fault is worth trying at an allowed request, given the record of the normal run."""
+        """Return whether the fault is worth trying at this request, given the whole normal run."""
         return True
 
     @staticmethod
     def prepared_at(sent: Sent, history: History) -> Moment | None:
-        """For a fault with the trait `PREPARED`, the earlier request that becomes `Point.since`."""
+        """Return the earlier request at which a `PREPARED` fault begins (`Point.since`), or None."""
         return None
 
     def __init__(self, point: Point, driver: FaultDriver) -> None:
@@ -41,7 +41,7 @@ class Declaration(ABC):
         self.driver = driver
 
     def is_prepared_for(self, request: PendingRequest) -> bool:
-        """Whether the request at the point can get the fault in this run. If not, it runs as usual."""
+        """Return whether the request at the point can get the fault in this run. If not, it runs as usual."""
         return True
 
     @abstractmethod
@@ -49,7 +49,7 @@ class Declaration(ABC):
         """Cause the fault at the request that the point names. Must execute or hold that request."""
 
     def intercept_other(self, request: PendingRequest) -> bool:
-        """Take any step of the fault that is due at another request. Returns whether that request is held."""
+        """Handle a request other than the one at the point. Return whether it is held."""
         return False
 
     async def clean_up(self) -> None:  # noqa: B027 - most faults leave nothing behind
@@ -65,7 +65,7 @@ class TaskDeclaration(Declaration):
 
     @abstractmethod
     async def cause(self, active: ActiveFault) -> None:
-        """Cause the fault. Requests go on when this returns, or when it awaits `active.last`.
+        """Cause the fault. Held requests resume when this returns, or when it awaits `active.keep_active`.
 
         Raises NotReachedError, and the errors of `Shard`.
         """

@@ -39,7 +39,7 @@ class PendingRequest(NamedTuple):
 
 
 class FaultDriver:
-    """The progress of one run's fault. Use it in the servers' loop, unless a method allows any thread."""
+    """Runs the fault of one run. Use it in the servers' loop, unless a method allows any thread."""
 
     def __init__(
         self, traffic: Traffic, listeners: Listeners, own_errors: OwnErrors, settings: FaultSettings
@@ -84,7 +84,7 @@ class FaultDriver:
         self._task = self.loop.create_task(self._work_then_resume(work))
 
     def take_held(self, argv: Request) -> PendingRequest | None:
-        """Return and forget the request of `hold_during`, if `argv` is that request, dispatched again."""
+        """Return and forget the held request if `argv` is that request. Otherwise return None."""
         held = self._held
         if held is None or argv is not held.arrival.argv:
             return None
@@ -100,25 +100,25 @@ class FaultDriver:
         except OBSTACLES as error:
             # A fault that has happened counts, even if it cannot be undone.
             if self.active is None or not self.active.has_happened:
-                obstacle = _obstacle_of(error)
+                obstacle = _obstacle_from_error(error)
                 self.note(hit=None, obstacle=obstacle, is_void=obstacle.is_our_failure)
         except Exception:
-            with self._own_errors.noting():
+            with self._own_errors.record():
                 raise
         finally:
             self._traffic.suspended = None
             self._traffic.resume()
 
-    def cut_short(self, *, only_passing: bool) -> None:
-        """End a lasting fault now; with `only_passing`, not a permanent one. Any thread may call this."""
+    def end_early(self, *, only_temporary: bool) -> None:
+        """End the fault now. With `only_temporary`, keep a permanent one. Any thread may call this."""
         if self.active is None or self.loop is None or self.loop.is_closed():
             return
-        if only_passing:
-            self.loop.call_soon_threadsafe(self.active.hurry)
+        if only_temporary:
+            self.loop.call_soon_threadsafe(self.active.end_if_temporary)
         else:
             self.loop.call_soon_threadsafe(self.active.end)
 
-    def pauses_for(self, seconds: float) -> Iterator[float]:
+    def backoff_pauses(self, seconds: float) -> Iterator[float]:
         """Yield the real pauses that replace a client's backoff of `seconds`. Any thread may call this.
 
         Before the fault, the client pauses as usual. Afterwards, its backoff is deducted from the duration of
@@ -131,32 +131,32 @@ class FaultDriver:
             yield seconds
         if active is None or task is None:
             return
-        while seconds > 0 and not task.done() and not active.lasts_for_good:
+        while seconds > 0 and not task.done() and not active.is_permanent:
             seconds -= active.fast_forward(seconds) + _PAUSE_S
             yield _PAUSE_S
 
-    async def until_passed(self) -> None:
+    async def wait_until_over(self) -> None:
         """Wait until the fault is over, or has become permanent."""
         active = self.active
         task = self._task
         if active is not None and task is not None:
-            await until(lambda: task.done() or active.lasts_for_good, math.inf, "")
+            await until(lambda: task.done() or active.is_permanent, math.inf, "")
 
     async def end(self) -> None:
         """End the fault, and wait until its task has undone it."""
-        self.cut_short(only_passing=False)
+        self.end_early(only_temporary=False)
         if self._task is not None:
             await self._task
 
     def record(self) -> Injection:
-        """The outcome of the fault, with its timeline and the states of the listeners."""
+        """Return the outcome of the fault, with its timeline and the states of the listeners."""
         injection = self.injection._replace(events=self._events(), listeners=self._listeners.record())
         if self.active is None:
             return injection
         return injection._replace(when=self.active.when, was_only_slow=self.active.was_only_slow)
 
     def _events(self) -> tuple[Event, ...]:
-        """The events of the faulted deployment, without those that only undo the fault after the test."""
+        """Return the events of the faulted deployment, without those from undoing the fault."""
         if self.active is not None and self.active.events:
             return tuple(self.active.events)
         if self.shard is not None:
@@ -164,7 +164,7 @@ class FaultDriver:
         return ()
 
 
-def _obstacle_of(error: Exception) -> Obstacle:
+def _obstacle_from_error(error: Exception) -> Obstacle:
     if isinstance(error, MissingError):
         return Obstacle(f"the servers could not take the fault ({error})")
     reason = f"pyredis-cluster failed to cause the fault ({type(error).__name__}: {error})"

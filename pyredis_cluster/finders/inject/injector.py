@@ -18,7 +18,7 @@ from pyredis_cluster.finders.inject.fault_driver import OBSTACLES, FaultDriver, 
 from pyredis_cluster.finders.inject.kinds import DECLARATIONS, possible_faults
 from pyredis_cluster.finders.inject.listeners import Listeners
 from pyredis_cluster.finders.inject.own_errors import OwnErrors
-from pyredis_cluster.finders.inject.shard import shard_of
+from pyredis_cluster.finders.inject.shard import find_shard
 from pyredis_cluster.finders.inject.traffic import Traffic
 from pyredis_cluster.finders.inject.waiters import Waiter
 from pyredis_cluster.finders.points import Point
@@ -50,7 +50,7 @@ class Injector:
         stopped: Callable[[asyncio.Event], object] = lambda resumed: None,
         *,
         outage_s: float = OUTAGE_S,
-        finds_lines: bool = False,
+        finds_callers: bool = False,
         locate: Locate | None = None,
         is_detailed: bool = False,
         is_follow_up: bool = False,
@@ -58,14 +58,17 @@ class Injector:
         """`deployments` returns the deployments that the test uses at the moment.
 
         Some faults, such as a failover, take time, and the servers are of no use meanwhile. `stopped` is
-        called when that begins, with an event that is set when it ends. With `finds_lines`, each request gets
-        its caller, from `locate` if that is in another process. See `Recorder` and `RunSpec` for the rest.
+        called when that begins, with an event that is set when it ends. With `finds_callers`, each request
+        gets its caller, from `locate` if that is in another process. See `Recorder` and `RunSpec` for the
+        rest.
         """
         self.point = point
         self.timeout: Failure | None = None
         """Set when the time limit ends the run."""
         self._deployments = deployments
-        self._recording = Recording(CallerFinder(locate, finds_lines=finds_lines), is_detailed=is_detailed)
+        self._recording = Recording(
+            CallerFinder(locate, finds_callers=finds_callers), is_detailed=is_detailed
+        )
         self._listeners = Listeners(is_search=is_detailed, is_follow_up=is_follow_up)
         self._traffic = Traffic(stopped)
         self._own_errors = OwnErrors(point)
@@ -103,9 +106,9 @@ class Injector:
         """The exception with which our own code has failed during the fault."""
         return self._own_errors.first
 
-    def noting_own_errors(self) -> contextlib.AbstractContextManager[None]:
-        """A context whose exception becomes `own_error`, so that it is not blamed on the test."""
-        return self._own_errors.noting()
+    def record_own_errors(self) -> contextlib.AbstractContextManager[None]:
+        """Return a context manager that records an exception as our bug, and not the test's."""
+        return self._own_errors.record()
 
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
         """Note the keys of a script's command. No fault can come between those commands."""
@@ -114,7 +117,7 @@ class Injector:
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
         """Record a request of the application, and execute it, with the fault if the point names it."""
-        with self._own_errors.noting():
+        with self._own_errors.record():
             held = self._driver.take_held(argv)
             if held is not None:  # It was recorded when it first arrived.
                 held.execute()
@@ -125,7 +128,7 @@ class Injector:
 
     def _intercept_application(self, session: Session, argv: Request, proceed: Proceed) -> None:
         """Hold a request if it must wait for the fault or for a listener. Otherwise, run it."""
-        if self._traffic.holds(session, argv):
+        if self._traffic.hold_if_stopped(session, argv):
             return
         arrival = Arrival.of(session, argv, proceed)
         if arrival is not None:
@@ -135,7 +138,7 @@ class Injector:
                 return
         self._recording.passwords.read_request(argv)
         if self._driver.active is not None:
-            self._driver.active.hear(session, arrival)
+            self._driver.active.note_request(session, arrival)
         if arrival is None:  # A handshake or a topology query is not recorded.
             proceed(session, argv)
         elif self._recording.has_ended:
@@ -147,7 +150,7 @@ class Injector:
 
     def _record_and_run(self, arrival: Arrival) -> None:
         """Record a request, and execute it after any step of the fault that is due at it."""
-        shard = shard_of(arrival.session, self._deployments())
+        shard = find_shard(arrival.session, self._deployments())
         sent = self._recording.recorder.add(arrival, possible_faults(arrival, shard))
         is_hit = self.point is not None and sent.is_at(self.point)
         self._recording.note_context(arrival, sent, is_hit=is_hit)
@@ -185,12 +188,12 @@ class Injector:
         if self._recording.recorder.is_detailed and arrival.channels and is_lost:
             self._listeners.add([Waiter(arrival.argv, set(arrival.channels))])
 
-    def cut_short(self, *, only_passing: bool = False) -> None:
-        """End a lasting fault now; with `only_passing`, not a permanent one. Any thread may call this."""
-        self._driver.cut_short(only_passing=only_passing)
+    def end_early(self, *, only_temporary: bool = False) -> None:
+        """End the fault now. With `only_temporary`, keep a permanent one. Any thread may call this."""
+        self._driver.end_early(only_temporary=only_temporary)
 
-    def own_time_s(self) -> float:
-        """For how long the test had to wait while the fault was brought about. Any thread may call this."""
+    def injection_time_s(self) -> float:
+        """Return how long the test has waited for the fault to be injected. Any thread may call this."""
         return self._traffic.stopped_s()
 
     def time_out(self, text: str) -> None:
@@ -199,18 +202,18 @@ class Injector:
         if self.tracer is not None:
             self.tracer.notes_errors = False  # The end of the fault may close a silent connection.
         # The test may swallow its exception, and go on to wait for a thread that hangs in the fault.
-        self.cut_short()
+        self.end_early()
 
-    def pauses_for(self, seconds: float) -> Iterator[float]:
+    def backoff_pauses(self, seconds: float) -> Iterator[float]:
         """Yield the real pauses that replace a client's backoff. Any thread may call this."""
-        return self._driver.pauses_for(seconds)
+        return self._driver.backoff_pauses(seconds)
 
-    async def subside(self) -> None:
-        """Wait until a passing fault is over. A permanent one, such as `dead`, stays.
+    async def wait_until_recovered(self) -> None:
+        """Wait until a temporary fault is over. A permanent one, such as `dead`, stays.
 
-        Await this in the servers' loop, after `cut_short(only_passing=True)`.
+        Await this in the servers' loop, after `end_early(only_temporary=True)`.
         """
-        await self._driver.until_passed()
+        await self._driver.wait_until_over()
         await self._listeners.settle()
         await self._clean_up()
 
@@ -220,15 +223,18 @@ class Injector:
         await self._clean_up()
 
     async def _clean_up(self) -> None:
-        """Resume replication, and let the fault undo its remains, such as an open migration."""
+        """Resume replication, and undo what the fault has left, such as an open migration."""
         if self._fault is None or self._driver.shard is None:
             return
         self._driver.shard.release_replication()
-        with self._own_errors.noting(), contextlib.suppress(*OBSTACLES):
+        with self._own_errors.record(), contextlib.suppress(*OBSTACLES):
             await self._fault.clean_up()
 
     def record(self) -> Run:
-        """The record of the run. Call this after the test has ended: later requests are not recorded."""
+        """Return the record of the run.
+
+        Call this after the test has ended: later requests are not recorded.
+        """
         if self._final is not None:
             return self._final
         run = self._recording.finish()
@@ -239,11 +245,11 @@ class Injector:
         return replace(run, injection=injection, failure=self.timeout)
 
     def close(self) -> None:
-        """Keep the record as it is now, whatever happens to the servers afterwards."""
+        """Freeze the record, so that later changes to the servers do not affect it."""
         self._final = self.record()
 
     def second_call(self, failure: Failure | None) -> SecondCall:
-        """The record of a call of the test that was made after `record`, and has ended with `failure`."""
+        """Return the record of the test's second call, which ended with `failure`."""
         first_run = self._recording.finish()
         return SecondCall(
             failure,

@@ -1,4 +1,4 @@
-"""Makes a call repeatable, from the frame with which it begins."""
+"""Captures a call's function and arguments from its first frame, so that the call can be repeated."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from pyredis_cluster.finders import frameworks
 from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT
-from pyredis_cluster.finders.values import Composite, Value, attributes_of, value_of
+from pyredis_cluster.finders.values import Composite, Value, freeze_value, instance_dict
 
 _CONTAINERS: Final = (dict, list, set)
 _STATELESS_BASES: Final = frozenset({"builtins", "abc", "collections", "contextlib", "types", "typing"})
@@ -27,8 +27,8 @@ _DECORATOR_FUNCTIONS: Final = frozenset(
 """The wrappers that contextlib puts around a decorated function. Their names depend on Python's version."""
 
 
-def invocation_of(frame: FrameType) -> partial[Any]:
-    """The function of a frame that has not run yet, with its arguments."""
+def capture_invocation(frame: FrameType) -> partial[Any]:
+    """Rebuild the function and arguments of a frame that has not started yet."""
     code = frame.f_code
     parameters = inspect.getargvalues(frame)
     values = parameters.locals
@@ -44,13 +44,13 @@ def invocation_of(frame: FrameType) -> partial[Any]:
     return partial(function, *positional, **keywords)
 
 
-def arguments_of(invocation: partial[Any]) -> list[object]:
-    """The positional and keyword arguments."""
+def all_arguments(invocation: partial[Any]) -> list[object]:
+    """Return the positional and keyword arguments."""
     return [*invocation.args, *invocation.keywords.values()]
 
 
 def is_decorator(frame: FrameType) -> bool:
-    """Whether a frame is that of a context manager which decorates a function, like `@transaction.atomic`.
+    """Return whether a frame runs a context manager as a decorator, like `@transaction.atomic`.
 
     Other decorators are code of the application, so that a call begins with them anyway.
     """
@@ -58,7 +58,7 @@ def is_decorator(frame: FrameType) -> bool:
 
 
 def decorated_code(frame: FrameType) -> CodeType | None:
-    """The code that a frame for which `is_decorator` holds will run, within any further such decorators."""
+    """Return the code of the function that a contextlib decorator's frame is about to call."""
     function = inspect.unwrap(frame.f_locals["func"], stop=lambda inner: not _is_decorator_function(inner))
     return getattr(function, "__code__", None)
 
@@ -67,36 +67,38 @@ def _is_decorator_function(function: object) -> bool:
     return isinstance(function, FunctionType) and function.__code__.co_qualname in _DECORATOR_FUNCTIONS
 
 
-def with_own_clients(invocation: partial[Any], *, blocks_loop: bool) -> partial[Any]:
-    """The same call with a copy of each test client, so that it shares no cookies with other calls."""
-    arguments = [frameworks.own_copy(argument, blocks_loop=blocks_loop) for argument in invocation.args]
+def copy_test_clients(invocation: partial[Any], *, blocks_loop: bool) -> partial[Any]:
+    """Return the call with a copy of each test client, so that it shares no cookies."""
+    arguments = [
+        frameworks.copy_if_test_client(argument, blocks_loop=blocks_loop) for argument in invocation.args
+    ]
     return partial(invocation.func, *arguments, **invocation.keywords)
 
 
 def shared_state(one: partial[Any], other: partial[Any]) -> dict[str, Value]:
-    """If both calls are methods of one object of the application, its attributes that have simple values."""
+    """Return the simple attributes of the object that both calls are methods of, if there is one."""
     if not one.args or not other.args:
         return {}
     instance = one.args[0]
-    if instance is not other.args[0] or is_of_client(instance):
+    if instance is not other.args[0] or is_client_object(instance):
         return {}
     state: dict[str, Value] = {}
-    for name, attribute in attributes_of(instance).copy().items():
-        value = value_of(attribute, depth=0)
+    for name, attribute in instance_dict(instance).copy().items():
+        value = freeze_value(attribute, depth=0)
         if not isinstance(value, Composite):
             state[name] = value
     return state
 
 
-def rewinder_of(invocations: Iterable[partial[Any]], packages: Collection[str]) -> Callable[[], None]:
-    """A function that gives the arguments, and their plain containers, their present content again.
+def snapshot_arguments(invocations: Iterable[partial[Any]], packages: Collection[str]) -> Callable[[], None]:
+    """Save the content of the calls' arguments, and return a function that restores it.
 
     Only the application's own objects are rewound: those of the project, and of the `packages` under test.
     The state of another library's object may stand for something that cannot be rewound, like a transaction.
     """
-    arguments = [argument for invocation in invocations for argument in arguments_of(invocation)]
-    own_objects = [argument for argument in arguments if _is_of_application(argument, packages)]
-    attribute_dicts = [attributes_of(instance) for instance in own_objects]
+    arguments = [argument for invocation in invocations for argument in all_arguments(invocation)]
+    own_objects = [argument for argument in arguments if _is_application_object(argument, packages)]
+    attribute_dicts = [instance_dict(instance) for instance in own_objects]
     values: list[Any] = [*arguments, *attribute_dicts]
     for attributes in attribute_dicts:
         values.extend(attributes.values())
@@ -113,8 +115,8 @@ def rewinder_of(invocations: Iterable[partial[Any]], packages: Collection[str]) 
     return rewind
 
 
-def thread_settings() -> Callable[[], None]:
-    """A function that gives another thread the settings and mocks in the project's `threading.local` objects.
+def capture_thread_settings() -> Callable[[], None]:
+    """Save the project's thread-local settings and mocks. Return a function that applies them.
 
     Other values, such as connections, belong to their thread.
     """
@@ -133,31 +135,31 @@ def thread_settings() -> Callable[[], None]:
 
 def _thread_locals() -> Iterator[threading.local]:
     """Yield the `threading.local` objects among the globals of the project's modules."""
-    for module in filter(is_users_module, list(sys.modules.values())):
+    for module in filter(is_project_module, list(sys.modules.values())):
         yield from [value for value in vars(module).values() if issubclass(type(value), threading.local)]
 
 
-def is_users_module(module: object) -> bool:
-    """Whether this is a module of the project, and not an installed one."""
+def is_project_module(module: object) -> bool:
+    """Return whether this is a module of the project, and not an installed one."""
     if type(module) is not ModuleType:
         return False
     path = vars(module).get("__file__")
-    return isinstance(path, str) and PROJECT.is_users_file(path)
+    return isinstance(path, str) and PROJECT.is_project_file(path)
 
 
-def _is_of_application(value: object, packages: Collection[str]) -> bool:
-    """Whether all classes of an object that keep state come from the project or the `packages` under test."""
+def _is_application_object(value: object, packages: Collection[str]) -> bool:
+    """Return whether all stateful classes of an object come from the project or `packages`."""
     for base in type(value).__mro__:
         package = _package_of(base)
         if package in _STATELESS_BASES or package in packages:
             continue
-        if not is_users_module(sys.modules.get(base.__module__)):
+        if not is_project_module(sys.modules.get(base.__module__)):
             return False
-    return not is_of_client(value)
+    return not is_client_object(value)
 
 
-def is_of_client(value: object) -> bool:
-    """Whether an object belongs to a Redis client library."""
+def is_client_object(value: object) -> bool:
+    """Return whether an object belongs to a Redis client library."""
     return any(_package_of(base) in CLIENT_LIBRARIES for base in type(value).__mro__)
 
 

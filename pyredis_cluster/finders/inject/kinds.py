@@ -16,11 +16,11 @@ from pyredis_cluster.deployment.data.snapshot import apply_unchecked
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.finders.command_sets import EVALSHAS
 from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.inject.connections import replies_withheld, vanished
+from pyredis_cluster.finders.inject.connections import kill_silently, withhold_replies
 from pyredis_cluster.finders.inject.declaration import Declaration, TaskDeclaration
-from pyredis_cluster.finders.inject.reordering import can_reorder, reordering
+from pyredis_cluster.finders.inject.reordering import can_reorder, reorder_replies
 from pyredis_cluster.finders.inject.restart import Restart
-from pyredis_cluster.finders.inject.waiters import waiters_among
+from pyredis_cluster.finders.inject.waiters import find_waiters
 from pyredis_cluster.finders.points import WAITS_FOR_REPLICA, Moment, NotReachedError, Obstacle
 
 if TYPE_CHECKING:
@@ -44,8 +44,11 @@ DECLARATIONS: Final[dict[Fault, type[Declaration]]] = {}
 _Class = TypeVar("_Class", bound=type[Declaration])
 
 
-def declares(fault: Fault) -> Callable[[_Class], _Class]:
-    """A decorator that adds a class to `DECLARATIONS`. Raises TypeError for a second or incomplete one."""
+def declare(fault: Fault) -> Callable[[_Class], _Class]:
+    """Return a decorator that registers a fault's class.
+
+    It raises TypeError for a duplicate or abstract one.
+    """
 
     def register(declaration: _Class) -> _Class:
         if inspect.isabstract(declaration):
@@ -59,11 +62,11 @@ def declares(fault: Fault) -> Callable[[_Class], _Class]:
 
 
 def possible_faults(arrival: Arrival, shard: Shard) -> list[Fault]:
-    """The faults that a request and the topology allow."""
+    """Return the faults that a request and the topology allow."""
     return [fault for fault, declaration in DECLARATIONS.items() if declaration.applies_to(arrival, shard)]
 
 
-@declares(Fault.LOST_REQUEST)
+@declare(Fault.LOST_REQUEST)
 class LostRequest(Declaration):
     """Closes the connection instead of running the request."""
 
@@ -73,7 +76,7 @@ class LostRequest(Declaration):
         request.execute()
 
 
-@declares(Fault.LOST_REPLY)
+@declare(Fault.LOST_REPLY)
 class LostReply(Declaration):
     """Runs the request, and closes the connection instead of replying."""
 
@@ -92,7 +95,7 @@ class LostReply(Declaration):
         active.close_connection()
 
 
-@declares(Fault.STALE_READ)
+@declare(Fault.STALE_READ)
 class StaleRead(Declaration):
     """Pauses replication from the last write of a key until a replica has answered a read of that key."""
 
@@ -114,20 +117,20 @@ class StaleRead(Declaration):
         """Pause replication before the write, and give up if the client then waits for the replica."""
         if request.sent.moment == self.point.since:
             self.driver.shard = request.shard
-            self.driver.hold_during(request, self._fall_behind(request.shard))
+            self.driver.hold_during(request, self._pause_replication(request.shard))
             return True
         if self.driver.shard is not None and request.sent.command in ("wait", "waitaof"):
             self.driver.shard.release_replication()  # The replica is only late, so the wait for it ends.
             self.driver.note(obstacle=WAITS_FOR_REPLICA)
         return False
 
-    async def _fall_behind(self, shard: Shard) -> None:
+    async def _pause_replication(self, shard: Shard) -> None:
         """Let the replicas get all earlier writes, but no further ones."""
         await shard.catch_up()
         shard.hold_replication()
 
     def is_prepared_for(self, request: PendingRequest) -> bool:
-        """Whether the read has come to one of the replicas that lack the write."""
+        """Return whether the read has come to one of the replicas that lack the write."""
         return self.driver.shard is not None and self.driver.shard.is_behind(request.shard.node)
 
     def inject(self, request: PendingRequest) -> None:
@@ -137,7 +140,7 @@ class StaleRead(Declaration):
         request.execute()
 
 
-@declares(Fault.LOST_WRITE)
+@declare(Fault.LOST_WRITE)
 class LostWrite(TaskDeclaration):
     """Acknowledges a write that no replica gets, and then replaces the primary."""
 
@@ -153,10 +156,10 @@ class LostWrite(TaskDeclaration):
         active.shard.hold_replication()
         await active.run_request_alone()
         await active.kill_primary()
-        await active.shard.bring_back()
+        await active.shard.restart_node()
 
 
-@declares(Fault.KILL)
+@declare(Fault.KILL)
 class Kill(TaskDeclaration):
     """Kills the primary, and starts it again after any failover."""
 
@@ -166,10 +169,10 @@ class Kill(TaskDeclaration):
 
     async def cause(self, active: ActiveFault) -> None:
         await active.kill_primary()
-        await active.shard.bring_back()
+        await active.shard.restart_node()
 
 
-@declares(Fault.DEAD)
+@declare(Fault.DEAD)
 class Dead(TaskDeclaration):
     """Kills the primary, and leaves it down until the test ends."""
 
@@ -179,11 +182,11 @@ class Dead(TaskDeclaration):
 
     async def cause(self, active: ActiveFault) -> None:
         await active.kill_primary()
-        await active.last()
-        await active.shard.bring_back()
+        await active.keep_active()
+        await active.shard.restart_node()
 
 
-@declares(Fault.FROZEN)
+@declare(Fault.FROZEN)
 class Frozen(TaskDeclaration):
     """Replaces the primary. Its port and connections stay open but silent until the test ends."""
 
@@ -193,14 +196,14 @@ class Frozen(TaskDeclaration):
 
     async def cause(self, active: ActiveFault) -> None:
         node = active.shard.node
-        active.note_listeners_of([node])
+        active.track_listeners([node])
         with contextlib.ExitStack() as silence:
-            await active.shard.replace_primary(kill=lambda: silence.enter_context(vanished(node)))
-            await active.last()
-        await active.shard.bring_back()
+            await active.shard.replace_primary(kill=lambda: silence.enter_context(kill_silently(node)))
+            await active.keep_active()
+        await active.shard.restart_node()
 
 
-@declares(Fault.FAILOVER)
+@declare(Fault.FAILOVER)
 class Failover(TaskDeclaration):
     """Lets a replica take over from the running primary."""
 
@@ -212,7 +215,7 @@ class Failover(TaskDeclaration):
         await active.shard.fail_over()
 
 
-@declares(Fault.RESHARD_HALF)
+@declare(Fault.RESHARD_HALF)
 class ReshardHalf(TaskDeclaration):
     """Moves the request's first key, and leaves its slot open until the client has followed the ASK."""
 
@@ -254,7 +257,7 @@ class ReshardHalf(TaskDeclaration):
             await self.driver.shard.finish_migration(migration)
 
 
-@declares(Fault.RESHARD_MOVED)
+@declare(Fault.RESHARD_MOVED)
 class ReshardMoved(TaskDeclaration):
     """Moves the whole slot of the request's first key to another primary."""
 
@@ -267,17 +270,17 @@ class ReshardMoved(TaskDeclaration):
         await active.shard.finish_migration(migration)
 
 
-@declares(Fault.RESTART)
+@declare(Fault.RESTART)
 class ServerRestart(TaskDeclaration):
     """Kills the node, and starts it again at once with its data."""
 
     async def cause(self, active: ActiveFault) -> None:
-        active.note_listeners_of([active.shard.node])
+        active.track_listeners([active.shard.node])
         await Restart(active.shard.node).recover()
-        await active.shard.until_whole()
+        await active.shard.wait_until_healthy()
 
 
-@declares(Fault.OUTAGE)
+@declare(Fault.OUTAGE)
 class Outage(TaskDeclaration):
     """Kills all nodes. They come back after the outage, and reply with LOADING at first."""
 
@@ -285,36 +288,36 @@ class Outage(TaskDeclaration):
         shard = active.shard
         # Primaries come first, because a replica that was back before its primary could be promoted.
         nodes = sorted(shard.deployment.running, key=lambda node: node.is_replica)
-        active.note_listeners_of(nodes)
+        active.track_listeners(nodes)
         restarts = [Restart(node) for node in nodes]  # This kills the nodes.
-        with active.traffic.servers_away():
-            await active.last(active.settings.outage_s)
+        with active.traffic.mark_unavailable():
+            await active.keep_active(active.settings.outage_s)
             for restart in restarts:
                 shard.require_running()
                 await restart.recover()
-            with shard.loading():
-                await active.last(_LOADING_S)
-            await shard.until_whole()
+            with shard.simulate_loading():
+                await active.keep_active(_LOADING_S)
+            await shard.wait_until_healthy()
 
 
-@declares(Fault.BLACK_HOLE)
+@declare(Fault.BLACK_HOLE)
 class BlackHole(TaskDeclaration):
     """Drops the packets of the request's connection until the test ends."""
 
     async def cause(self, active: ActiveFault) -> None:
-        active.listeners.add(waiters_among([active.session]))
+        active.listeners.add(find_waiters([active.session]))
         if active.session.is_closing:
             raise NotReachedError(Obstacle("the connection was closed"))
         faults = NodeFaults(active.shard.node.server)
         fault_number = faults.black_hole(client_id=active.session.id)
         try:
-            await active.last(holds_client=True)
+            await active.keep_active(holds_client=True)
         finally:
             active.close_connection()
             faults.heal(fault_number)
 
 
-@declares(Fault.REORDERED)
+@declare(Fault.REORDERED)
 class Reordered(TaskDeclaration):
     """Reverses the unordered replies about the request's keys until the test ends."""
 
@@ -324,7 +327,7 @@ class Reordered(TaskDeclaration):
 
     @staticmethod
     def applies_in_run(sent: Sent, history: History) -> bool:
-        """Replies about unchanged keys keep their order, so only the first of them can have another."""
+        """Return whether this is the first unordered reply since its keys last changed."""
         write = history.last_write_before(sent)
         for earlier in history.earlier_with_same_keys(sent):
             if Fault.REORDERED in earlier.faults:
@@ -333,23 +336,23 @@ class Reordered(TaskDeclaration):
 
     async def cause(self, active: ActiveFault) -> None:
         table = active.session.server.table
-        with reordering(table, active.arrival.keys, repeats=not active.settings.is_follow_up):
-            await active.last()
+        with reorder_replies(table, active.arrival.keys, repeats=not active.settings.is_follow_up):
+            await active.keep_active()
 
 
-@declares(Fault.READONLY)
+@declare(Fault.READONLY)
 class ReadOnly(TaskDeclaration):
     """Moves the endpoint to a replica, while the connection stays on the demoted primary."""
 
     @staticmethod
     def applies_to(arrival: Arrival, shard: Shard) -> bool:
-        return shard.leaves_behind(arrival.session)
+        return shard.keeps_client_after_switch(arrival.session)
 
     async def cause(self, active: ActiveFault) -> None:
         await active.shard.switch_endpoint()
 
 
-@declares(Fault.LATE_REPLY)
+@declare(Fault.LATE_REPLY)
 class LateReply(TaskDeclaration):
     """Withholds the reply for some seconds, or until the client sends its next request."""
 
@@ -359,16 +362,16 @@ class LateReply(TaskDeclaration):
 
     async def cause(self, active: ActiveFault) -> None:
         client = active.session
-        with replies_withheld(client):
+        with withhold_replies(client):
             # Requests that came together with this one run now, and so do not count as the next.
             active.traffic.resume()
             active.wake_at(lambda session, arrival: session is client)
-            await active.last(min(_LATE_S, active.settings.outage_s))
+            await active.keep_active(min(_LATE_S, active.settings.outage_s))
             has_given_up = active.has_awaited_request or active.is_over or client.is_closing
             active.was_only_slow = not has_given_up
 
 
-@declares(Fault.RACE)
+@declare(Fault.RACE)
 class Race(TaskDeclaration):
     """Holds the request until another connection has used one of its keys."""
 
@@ -393,12 +396,12 @@ class Race(TaskDeclaration):
             return shares_key and (held.may_write or other.may_write)
 
         active.wake_at(is_rival)
-        await active.last(_RIVAL_S, holds_client=True)
+        await active.keep_active(_RIVAL_S, holds_client=True)
         if not active.has_awaited_request:
             raise NotReachedError(Obstacle("no other connection used the key meanwhile"))
 
 
-@declares(Fault.SCRIPT_FLUSH)
+@declare(Fault.SCRIPT_FLUSH)
 class ScriptFlush(TaskDeclaration):
     """Empties the node's script cache."""
 
@@ -410,7 +413,7 @@ class ScriptFlush(TaskDeclaration):
         apply_unchecked(active.shard.node.server, [[b"SCRIPT", b"FLUSH"]])
 
 
-@declares(Fault.EXPIRY)
+@declare(Fault.EXPIRY)
 class Expiry(TaskDeclaration):
     """Expires the request's key with the shortest TTL, and all keys that are due before it."""
 
@@ -421,4 +424,4 @@ class Expiry(TaskDeclaration):
     async def cause(self, active: ActiveFault) -> None:
         expiry_ms = active.arrival.expiry_ms
         if expiry_ms is not None:  # Otherwise the key has just expired by itself.
-            active.shard.expire_until(expiry_ms)
+            active.shard.expire_keys_due_by(expiry_ms)

@@ -38,27 +38,27 @@ class Listeners:
         return any(waiter.missing for waiter in self._waiters)
 
     def before_request(self, arrival: Arrival) -> None:
-        """Notice the listeners that have left again, before a request runs."""
+        """Before a request runs, note the listeners that have disconnected again."""
         for waiter in self._waiters:
-            waiter.check_before(arrival)
+            waiter.check_still_subscribed(arrival)
 
     def after_request(self, arrival: Arrival) -> None:
-        """Notice the listeners that have come back with a request."""
+        """After a request has run, note the listeners that it has reconnected."""
         for waiter in self._waiters:
-            waiter.hear(arrival)
+            waiter.note_request(arrival)
 
     def must_postpone(self, arrival: Arrival) -> bool:
-        """Whether a request has to wait for a listener that is absent, or has only just come back."""
+        """Return whether a request has to wait for a listener that is absent, or has only just come back."""
         if not self._waiters:
             return False
-        would_be_missed = any(waiter.missing and waiter.is_fed_by(arrival) for waiter in self._waiters)
-        if would_be_missed and self._grants_more_time():
+        would_be_missed = any(waiter.missing and waiter.would_miss(arrival) for waiter in self._waiters)
+        if would_be_missed and self._should_keep_waiting():
             return True
         # The verdict of a search must not depend on which of two threads is faster.
-        return self._is_search and any(waiter.is_undecided_at(arrival) for waiter in self._waiters)
+        return self._is_search and any(waiter.has_just_resubscribed(arrival) for waiter in self._waiters)
 
-    def _grants_more_time(self) -> bool:
-        """Whether to go on waiting for absent listeners. The first call starts the time limit."""
+    def _should_keep_waiting(self) -> bool:
+        """Return whether to go on waiting for absent listeners. The first call starts the time limit."""
         if not self._is_follow_up:
             return False
         if self._deadline_s is None:
@@ -67,12 +67,12 @@ class Listeners:
 
     async def settle(self) -> None:
         """Wait until all listeners are back or their time is up, and keep their states for `record`."""
-        await until(lambda: not self.is_any_absent or not self._grants_more_time(), math.inf, "")
+        await until(lambda: not self.is_any_absent or not self._should_keep_waiting(), math.inf, "")
         # A second call of the test may start new listeners, which must not count as the old ones.
         self._settled_states = self._present_states()
 
     def record(self) -> tuple[Listener, ...]:
-        """The states that `settle` has kept, or else the present ones."""
+        """Return the listeners' states as `settle` saved them, or else their current states."""
         if self._settled_states:
             return self._settled_states
         return self._present_states()

@@ -16,8 +16,8 @@ class OwnErrors:
         self.first: Exception | None = None
 
     @contextlib.contextmanager
-    def noting(self) -> Iterator[None]:
-        """A context whose exception is remembered as a bug of ours, and then propagates."""
+    def record(self) -> Iterator[None]:
+        """Record an exception in the block as a bug in pyredis-cluster, and re-raise it."""
         try:
             yield
         except Exception as error:

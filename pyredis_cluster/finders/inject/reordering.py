@@ -1,4 +1,4 @@
-"""Gives replies another order where Redis promises none, and scans the pages that Redis allows itself."""
+"""Reorders the replies whose order Redis does not guarantee, and splits scans into unusual pages."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _AGAIN: Final = b"%d" % (2**31 - 1)
 
 
 def can_reorder(entry: Entry, argv: Request) -> bool:
-    """Whether the reply to a request has no order, or the request begins a scan."""
+    """Return whether the reply to a request has no order, or the request begins a scan."""
     name = entry.command.name
     if name in _SCANS:
         cursor = argv[_SCANS[name]]
@@ -34,8 +34,8 @@ def can_reorder(entry: Entry, argv: Request) -> bool:
 
 
 @contextlib.contextmanager
-def reordering(table: CommandTable, keys: Sequence[bytes], *, repeats: bool) -> Iterator[None]:
-    """A context in which a server reverses all unordered replies about exactly these keys.
+def reorder_replies(table: CommandTable, keys: Sequence[bytes], *, repeats: bool) -> Iterator[None]:
+    """Reverse all unordered replies about exactly these keys during the block.
 
     So HKEYS and HVALS still agree, as they do in Redis. The handlers are replaced, which also reaches the
     commands of transactions and scripts. With `repeats`, a scan returns one element twice.
@@ -65,8 +65,8 @@ def reordering(table: CommandTable, keys: Sequence[bytes], *, repeats: bool) -> 
             entry.handler = handler
 
 
-def _width(name: str, argv: Request) -> int:
-    """How many words of a scan's reply make one element."""
+def _words_per_element(name: str, argv: Request) -> int:
+    """Return how many words of a scan's reply make one element."""
     is_bare = any(word.lower() in (b"novalues", b"noscores") for word in argv[3:])
     return 2 if name in ("hscan", "zscan") and not is_bare else 1
 
@@ -77,7 +77,7 @@ def _reordered_page(name: str, argv: Request, scan: Callable[[Request], Any], *,
     The client gets an empty page, then each true page reversed, and with `repeats` the first element again.
     """
     cursor_position = _SCANS[name]
-    width = _width(name, argv)
+    width = _words_per_element(name, argv)
 
     def true_page(cursor: bytes) -> tuple[bytes, list[Reply]]:
         request = list(argv)

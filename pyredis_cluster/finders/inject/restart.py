@@ -1,4 +1,4 @@
-"""Kills a node so that it comes back as a well-run server does: with its data, its users and its settings."""
+"""Restarts a node with its data, its users and its settings, like a server with persistence."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from pyredis_cluster.deployment.node import LocalNode, kill_keeping_data
 
 
 class Restart:
-    """Creating this kills `node`. Its data stays in memory, so that its size does not matter.
+    """A restart in two steps: the constructor kills `node`, and `recover` starts it with the same data.
 
     What a test has set by CONFIG SET, ACL or REPLICAOF stands for the files of a real server, and is kept.
     """

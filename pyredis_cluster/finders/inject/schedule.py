@@ -11,7 +11,7 @@ from typing import Final
 from pyredis_cluster.finders.callers import Caller
 from pyredis_cluster.finders.command_sets import SCRIPT_CALLS
 from pyredis_cluster.finders.faults import When
-from pyredis_cluster.finders.inject.patience import Patience
+from pyredis_cluster.finders.inject.load_timeout import LoadAwareTimeout
 from pyredis_cluster.finders.record.runs import Effect, Sent
 
 _STALL_S: Final = 0.5
@@ -36,7 +36,7 @@ class Turn:
 
 
 class Schedule:
-    """Gives the first turns to the calls in `plan`. Afterwards a call goes on until it ends or has to wait.
+    """Decides which call sends next. It follows `plan`, and then lets each call run until it ends or waits.
 
     If it `is_serial`, no call starts while another waits. If no call makes progress for `timeout_s`, the
     waiting ones are abandoned. All methods need the lock `changed`.
@@ -56,7 +56,7 @@ class Schedule:
         self._is_serial = is_serial
         self.timeout_s = timeout_s
         self.stall_s = _STALL_S
-        self.patience = Patience()
+        self.load_timeout = LoadAwareTimeout()
         self.changed = threading.Condition()
         self.turns: list[Turn] = []
         self.is_abandoned = False
@@ -75,7 +75,7 @@ class Schedule:
         """When a call last ended, or took a turn without polling."""
 
     def take_turn(self, actor: int, caller: Caller | None) -> bool:
-        """Whether a call may now start, or send from `caller`. If not, ask again later. Raises Abandoned."""
+        """Give a call the next turn if it is due, and return whether it was. Raises Abandoned."""
         last = self.turns[-1] if self.turns else None
         if actor in self.ended:
             self.has_stragglers = True
@@ -90,7 +90,7 @@ class Schedule:
             self._waiting[actor] = caller
             self.changed.notify_all()
         ready = [other for other in sorted(self._waiting) if not self._is_polling(other)]
-        if self._next_among(ready) != actor:
+        if self._choose_next(ready) != actor:
             return False
         if len(self.turns) == self.stop_at:
             self.is_abandoned = True
@@ -112,16 +112,16 @@ class Schedule:
     @property
     def is_overdue(self) -> bool:
         """Whether the calls have only waited or polled for `timeout_s`."""
-        return self.patience.is_over(self._now_s() - self._progress_s, self.timeout_s)
+        return self.load_timeout.is_exceeded(self._now_s() - self._progress_s, self.timeout_s)
 
-    def _next_among(self, ready: list[int]) -> int | None:
-        """The call that gets the next turn; None while the call of the last turn is still working."""
+    def _choose_next(self, ready: list[int]) -> int | None:
+        """Return the call that gets the next turn, or None while the previous call is still working."""
         last = self.turns[-1] if self.turns else None
         if last is not None and last.actor not in self.ended:
             if self._is_serial:
                 return last.actor
             if self._is_working(last):
-                if not self.patience.is_over(self._now_s() - self._turned_s, self.stall_s):
+                if not self.load_timeout.is_exceeded(self._now_s() - self._turned_s, self.stall_s):
                     return None
                 self.has_stalled = True
         turn_number = len(self.turns)
@@ -134,12 +134,12 @@ class Schedule:
         return next(iter(self._waiting))  # All calls poll, so the one that has waited longest goes on.
 
     def _is_working(self, turn: Turn) -> bool:
-        """Whether the call of a turn waits neither for its next turn nor in a command such as BLPOP."""
+        """Return whether a turn's call is running, and not waiting for a turn or in a blocking command."""
         is_blocked = any(sent.keys and sent.ending is When.WAITING for sent in turn.requests)
         return turn.actor not in self._waiting and not is_blocked
 
     def _is_polling(self, actor: int) -> bool:
-        """Whether a call waits at a call site from which it has repeated a request since the last write."""
+        """Return whether a waiting call has repeated the same request since the last write."""
         caller = self._waiting[actor]
         if caller is None:
             return False
@@ -150,15 +150,15 @@ class Schedule:
                 break
             is_same_site = turn.caller is not None and turn.caller.path == caller.path
             if turn.actor == actor and is_same_site:
-                question = tuple(map(_question_of, turn.requests))
-                repeats[question] += 1
-                if repeats[question] == _POLLS:
+                key = tuple(map(_polling_key, turn.requests))
+                repeats[key] += 1
+                if repeats[key] == _POLLS:
                     return True
         return False
 
 
-def _question_of(sent: Sent) -> object:
-    """A value that is equal for the repeated requests of a polling call."""
+def _polling_key(sent: Sent) -> object:
+    """Return a key that is equal for the repeated requests of a polling call."""
     if sent.effect is Effect.READ and sent.command not in SCRIPT_CALLS:
         return sent.digest
     # Each attempt to take a lock may have a new token, so the other arguments do not count.

@@ -75,36 +75,36 @@ class Shard:
         return self.node.server.replication_roles.primary is None
 
     def follows_running_primary(self) -> bool:
-        """Whether the node is a replica of a running node."""
+        """Return whether the node is a replica of a running node."""
         return any(is_synced_with(self.node, other) for other in self._running())
 
     def can_fail_over(self) -> bool:
-        """Whether the node is a primary with a replica that a cluster, sentinel or endpoint can promote."""
+        """Return whether the node is a primary with a replica that can be promoted."""
         if not self._replicas or not self._is_primary():
             return False
         return self._is_cluster or self.deployment.endpoint is not None or bool(self._sentinels())
 
     def is_replaced_on_death(self) -> bool:
-        """Whether a replica takes over automatically if the node dies."""
+        """Return whether a replica takes over automatically if the node dies."""
         if not self.can_fail_over():
             return False
         return not self._is_cluster or self._primary_count >= _LEAST_VOTERS
 
     def is_standalone_with_aof(self) -> bool:
-        """Whether the node is a single server that gets its data back from an AOF after a kill."""
+        """Return whether the node is a single server that gets its data back from an AOF after a kill."""
         if self._replicas or self._is_cluster or not self._is_primary():
             return False
         return self.node.server.config.flag("appendonly")
 
     def can_migrate(self, key: bytes) -> bool:
-        """Whether the node owns the slot of a key, and its cluster has another primary to take that slot."""
+        """Return whether the node owns the key's slot, and another primary could take it."""
         if self._primary_count < 2 or not self._is_primary():
             return False
         state = get_cluster_driver(self.node).core.state
         return state.slots[key_slot(key)] is state.myself
 
-    def leaves_behind(self, session: Session) -> bool:
-        """Whether a client would stay on this node if the endpoint moved to a replica."""
+    def keeps_client_after_switch(self, session: Session) -> bool:
+        """Return whether a client would stay on this node if the endpoint moved to a replica."""
         endpoint = self.deployment.endpoint
         if endpoint is None or self._is_cluster or not self._replicas:
             return False
@@ -137,11 +137,11 @@ class Shard:
             faults.heal(number)
 
     def is_behind(self, node: LocalNode) -> bool:
-        """Whether `node` is a replica whose replication is paused."""
+        """Return whether `node` is a replica whose replication is paused."""
         return bool(self._holds) and node in self._replicas
 
-    def expire_until(self, when_ms: int) -> None:
-        """Let all keys expire that would have by that time, but leave the clock, which clients compare."""
+    def expire_keys_due_by(self, when_ms: int) -> None:
+        """Expire all keys that are due by `when_ms`, without moving the clock."""
         self.note("expired_early", seconds=round((when_ms - self.node.server.state.keyspace.now_ms) / 1000))
 
         def expire(server: ServerState) -> None:
@@ -166,20 +166,20 @@ class Shard:
             await allow_elections(self._running())
             await self._skip_node_timeout(node_id)
         if self._replicas:
-            await self._until(self._has_failed_over)
+            await self._advance_clock_until(self._has_failed_over)
 
-    async def bring_back(self) -> None:
+    async def restart_node(self) -> None:
         """After `replace_primary`, start the node again, as a replica if another has taken over."""
         self.require_running()
         if not self.node.is_up:
             await self.node.start()
         if self._replicas and not self._is_cluster:
             self._demote()
-        await self.until_whole()
+        await self.wait_until_healthy()
 
     @contextlib.contextmanager
-    def loading(self) -> Iterator[None]:
-        """A context in which all primaries reply with LOADING, as if they had much data to read."""
+    def simulate_loading(self) -> Iterator[None]:
+        """Make all primaries reply with LOADING during the block."""
         with contextlib.ExitStack() as stack:
             for node in self._running():
                 if not (node.is_replica or node.server.config.is_sentinel):
@@ -203,7 +203,7 @@ class Shard:
         for other in others:
             other.run("REPLICAOF", successor.host, successor.port)
         self._demote(closes_clients=closes_clients)
-        await self.until_whole()
+        await self.wait_until_healthy()
 
     async def _skip_node_timeout(self, node_id: str) -> None:
         """Jump the clock over the node timeout, so that the other nodes suspect the dead node at once."""
@@ -221,7 +221,7 @@ class Shard:
         if self._is_cluster:
             await allow_elections(self._running())
             self._replicas[0].run("CLUSTER", "FAILOVER")
-            await self._until(lambda: get_cluster_driver(self.node).is_replica)
+            await self._advance_clock_until(lambda: get_cluster_driver(self.node).is_replica)
         elif not self._sentinels():
             await self.switch_endpoint(closes_clients=True)
         else:
@@ -229,9 +229,9 @@ class Shard:
             assert sentinel.server.sentinel is not None
             service_name = next(iter(sentinel.server.sentinel.core.state.masters))
             sentinel.run("SENTINEL", "FAILOVER", service_name)
-            await self._until(self._has_failed_over)
+            await self._advance_clock_until(self._has_failed_over)
             self._demote()
-        await self.until_whole()
+        await self.wait_until_healthy()
 
     async def begin_migration(self, key: bytes) -> MigrationSteps[LocalNode]:
         """Open the slot of `key` for migration to the next primary, and move only that key."""
@@ -246,10 +246,10 @@ class Shard:
         """Move the other keys, and wait until all nodes know the new owner of the slot."""
         await migration.finish(self._primaries())
         get_cluster_driver(migration.target).announce()
-        await self._until(lambda: is_ready(_states(self._running())))
+        await self._advance_clock_until(lambda: is_ready(_states(self._running())))
 
     def _has_failed_over(self) -> bool:
-        """Whether the cluster is ready again, or the endpoint and all sentinels name a promoted replica."""
+        """Return whether the cluster is ready, or the endpoint and sentinels name a promoted replica."""
         if self._is_cluster:
             return is_ready(_states(self._running()))
         promoted_ports = {
@@ -267,12 +267,12 @@ class Shard:
         if endpoint is not None and endpoint.holder is not None:
             yield endpoint.holder.port
 
-    async def until_whole(self) -> None:
-        """Wait until all replicas are in sync again, and clients are told the present roles."""
-        await self._until(self._is_whole)
+    async def wait_until_healthy(self) -> None:
+        """Wait until all replicas are in sync, and the nodes report their current roles."""
+        await self._advance_clock_until(self._poll_health)
 
-    def _is_whole(self) -> bool:
-        """Whether all data nodes are ready again. In a cluster, each call also hastens the shard's nodes."""
+    def _poll_health(self) -> bool:
+        """Return whether all data nodes are ready. In a cluster, also speed up the shard's gossip."""
         nodes = self._running()
         if not self._is_cluster:
             data_nodes = [node for node in nodes if node.server.sentinel is None]
@@ -285,7 +285,7 @@ class Shard:
         return not any(self._is_suspected_by(node) for node in nodes)
 
     def _is_suspected_by(self, observer: LocalNode) -> bool:
-        """Whether a cluster node still flags this node as failing."""
+        """Return whether a cluster node still flags this node as failing."""
         for known in get_cluster_driver(observer).core.state.nodes.values():
             is_this_node = self.node.port in (known.tcp_port, known.tls_port)
             if is_this_node and known.flags & (wire.PFAIL | wire.FAIL):
@@ -297,20 +297,23 @@ class Shard:
         if self.deployment.has_ended or self.node not in self.deployment.nodes:
             raise MissingError("the servers have ended")
 
-    async def _until(self, holds: Callable[[], bool]) -> None:
-        """Advance the servers' clock in small steps until `holds` returns true."""
+    async def _advance_clock_until(self, condition: Callable[[], bool]) -> None:
+        """Advance the servers' clock in small steps until `condition` returns true."""
         for _ in range(_MOST_STEPS):
             self.require_running()
             await self.deployment.move_endpoint()
-            if holds():
+            if condition():
                 return
             await self._clock.advance(_STEP_S)
             await asyncio.sleep(0)
         raise TimeoutError("the nodes did not get ready")
 
 
-def shard_of(session: Session, deployments: Iterable[Deployment[Any]]) -> Shard:
-    """The shard of the node to which a client is connected. Raises LookupError if no deployment has it."""
+def find_shard(session: Session, deployments: Iterable[Deployment[Any]]) -> Shard:
+    """Return the shard of the node to which a client is connected.
+
+    Raises LookupError if no deployment has it.
+    """
     for deployment in deployments:
         for node in deployment.nodes:
             if node.is_up and node.server.state is session.server:

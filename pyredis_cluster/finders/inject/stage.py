@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.finders import frameworks
-from pyredis_cluster.finders.callers import Caller, caller_among, is_application
+from pyredis_cluster.finders.callers import Caller, common_caller, is_application
 from pyredis_cluster.finders.frameworks.base import ThreadSetUp
 from pyredis_cluster.finders.inject.schedule import Abandoned, Schedule
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
@@ -55,7 +55,7 @@ class Actor:
 
     def wait(self, *, has_begun: bool = True) -> None:
         """Block until it is this call's turn. Raises Abandoned."""
-        caller = _caller() if has_begun else None
+        caller = _find_current_caller() if has_begun else None
         if self.blocked_loop is None:
             self.blocked_loop = asyncio._get_running_loop()
         with self._schedule.changed:
@@ -64,7 +64,7 @@ class Actor:
 
     async def wait_in_task(self, *, has_begun: bool = True) -> None:
         """Suspend the task until it is this call's turn. Raises Abandoned."""
-        caller = _caller() if has_begun else None
+        caller = _find_current_caller() if has_begun else None
         while True:
             with self._schedule.changed:
                 if self._schedule.take_turn(self._number, caller):
@@ -73,19 +73,19 @@ class Actor:
 
     def run(self) -> None:
         """Make a blocking call."""
-        with self._acting():
+        with self._track_call():
             self.wait(has_begun=False)
             self.value = self._function()
 
     async def run_in_task(self) -> None:
         """Make an asynchronous call."""
-        with self._acting():
+        with self._track_call():
             await self.wait_in_task(has_begun=False)
             self.value = await self._function()
 
     @contextlib.contextmanager
-    def _acting(self) -> Iterator[None]:
-        """A context for the call: it gates the requests, keeps the result or error, and reports the end."""
+    def _track_call(self) -> Iterator[None]:
+        """Route the block's requests through this gate, store its result or error, and note its end."""
         token = GATE.set(self)
         try:
             yield
@@ -94,14 +94,14 @@ class Actor:
             if not self._schedule.is_abandoned:  # An abandoned call has no outcome of its own.
                 self._outcome = (None, error)
         else:
-            self._outcome = frameworks.outcome_of(self.value)
+            self._outcome = frameworks.read_outcome(self.value)
         finally:
             GATE.reset(token)
             with self._schedule.changed:
                 self._schedule.end(self._number)
 
     def record(self, requests: Sequence[Sent]) -> Call:
-        """The record of the call, given the requests of all calls. Each turn is one operation."""
+        """Return the record of the call, given the requests of all calls. Each turn is one operation."""
         operations = []
         own_requests: list[Sent] = []
         for turn in self._schedule.turns:
@@ -117,8 +117,8 @@ class Actor:
         return Call(tuple(own_requests), tuple(operations), result=result, error=failure)
 
 
-def _caller() -> Caller:
-    """The call site of the request that is passing an actor's gate."""
+def _find_current_caller() -> Caller:
+    """Return the call site of the request that is passing an actor's gate."""
     caller = _caller_below_actor(frames_from(sys._getframe(2)))
     if caller.source or not asyncio._get_running_loop():
         return caller
@@ -130,14 +130,14 @@ def _caller() -> Caller:
 
 
 def _caller_below_actor(stack: Stack) -> Caller:
-    """The caller in the part of a stack that belongs to the scheduled call."""
+    """Return the caller in the part of a stack that belongs to the scheduled call."""
     actor_methods = (Actor.run.__code__, Actor.run_in_task.__code__)
     frames_of_call = list(takewhile(lambda frame: frame.f_code not in actor_methods, stack))
-    return caller_among([frames_of_call])
+    return common_caller([frames_of_call])
 
 
-class Play(NamedTuple):
-    """The calls after one run. It `is_stuck` if they had to be abandoned."""
+class ScheduledRun(NamedTuple):
+    """The result of running the calls once. It `is_stuck` if they had to be abandoned."""
 
     run: Run
     schedule: Schedule
@@ -145,7 +145,7 @@ class Play(NamedTuple):
     is_stuck: bool
 
 
-class _Playing(NamedTuple):
+class _CurrentRun(NamedTuple):
     """The run in progress. It is one object, so that other threads never see the parts of two runs."""
 
     schedule: Schedule
@@ -176,13 +176,13 @@ class Stage:
         self._main = max(range(len(usual)), key=lambda number: len(usual[number].requests), default=0)
         """The blocking call that runs in the caller's thread. The longest may be a worker with signals."""
         self.reset: Callable[[], object] = lambda: None
-        self._playing: _Playing | None = None
+        self._current: _CurrentRun | None = None
 
     @contextlib.asynccontextmanager
-    async def played(
+    async def run_schedule(
         self, plan: Sequence[int], *, is_serial: bool = False, stop_at: int = -1
-    ) -> AsyncIterator[Play]:
-        """Make all calls. Their effects last while the context does. Raises NotReachedError.
+    ) -> AsyncIterator[ScheduledRun]:
+        """Run all calls in the order of `plan`, and yield the result. Raises NotReachedError.
 
         For blocking calls, this never suspends. See `Schedule` for the arguments.
         """
@@ -192,28 +192,31 @@ class Stage:
         actors = [Actor(number, function, schedule) for number, function in enumerate(self._calls)]
         recorder = Recorder(is_detailed=True)
         with contextlib.ExitStack() as stack:
-            set_ups = [stack.enter_context(framework.overlapping()) for framework in frameworks.in_use()]
-            self._playing = _Playing(schedule, actors, recorder)
+            set_ups = [
+                stack.enter_context(framework.allow_overlap())
+                for framework in frameworks.imported_frameworks()
+            ]
+            self._current = _CurrentRun(schedule, actors, recorder)
             try:
                 if self._is_async:
-                    has_ended = await _in_tasks(actors, schedule)
+                    has_ended = await _run_in_tasks(actors, schedule)
                 else:
-                    has_ended = _in_threads(actors, actors[self._main], schedule, set_ups)
+                    has_ended = _run_in_threads(actors, actors[self._main], schedule, set_ups)
                 is_stuck = schedule.is_abandoned or not has_ended
             finally:
-                self._playing = None
+                self._current = None
                 schedule.is_abandoned = True  # A call that is still running ends at its next request.
-            if schedule.has_stalled and _block_the_same_loop(actors):
+            if schedule.has_stalled and _share_blocked_loop(actors):
                 raise NotReachedError(_ONE_LOOP)
             if is_serial and not is_stuck:
                 mean_duration_s = (real_time.monotonic() - began_s) / len(actors)
                 self._usual_s = max(self._usual_s, mean_duration_s)
             recorder.finish()
             calls = tuple(actor.record(recorder.requests) for actor in actors)
-            yield Play(Run(tuple(recorder.requests), calls), schedule, actors, is_stuck)
+            yield ScheduledRun(Run(tuple(recorder.requests), calls), schedule, actors, is_stuck)
 
     def _new_schedule(self, plan: Sequence[int], *, is_serial: bool, stop_at: int) -> Schedule:
-        """A schedule whose time limits allow for the usual duration of the calls."""
+        """Return a schedule whose time limits allow for the usual duration of the calls."""
         allowance_s = 2 * self._usual_s
         timeout_s = self._timeout_s + allowance_s
         schedule = Schedule(len(self._calls), plan, real_time.monotonic, timeout_s, is_serial=is_serial)
@@ -224,13 +227,13 @@ class Stage:
     @property
     def _running(self) -> Actor | None:
         """The call that has the turn, if any. A thread or task without a gate is working for that call."""
-        playing = self._playing
-        if playing is None or not playing.schedule.turns:
+        current = self._current
+        if current is None or not current.schedule.turns:
             return None
-        number = playing.schedule.turns[-1].actor
-        if number in playing.schedule.ended:
+        number = current.schedule.turns[-1].actor
+        if number in current.schedule.ended:
             return None
-        return playing.actors[number]
+        return current.actors[number]
 
     def wait(self) -> None:
         """Block a thread that has not inherited the gate of its call."""
@@ -244,13 +247,13 @@ class Stage:
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
         """Execute a request, and add it to the latest turn."""
-        playing = self._playing
+        current = self._current
         arrival = Arrival.of(session, argv, proceed) if is_application(session) else None
-        if arrival is None or playing is None or not playing.schedule.turns:
+        if arrival is None or current is None or not current.schedule.turns:
             proceed(session, argv)
             return
-        turn = playing.schedule.turns[-1]
-        recorder = playing.recorder
+        turn = current.schedule.turns[-1]
+        recorder = current.recorder
         number = recorder.add(arrival).number
         caller = turn.caller
         if caller is not None:
@@ -258,18 +261,18 @@ class Stage:
         recorder.execute(arrival, number, is_exact=True)
         turn.requests.append(recorder.requests[-1])
         if session.blocked is not None and session.blocked.places:
-            self._limit_blocking(session, playing)
+            self._limit_blocking(session, current)
 
-    def _limit_blocking(self, session: Session, playing: _Playing) -> None:
+    def _limit_blocking(self, session: Session, current: _CurrentRun) -> None:
         """Abandon the run and close the connection if its present request stays blocked for too long."""
-        schedule = playing.schedule
+        schedule = current.schedule
         blocked = session.blocked
         began_s = real_time.monotonic()
 
         def abandon_if_overdue() -> None:
-            if session.blocked is not blocked or self._playing is not playing or session.is_closing:
+            if session.blocked is not blocked or self._current is not current or session.is_closing:
                 return
-            if schedule.patience.is_over(real_time.monotonic() - began_s, schedule.timeout_s):
+            if schedule.load_timeout.is_exceeded(real_time.monotonic() - began_s, schedule.timeout_s):
                 schedule.is_abandoned = True
                 session.close(after_flush=False)
             else:
@@ -279,18 +282,18 @@ class Stage:
 
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
         """Note the keys of a script's command."""
-        playing = self._playing
-        if playing is not None and is_application(caller):
-            playing.recorder.note_keys(routed_keys(caller, entry, argv))
+        current = self._current
+        if current is not None and is_application(caller):
+            current.recorder.note_keys(routed_keys(caller, entry, argv))
 
 
-def _block_the_same_loop(actors: list[Actor]) -> bool:
-    """Whether two calls have used a blocking client in one event loop, so that they cannot overlap."""
+def _share_blocked_loop(actors: list[Actor]) -> bool:
+    """Return whether two calls have used a blocking client in one event loop, so that they cannot overlap."""
     loops = [actor.blocked_loop for actor in actors if actor.blocked_loop]
     return len(set(loops)) < len(loops)
 
 
-def _in_threads(actors: list[Actor], main: Actor, schedule: Schedule, set_ups: list[ThreadSetUp]) -> bool:
+def _run_in_threads(actors: list[Actor], main: Actor, schedule: Schedule, set_ups: list[ThreadSetUp]) -> bool:
     """Run `main` in this thread and each other call in a new one. Returns whether all have ended in time."""
 
     def run(actor: Actor) -> None:
@@ -313,7 +316,7 @@ def _in_threads(actors: list[Actor], main: Actor, schedule: Schedule, set_ups: l
     return not any(thread.is_alive() for thread in threads)
 
 
-async def _in_tasks(actors: list[Actor], schedule: Schedule) -> bool:
+async def _run_in_tasks(actors: list[Actor], schedule: Schedule) -> bool:
     """Run each call in a task, and cancel overdue ones. Returns whether all have ended in time."""
     tasks = [asyncio.create_task(actor.run_in_task()) for actor in actors]
     try:

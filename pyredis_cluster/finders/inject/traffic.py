@@ -34,7 +34,7 @@ class Traffic:
         """A client whose requests are held even after `resume`."""
 
     def stopped_s(self) -> float:
-        """For how long traffic has been stopped in all. Any thread may call this."""
+        """Return the total seconds for which traffic was stopped. Any thread may call this."""
         stopped_at_s = self._stopped_at_s
         if stopped_at_s is None:
             return self._earlier_stops_s
@@ -48,8 +48,8 @@ class Traffic:
         self._stopped(self._resumed)
 
     @contextlib.contextmanager
-    def servers_away(self) -> Iterator[None]:
-        """A context in which requests are not held, but `stopped` is told that the servers are of no use."""
+    def mark_unavailable(self) -> Iterator[None]:
+        """Tell `stopped` that the servers are down during the block, without holding requests."""
         back = asyncio.Event()
         self._stopped(back)
         try:
@@ -57,7 +57,7 @@ class Traffic:
         finally:
             back.set()
 
-    def holds(self, session: Session, argv: Request) -> bool:
+    def hold_if_stopped(self, session: Session, argv: Request) -> bool:
         """Hold the request if traffic is stopped or its client is suspended. Returns whether it is held."""
         is_stopped = self._resumed is not None
         if not is_stopped and session is not self.suspended:

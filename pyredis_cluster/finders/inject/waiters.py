@@ -1,4 +1,4 @@
-"""The clients that only wait when a fault ends their connections, and whether they come back."""
+"""Tracks subscribed and blocked clients after a fault disconnects them, to see whether they reconnect."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ A subscription that has lasted so long is meant to stay."""
 
 @dataclass(slots=True)
 class Waiter:
-    """A client that waited in `request`. `missing` has its keys or channels until it waits for them again."""
+    """A subscribed or blocked client.
+
+    `missing` has the keys or channels that it has not resumed waiting for.
+    """
 
     request: list[bytes]
     missing: set[bytes]
@@ -34,29 +37,29 @@ class Waiter:
     _has_missed_last_message: bool = False
 
     def record(self) -> Listener:
-        """The client's present state."""
+        """Return the client's present state."""
         # Every subscriber leaves at the end of its test, so leaving alone says nothing.
         has_left_again = self._has_missed_last_message and bool(self._left_channels())
         return Listener(tuple(self.request), is_absent=bool(self.missing) or has_left_again)
 
     def _left_channels(self) -> list[bytes]:
-        """The channels to which the client has subscribed again, on a connection that has closed since."""
+        """Return the channels that the client rejoined on a connection that has since closed."""
         return [name for name, session in list(self._subscribers.items()) if session.is_closing]
 
-    def check_before(self, arrival: Arrival) -> None:
-        """Before a message is published, notice that the client has subscribed again only for a moment."""
+    def check_still_subscribed(self, arrival: Arrival) -> None:
+        """Before a PUBLISH, mark the channels as missing that the client rejoined and left again."""
         if arrival.entry.command.name in PUBLISHES:
             self.missing.update(self._left_channels())
             self._has_missed_last_message = bool(self.missing)
 
-    def is_undecided_at(self, arrival: Arrival) -> bool:
-        """Whether a message comes so soon after the client's return that it may be about to leave again."""
+    def has_just_resubscribed(self, arrival: Arrival) -> bool:
+        """Return whether this PUBLISH comes so soon after a resubscription that it may not last."""
         if self.missing or arrival.entry.command.name not in PUBLISHES:
             return False
         return real_time.monotonic() < self._settled_s
 
-    def is_fed_by(self, arrival: Arrival) -> bool:
-        """Whether a request may bring a message or element that the client would miss while it is away."""
+    def would_miss(self, arrival: Arrival) -> bool:
+        """Return whether the disconnected client would miss a message or element of this request."""
         command = arrival.entry.command
         if command.name in PUBLISHES:
             return True
@@ -64,7 +67,7 @@ class Waiter:
             return False
         return arrival.may_write and not self.missing.isdisjoint(arrival.keys)
 
-    def hear(self, arrival: Arrival) -> None:
+    def note_request(self, arrival: Arrival) -> None:
         """After a request has run, remove the keys or channels for which it waits from `missing`."""
         replies = arrival.session.out
         if replies and replies[-1].startswith(b"-"):  # A refused request waits for nothing.
@@ -79,8 +82,8 @@ class Waiter:
             self.missing.difference_update(arrival.channels)
 
 
-def waiters_among(sessions: Iterable[Session]) -> list[Waiter]:
-    """A waiter for each client that is blocked on keys, and for each kind of subscription of a client."""
+def find_waiters(sessions: Iterable[Session]) -> list[Waiter]:
+    """Return a waiter for each blocked client, and for each kind of subscription of a client."""
     waiters = []
     for session in sessions:
         if session.blocked is not None and session.blocked.places:

@@ -7,7 +7,7 @@ from typing import Final
 from pyredis_cluster.finders.command_sets import EVALSHAS, SUBSCRIBES
 from pyredis_cluster.finders.faults import BROKEN, Fault
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.record.last_error import reads_like_break
+from pyredis_cluster.finders.record.last_error import mentions_connection_error
 
 _LEASE: Final = "Give the lock a lease that outlasts a failover, and expect to lose it all the same."
 _WATCHED: Final = (
@@ -28,8 +28,8 @@ _BY_ERROR: Final = {
 _IDLE: Final = "The server was back before the next request. Check an idle connection before use, or retry."
 
 
-def advice_for(evidence: Evidence) -> str:
-    """The most specific advice that is known for a failed run."""
+def choose_advice(evidence: Evidence) -> str:
+    """Return the most specific advice that is known for a failed run."""
     failure = evidence.failure
     assert failure is not None
     if evidence.has_lost_element:
@@ -39,15 +39,15 @@ def advice_for(evidence: Evidence) -> str:
     for name, advice in _BY_ERROR.items():
         if name in failure.classes:
             return advice
-    if evidence.has_restarted_unseen and reads_like_break(failure.last_error):
+    if evidence.has_restarted_between_requests and mentions_connection_error(failure.last_error):
         return _IDLE
     if _has_committed_again(evidence):
         return _WATCHED
-    return _advice_for_fault(evidence)
+    return _adapt_fault_advice(evidence)
 
 
 def _has_committed_again(evidence: Evidence) -> bool:
-    """Whether a WATCH loop has repeated its transaction, because the reply to EXEC was lost."""
+    """Return whether a WATCH loop has repeated its transaction, because the reply to EXEC was lost."""
     if not evidence.has_unanswered_write or evidence.hit.command != "exec":
         return False
     commands = [sent.command for sent in evidence.call.requests]
@@ -55,8 +55,8 @@ def _has_committed_again(evidence: Evidence) -> bool:
     return "watch" in commands and commands.count("exec") > usual_commands.count("exec")
 
 
-def _advice_for_fault(evidence: Evidence) -> str:
-    """The advice of the fault itself, adapted to the requests of the test."""
+def _adapt_fault_advice(evidence: Evidence) -> str:
+    """Return the advice of the fault itself, adapted to the requests of the test."""
     fault = evidence.fault
     has_repeated_write = evidence.hit.has_written and evidence.is_resent
     if fault is Fault.LOST_REPLY and not has_repeated_write:

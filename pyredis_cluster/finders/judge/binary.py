@@ -13,7 +13,7 @@ _WORD_BYTES: Final = re.compile(rb"[\w.:+-]+")
 
 
 def is_binary(data: bytes) -> bool:
-    """Whether these bytes are not a text in UTF-8."""
+    """Return whether these bytes are not a text in UTF-8."""
     try:
         data.decode()
     except UnicodeDecodeError:
@@ -22,7 +22,7 @@ def is_binary(data: bytes) -> bool:
 
 
 def has_fixed_layout(samples: Sequence[bytes]) -> bool:
-    """Whether the samples are binary records of one length that agree in at least half of their bytes.
+    """Return whether the samples are binary records of one length that agree in at least half of their bytes.
 
     Encrypted records agree in less, and the few bytes that they share say nothing about their content.
     """
@@ -31,8 +31,8 @@ def has_fixed_layout(samples: Sequence[bytes]) -> bool:
     return 2 * len(list(_fixed_positions(samples))) >= len(samples[0])
 
 
-def has_like_bytes(data: bytes, samples: Sequence[bytes]) -> bool:
-    """Whether a record equals samples with a fixed layout, wherever those agree."""
+def matches_fixed_bytes(data: bytes, samples: Sequence[bytes]) -> bool:
+    """Return whether `data` equals the samples at every position where they all agree."""
     if len(data) != len(samples[0]):
         return False
     return all(data[position] == samples[0][position] for position in _fixed_positions(samples))

@@ -12,35 +12,35 @@ _Path = Sequence[tuple[str, str]]
 """The line and function of each frame, outermost first."""
 
 
-def call_site_of(first: Caller, second: Caller) -> SourceLocation | None:
-    """The project's innermost function that contains two requests, at the line that leads to the first."""
-    return _last_common_function(first.path, second.path) or first.place
+def common_call_site(first: Caller, second: Caller) -> SourceLocation | None:
+    """Return the innermost project function that sends both requests, at the first one's line."""
+    return _last_common_function(first.path, second.path) or first.location
 
 
 def line_to_change(first: Caller, second: Caller) -> SourceLocation | None:
-    """The call site, or a line of an installed package if a single call of that sends both requests."""
-    place = _place_in_package(first, second) or call_site_of(first, second)
-    if place is not None and place.function.endswith(DISPATCHERS):
-        return second.place  # A framework only calls the project's functions, one after the other.
-    return place
+    """Return the line to blame: in a package if one of its calls sends both requests, else the call site."""
+    location = _location_in_package(first, second) or common_call_site(first, second)
+    if location is not None and location.function.endswith(DISPATCHERS):
+        return second.location  # A framework only calls the project's functions, one after the other.
+    return location
 
 
-def _place_in_package(first: Caller, second: Caller) -> SourceLocation | None:
-    """The line of the first request, if one function of a package sends both from different lines."""
+def _location_in_package(first: Caller, second: Caller) -> SourceLocation | None:
+    """Return the line of the first request, if one function of a package sends both from different lines."""
     if first.path != second.path:
         return None
-    place = _last_common_function(first.in_packages, second.in_packages)
-    if place in [SourceLocation(*frame) for frame in second.in_packages]:
+    location = _last_common_function(first.in_packages, second.in_packages)
+    if location in [SourceLocation(*frame) for frame in second.in_packages]:
         return None  # Both pass the same line, so this is only a wrapper.
-    return place
+    return location
 
 
 def _last_common_function(first: _Path, second: _Path) -> SourceLocation | None:
-    """The innermost function that two call paths share, at its line in the first path."""
-    place = None
+    """Return the innermost function that two call paths share, at its line in the first path."""
+    location = None
     for (line, function), (other_line, other_function) in zip(first, second, strict=False):
         if function == other_function:
-            place = SourceLocation(line, function)
+            location = SourceLocation(line, function)
         if line != other_line:
             break
-    return place
+    return location

@@ -17,20 +17,20 @@ _DJANGO_VERSION: Final = re.compile(rb"^:\d+:")
 
 
 class Caches(NamedTuple):
-    """Each of the user's `declarations` has one or more patterns in the syntax of KEYS."""
+    """The user's cache keys. Each of the `declarations` has one or more patterns in the syntax of KEYS."""
 
     declarations: Sequence[str] = ()
 
     @property
     def patterns(self) -> list[str]:
         """The single patterns, without quotes."""
-        return [pattern for text in self.declarations for pattern in _patterns_in(text)]
+        return [pattern for text in self.declarations for pattern in _split_patterns(text)]
 
     def patterns_matching(self, keys: Collection[bytes]) -> set[str]:
-        """The patterns that declare at least one of these keys."""
+        """Return the patterns that declare at least one of these keys."""
         matching: set[str] = set()
         for text in self.declarations:
-            for pattern in _patterns_in(text):
+            for pattern in _split_patterns(text):
                 # The whole text counts, too, because a key may contain commas, spaces and quotes.
                 readings = {pattern, text}
                 if any(_matches(reading, key) for reading in readings for key in keys):
@@ -38,22 +38,22 @@ class Caches(NamedTuple):
         return matching
 
     def is_declared(self, key: bytes) -> bool:
-        """Whether the user has said that a key is a cache."""
+        """Return whether the user has said that a key is a cache."""
         return bool(self.patterns_matching([key]))
 
-    def has_name_of_cache(self, key: bytes) -> bool:
-        """Whether the name of a key alone shows that it is a cache."""
+    def has_cache_name(self, key: bytes) -> bool:
+        """Return whether the name of a key alone shows that it is a cache."""
         return b"cache" in key.lower() or self.is_declared(key)
 
     def is_cache(self, key: bytes, state: KeyState | None) -> bool:
-        """Whether a key is probably a cache. A list or stream with a TTL is more likely a queue."""
-        if self.has_name_of_cache(key):
+        """Return whether a key is probably a cache. A list or stream with a TTL is more likely a queue."""
+        if self.has_cache_name(key):
             return True
         return state is not None and state.has_ttl and state.type not in ("list", "stream")
 
 
 @lru_cache(maxsize=256)
-def _patterns_in(text: str) -> tuple[str, ...]:
+def _split_patterns(text: str) -> tuple[str, ...]:
     """Split a declaration at commas and spaces, and remove quotes."""
     if in_brackets := _LIST.fullmatch(text):
         text = in_brackets[1]
@@ -67,7 +67,7 @@ def _patterns_in(text: str) -> tuple[str, ...]:
 
 
 def _is_one_pattern(parts: Sequence[str]) -> bool:
-    """Whether the parts belong together, as in `tile:*,*` or `top user:*`.
+    """Return whether the parts belong together, as in `tile:*,*` or `top user:*`.
 
     As separate patterns, they would declare other keys as caches, and hide their bugs.
     """

@@ -11,9 +11,9 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from pyredis_cluster.finders.judge.binary import has_fixed_layout, has_like_bytes, is_binary
+from pyredis_cluster.finders.judge.binary import has_fixed_layout, is_binary, matches_fixed_bytes
 from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.values import MOST_BYTES, Composite, Response, Value, value_of
+from pyredis_cluster.finders.values import MOST_BYTES, Composite, Response, Value, freeze_value
 
 _WORD: Final = re.compile(r"[^\s<>,]+")
 _PICKLE_START: Final = b"\x80"
@@ -24,44 +24,46 @@ _LEAST_MARGIN: Final = 0.5
 """A number that varies may lie outside its samples by `_SPREADS` times their range, and at least by this."""
 
 
-def is_like(value: Value, samples: Sequence[Value]) -> bool:
-    """Whether a value equals the results of repeated runs, in all parts on which those agree."""
+def matches_samples(value: Value, samples: Sequence[Value]) -> bool:
+    """Return whether a value equals the samples, ignoring the parts that vary between them."""
     if value in samples:
         return True
-    parsed = _parsed(value)
-    parsed_samples: list[Any] = [_parsed(sample) for sample in samples]
-    forms = {_form_of(sample) for sample in parsed_samples}
+    parsed = _split_into_parts(value)
+    parsed_samples: list[Any] = [_split_into_parts(sample) for sample in samples]
+    forms = {_type_and_size(sample) for sample in parsed_samples}
     if len(forms) > 1:
         return True  # The samples agree on nothing.
-    if _form_of(parsed) in forms:
-        return _has_like_parts(parsed, parsed_samples)
+    if _type_and_size(parsed) in forms:
+        return _parts_match(parsed, parsed_samples)
     # A random word, such as a hexadecimal id, may happen to parse as a number.
     are_random_words = isinstance(parsed_samples[0], str | bytes) and len(set(samples)) > 1
     return are_random_words and type(value) is type(samples[0])
 
 
-def _has_like_parts(value: Value, samples: list[Any]) -> bool:
-    """`is_like` for a parsed value and parsed samples, which all have the same form."""
+def _parts_match(value: Value, samples: list[Any]) -> bool:
+    """Compare a parsed value part by part with parsed samples of the same type and size."""
     if isinstance(value, tuple):
-        return all(is_like(part, sample_parts) for part, *sample_parts in zip(value, *samples, strict=True))
+        return all(
+            matches_samples(part, sample_parts) for part, *sample_parts in zip(value, *samples, strict=True)
+        )
     if isinstance(value, Composite):
-        return _has_like_fields(dict(value.fields), [dict(sample.fields) for sample in samples])
+        return _fields_match(dict(value.fields), [dict(sample.fields) for sample in samples])
     if len(set(samples)) == 1:
         return value in samples
     if isinstance(value, int | float):
         margin = max(_SPREADS * (max(samples) - min(samples)), _LEAST_MARGIN)
         return bool(abs(value - samples[0]) <= margin)
     if isinstance(value, bytes) and has_fixed_layout(samples):
-        return has_like_bytes(value, samples)
+        return matches_fixed_bytes(value, samples)
     return True
 
 
 def varies_entirely(samples: Sequence[Value]) -> bool:
-    """Whether the results of repeated runs agree on nothing that `is_like` could compare."""
+    """Return whether the samples have no stable part that could be compared."""
     if len(set(samples)) == 1:
         return False
-    parsed: list[Any] = [_parsed(sample) for sample in samples]
-    if len({_form_of(sample) for sample in parsed}) > 1:
+    parsed: list[Any] = [_split_into_parts(sample) for sample in samples]
+    if len({_type_and_size(sample) for sample in parsed}) > 1:
         return True
     if isinstance(parsed[0], tuple):
         return all(varies_entirely(parts) for parts in zip(*parsed, strict=True))
@@ -72,16 +74,16 @@ def varies_entirely(samples: Sequence[Value]) -> bool:
     return not (isinstance(parsed[0], bytes) and has_fixed_layout(parsed))
 
 
-def _has_like_fields(fields: dict[Value, Value], samples: list[dict[Value, Value]]) -> bool:
-    """Compare the fields that all samples have. The names of the others are random."""
+def _fields_match(fields: dict[Value, Value], samples: list[dict[Value, Value]]) -> bool:
+    """Return whether the fields that all samples have match. Other field names are random."""
     for name in set(samples[0]).intersection(*samples):
-        if name not in fields or not is_like(fields[name], [sample[name] for sample in samples]):
+        if name not in fields or not matches_samples(fields[name], [sample[name] for sample in samples]):
             return False
     return True
 
 
-def _form_of(value: Value) -> object:
-    """The type and size of a value. Only values of one form can be compared part by part."""
+def _type_and_size(value: Value) -> object:
+    """Return the type and size of a value. Only values of one form can be compared part by part."""
     if isinstance(value, Composite):
         return value.kind, len(value.fields)
     if isinstance(value, tuple):
@@ -91,30 +93,30 @@ def _form_of(value: Value) -> object:
     return type(value)
 
 
-def _parsed(value: Value) -> Value:
-    """The parts of a response, a pickle, JSON or a text, so that a random part does not hide the others."""
-    decoded = _decoded(value)
-    return _words_of(decoded) if isinstance(decoded, str | bytes) else decoded
+def _split_into_parts(value: Value) -> Value:
+    """Split a response, pickle, JSON or text into parts that can be compared separately."""
+    decoded = _decode(value)
+    return _split_words(decoded) if isinstance(decoded, str | bytes) else decoded
 
 
-def _decoded(value: Value) -> Value:
-    """The parts of a response, a pickle or JSON, even if that is compressed."""
+def _decode(value: Value) -> Value:
+    """Decode a response, a pickle or JSON, even if it is compressed. Return other values as they are."""
     if isinstance(value, Response):
         return value.status, value.body
     if isinstance(value, bytes) and value.startswith(_COMPRESSED_STARTS):
-        value = _decompressed(value)
+        value = _decompress(value)
     if not isinstance(value, str | bytes):
         return value
     try:
         if isinstance(value, bytes) and _PICKLE_START in value[:2]:  # cachelib puts one byte before it.
-            return _parts_of_pickle(value[value.index(_PICKLE_START) :])
-        return value_of(json.loads(value, parse_constant=str, parse_float=_finite), depth=20)
+            return _disassemble_pickle(value[value.index(_PICKLE_START) :])
+        return freeze_value(json.loads(value, parse_constant=str, parse_float=_parse_finite_float), depth=20)
     except (ValueError, RecursionError):
         return value
 
 
-def _decompressed(data: bytes) -> bytes:
-    """The content of a zlib or gzip stream. One that is malformed or too large stays as it is."""
+def _decompress(data: bytes) -> bytes:
+    """Decompress zlib or gzip data. Return malformed or oversized data as it is."""
     stream = zlib.decompressobj(wbits=zlib.MAX_WBITS | 32)  # This accepts both headers.
     try:
         content = stream.decompress(data, MOST_BYTES)
@@ -123,17 +125,17 @@ def _decompressed(data: bytes) -> bytes:
     return content if stream.eof else data
 
 
-def _parts_of_pickle(data: bytes) -> Value:
-    """The instructions of a pickle, which are not executed. Raises ValueError if it is malformed."""
+def _disassemble_pickle(data: bytes) -> Value:
+    """Return the instructions of a pickle, which are not executed. Raises ValueError if it is malformed."""
     parts = []
     for opcode, argument, _position in pickletools.genops(data):
         if opcode.name != "FRAME":  # It has the total length, which depends on the random parts.
-            parts.append(opcode.name if argument is None else value_of(argument))
+            parts.append(opcode.name if argument is None else freeze_value(argument))
     return tuple(parts)
 
 
-def _words_of(value: str | bytes) -> Value:
-    """The words of a text. A single word and binary data stay as they are."""
+def _split_words(value: str | bytes) -> Value:
+    """Return the words of a text. A single word and binary data stay as they are."""
     if isinstance(value, bytes) and is_binary(value):
         return value
     text = value.decode() if isinstance(value, bytes) else value
@@ -141,7 +143,7 @@ def _words_of(value: str | bytes) -> Value:
     return tuple(words) if len(words) > 1 else value
 
 
-def _finite(text: str) -> float:
+def _parse_finite_float(text: str) -> float:
     """Parse a number. Raises ValueError for an id such as `12e999`, as all those would equal infinity."""
     number = float(text)
     if math.isinf(number):
@@ -149,29 +151,29 @@ def _finite(text: str) -> float:
     return number
 
 
-def leaves_of(value: Value) -> Iterator[Value]:
-    """The numbers and strings that a value consists of."""
-    match _parsed(value):
+def iter_leaves(value: Value) -> Iterator[Value]:
+    """Yield the numbers and strings that a value consists of."""
+    match _split_into_parts(value):
         case tuple(parts):
             for part in parts:
-                yield from leaves_of(part)
+                yield from iter_leaves(part)
         case Composite(fields=fields):
-            yield from leaves_of(fields)
+            yield from iter_leaves(fields)
         case bytes(data):
             yield data.decode(errors="replace")
         case leaf:
             yield leaf
 
 
-def texts_of(value: Value) -> Iterator[str]:
-    """The strings in a value, each as a whole and without the names of fields."""
-    match _decoded(value):
+def iter_strings(value: Value) -> Iterator[str]:
+    """Yield the strings in a value, each as a whole and without the names of fields."""
+    match _decode(value):
         case tuple(parts):
             for part in parts:
-                yield from texts_of(part)
+                yield from iter_strings(part)
         case Composite(fields=fields):
             for name, content in fields:
-                yield from texts_of(name if content is None else content)  # A set has only names.
+                yield from iter_strings(name if content is None else content)  # A set has only names.
         case bytes(data):
             yield data.decode(errors="replace")
         case str(text):
@@ -180,13 +182,13 @@ def texts_of(value: Value) -> Iterator[str]:
             yield str(number)
 
 
-def is_state_like(state: KeyState | None, samples: Sequence[KeyState | None]) -> bool:
-    """`is_like` for the state of a key."""
-    return is_like(_content_of(state), [_content_of(sample) for sample in samples])
+def state_matches_samples(state: KeyState | None, samples: Sequence[KeyState | None]) -> bool:
+    """Return whether a key's state equals the samples, ignoring the parts that vary."""
+    return matches_samples(_comparable_state(state), [_comparable_state(sample) for sample in samples])
 
 
-def _content_of(state: KeyState | None) -> Value:
-    """The state of a key as a value that `is_like` can compare."""
+def _comparable_state(state: KeyState | None) -> Value:
+    """Return the state of a key as a value that `matches_samples` can compare."""
     if state is None or state.items is None:
         return state
     if state.type == "string":

@@ -12,48 +12,48 @@ from pyredis_cluster.finders.record.runs import Break, Call
 
 
 def swallowed_errors(evidence: Evidence) -> Sequence[Break]:
-    """The connection errors of a failed test, if none of them has reached it."""
-    if evidence.failure is None or is_test_told(evidence):
+    """Return the connection errors of a failed test, if none of them has reached it."""
+    if evidence.failure is None or has_error_reached_test(evidence):
         return []
     return evidence.run.breaks
 
 
-def is_test_told(evidence: Evidence) -> bool:
-    """Whether a connection error has reached the test, which may have caught it."""
+def has_error_reached_test(evidence: Evidence) -> bool:
+    """Return whether a connection error has reached the test, which may have caught it."""
     if _fails_with_connection_error(evidence):
         return True
-    return any(_is_caller_told(evidence, broken) for broken in evidence.run.breaks)
+    return any(_has_error_reached_caller(evidence, broken) for broken in evidence.run.breaks)
 
 
 def _fails_with_connection_error(evidence: Evidence) -> bool:
     failure = evidence.run.failure
-    if failure is None or not failure.is_of_connection:
+    if failure is None or not failure.is_connection_error:
         return False
-    if failure.is_endless:
+    if failure.is_timeout:
         return False  # The time limit has interrupted the handler of that error.
-    if evidence.absent:
+    if evidence.absent_listeners:
         # A test that gives up waiting for a listener raises TimeoutError, too.
         return evidence.ends_with(Verdict.CLIENT_ERROR)
     return True
 
 
-def _is_caller_told(evidence: Evidence, broken: Break) -> bool:
-    """Whether the call with this connection error has signalled a failure, in any way."""
+def _has_error_reached_caller(evidence: Evidence, broken: Break) -> bool:
+    """Return whether the call with this connection error has signalled a failure, in any way."""
     call = broken.call
     if call.returns_error:
         return True
-    if call.view_error is not None and call.view_error.is_of_connection:
+    if call.view_error is not None and call.view_error.is_connection_error:
         return True
     twin = evidence.twin_of(call) or Call()
     if call.error is None:
-        return not _is_result_ambiguous(broken, twin) and evidence.has_other_result(call)
+        return not _is_result_ambiguous(broken, twin) and evidence.has_unusual_result(call)
     if "AssertionError" in call.error.classes:
         return False  # A check has failed, which says nothing about the connection.
-    return _is_awaited(evidence, call, twin)
+    return _is_exception_received(evidence, call, twin)
 
 
 def _is_result_ambiguous(broken: Break, twin: Call) -> bool:
-    """Whether an unusual result of the call could also mean that there was nothing to do."""
+    """Return whether an unusual result of the call could also mean that there was nothing to do."""
     if broken.call.result is None:
         return True
     if "WatchError" in broken.error.classes:
@@ -62,15 +62,15 @@ def _is_result_ambiguous(broken: Break, twin: Call) -> bool:
     return any(sent.command in CONSUMING for sent in twin.requests)
 
 
-def _is_awaited(evidence: Evidence, call: Call, twin: Call) -> bool:
-    """Whether anybody gets the exception of a call. Nobody waits for a thread or task that only listens."""
+def _is_exception_received(evidence: Evidence, call: Call, twin: Call) -> bool:
+    """Return whether any code receives the call's exception. Nothing waits for a listener thread."""
     if not call.is_root:
         return True
     if call.is_detached:
         return False
     if call.role is Role.CLIENT or twin.result is not None:
         return True  # The test has started this thread or task for its result.
-    if evidence.absent:
+    if evidence.absent_listeners:
         return False
     if call.is_async:
         return True

@@ -14,20 +14,20 @@ _ASSUMED_CALL_LENGTH: Final = 4
 """If calls are unknown, this many consecutive requests of one connection count as a call."""
 
 
-def derived_at(point: Point, normal: Run) -> Evidence:
-    """The evidence for a point of `no_fault` or `app_crash`."""
+def derive_evidence(point: Point, normal: Run) -> Evidence:
+    """Derive the evidence for a `no_fault` or `app_crash` point from the normal run."""
     request = normal.request_at(point)
     assert request is not None
     if point.fault is Fault.NO_FAULT:
         return Evidence(normal, replace(normal, injection=Injection(point, request), breaks=()))
-    return _crash_before(request, point, normal)
+    return _simulate_crash_before(request, point, normal)
 
 
-def _crash_before(request: Sent, point: Point, normal: Run) -> Evidence:
-    """The evidence of a run whose only call ends with `request`, which has no effect."""
+def _simulate_crash_before(request: Sent, point: Point, normal: Run) -> Evidence:
+    """Return the evidence of a run in which the application dies just before `request` runs."""
     call = normal.call_of(request)
     if call is None:
-        call = _assumed_call(request, normal)
+        call = _guess_call(request, normal)
         normal = replace(normal, calls=(call,))
     hit = replace(request, has_written=False, before={}, after={})
     requests = (*call.requests[: call.requests.index(request)], hit)
@@ -35,6 +35,7 @@ def _crash_before(request: Sent, point: Point, normal: Run) -> Evidence:
     return Evidence(normal, run)
 
 
-def _assumed_call(last: Sent, run: Run) -> Call:
+def _guess_call(last: Sent, run: Run) -> Call:
+    """Treat the last few requests on the connection of `keep_active` as one call."""
     requests = [sent for sent in run.requests[: last.number] if sent.connection == last.connection]
     return Call(tuple(requests[-_ASSUMED_CALL_LENGTH:]))

@@ -10,7 +10,7 @@ from typing import Final
 from pyredis_cluster.finders.command_sets import POPS
 from pyredis_cluster.finders.faults import Fault, Trait, When
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.judge.comparison import is_like
+from pyredis_cluster.finders.judge.comparison import matches_samples
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Call, Listener, Run, Sent, keys_of
@@ -64,12 +64,12 @@ class Evidence:
         return None if self.run.is_allowed else self.run.failure
 
     def ends_with(self, *verdicts: Verdict) -> bool:
-        """Whether the test has failed in one of these ways."""
+        """Return whether the test has failed in one of these ways."""
         return self.failure is not None and self.failure.verdict in verdicts
 
     @cached_property
     def twin(self) -> Sent | None:
-        """The twin of `hit`. There is none if the test's requests differ from run to run."""
+        """The counterpart of `hit` in the normal run. None if the requests differ between runs."""
         return self.normal.request_at(self.point)
 
     @cached_property
@@ -88,23 +88,23 @@ class Evidence:
 
     @property
     def normal_call(self) -> Call:
-        """The twin of `call`."""
+        """The counterpart of `call` in the normal run."""
         return self._calls[1]
 
     @property
     def knows_calls(self) -> bool:
         """Whether `call` and `normal_call` were traced. Otherwise, a range of requests stands in for each."""
-        return self.normal_call.place is not None
+        return self.normal_call.location is not None
 
     @property
-    def follows_client(self) -> bool:
+    def is_client_traced(self) -> bool:
         """Whether the tracer can see how the Redis client sends requests and handles errors.
 
         That is the client of the call with the fault. If the call is unknown, all the test's clients count.
         """
         calls = [self.normal_call] if self.knows_calls else self.normal.calls
         operations = [operation for call in calls for operation in call.operations or [call]]
-        functions = [operation.place.function for operation in operations if operation.place]
+        functions = [operation.location.function for operation in operations if operation.location]
         return bool(functions) and not any(name.startswith(_COMPILED_CLIENTS) for name in functions)
 
     @property
@@ -113,7 +113,7 @@ class Evidence:
         return self.run.operation_of(self.hit)
 
     @property
-    def has_restarted_unseen(self) -> bool:
+    def has_restarted_between_requests(self) -> bool:
         """Whether the server has restarted between two requests, so that none of them was lost."""
         return self.fault is Fault.RESTART and self.run.injection.when is When.AFTER
 
@@ -139,24 +139,24 @@ class Evidence:
         return self.call.is_abandoned or self.ends_with(Verdict.NO_END)
 
     @property
-    def absent(self) -> list[Listener]:
+    def absent_listeners(self) -> list[Listener]:
         """The clients that waited for messages or elements before the fault, and have not done so again."""
-        return absent_in(self.run)
+        return find_absent_listeners(self.run)
 
     def twin_of(self, call: Call) -> Call | None:
-        """The twin of a call that has met the fault, possibly before its first request."""
+        """Return the counterpart of a call in the normal run, or None if it has none."""
         if call is self.call:
             return self.normal_call
         start = self.twin.number if self.twin is not None else 0
         later_then_earlier = [*self.normal.requests[start:], *reversed(self.normal.requests[:start])]
         for sent in later_then_earlier:
             candidate = self.normal.call_of(sent)
-            if candidate is not None and candidate.place == call.place:
+            if candidate is not None and candidate.location == call.location:
                 return candidate
         return None
 
     def twin_key(self, key: bytes) -> bytes:
-        """The twin of a key of `call`. It has another name only if the name is random."""
+        """Return the name that a key of `call` has in the normal run. Only random names differ."""
         if key in self.normal_call.after:
             return key
         for sent, twin in zip(self.call.requests, self.normal_call.requests, strict=False):
@@ -165,24 +165,24 @@ class Evidence:
                 return names[key]
         return key
 
-    def has_other_result(self, call: Call) -> bool:
-        """Whether a call has returned something else than it does in normal runs."""
+    def has_unusual_result(self, call: Call) -> bool:
+        """Return whether a call has returned something else than it does in normal runs."""
         twin = self.twin_of(call)
         if twin is None or not call.has_ended:
             return False
         usual_results = [twin.result]
         for other in self.repetition.calls:
-            if (other.place, other.occurrence) == (twin.place, twin.occurrence):
+            if (other.location, other.occurrence) == (twin.location, twin.occurrence):
                 usual_results.append(other.result)
-        return not is_like(call.result, usual_results)
+        return not matches_samples(call.result, usual_results)
 
     @cached_property
     def client_repeats(self) -> list[Sent]:
         """The client's own repetitions of `hit`. Without calls, any repetition is taken for the client's."""
         if self.operation is not None:
-            return self._repeats_in(self.operation)
+            return self._find_retries(self.operation)
         if is_resent(self.run, self.normal):
-            return self._repeats_in(self.run.whole)[:1]
+            return self._find_retries(self.run.whole)[:1]
         return []
 
     @cached_property
@@ -194,13 +194,13 @@ class Evidence:
         assert self.twin is not None
         if self.operation.error is None:
             return []
-        repeats = self._repeats_in(self.call)
+        repeats = self._find_retries(self.call)
         # The call may send the same request several times even without a fault.
         extra_count = len(repeats) - len(_later_copies(self.twin, self.normal_call))
         return repeats[: max(extra_count, 0)]
 
-    def _repeats_in(self, call: Call) -> list[Sent]:
-        """The later copies of `hit`. A retry uses a new connection, because the old one has failed."""
+    def _find_retries(self, call: Call) -> list[Sent]:
+        """Return the retries of `hit` in a call: its later copies on another connection."""
         return [sent for sent in _later_copies(self.hit, call) if sent.connection != self.hit.connection]
 
     @property
@@ -208,23 +208,23 @@ class Evidence:
         """Whether the client or the application has sent `hit` again."""
         return bool(self.client_repeats or self.application_repeats)
 
-    def changes_again(self, repeats: Sequence[Sent]) -> bool:
-        """Whether `hit` has changed data, and the last of these repetitions has changed it further."""
+    def is_applied_twice(self, repeats: Sequence[Sent]) -> bool:
+        """Return whether `hit` has changed data, and the last of these repetitions has changed it further."""
         if not repeats or not self.hit.has_written:
             return False
         last = repeats[-1]
         return last.after not in (last.before, self.hit.after)
 
 
-def absent_in(run: Run) -> list[Listener]:
-    """The listeners of a run that have not come back, or whose thread or task has quit over an error."""
+def find_absent_listeners(run: Run) -> list[Listener]:
+    """Return the listeners that did not reconnect, or whose thread or task died of an error."""
     # redis-py subscribes again before it raises the error, so the server sees such a listener come back.
     has_quit = any(broken.is_fatal for broken in run.breaks)
     return [each for each in run.injection.listeners if each.is_absent or (has_quit and each.is_subscriber)]
 
 
 def is_resent(run: Run, normal: Run) -> bool:
-    """Whether copies of the request with the fault follow it sooner or more often than in the normal run."""
+    """Return whether the faulted request is repeated sooner or more often than in the normal run."""
     if run.injection.was_only_slow:
         return False  # The client has got its reply, so a copy is a new request.
     assert run.injection.point is not None
@@ -237,7 +237,7 @@ def is_resent(run: Run, normal: Run) -> bool:
 
 
 def _distances_to_copies(request: Sent | None, run: Run) -> list[int]:
-    """How many requests later each copy of a request comes: 1 if it follows directly."""
+    """Return the distance from a request to each later copy of it: 1 if the copy follows directly."""
     if request is None:
         return []
     return [copy.number - request.number for copy in _later_copies(request, run.whole)]

@@ -8,7 +8,7 @@ from pyredis_cluster.finders.record.runs import Call, Sent, keys_of
 
 
 def lasting_writes(call: Call, caches: Caches) -> list[Sent]:
-    """The requests of a call that publish a message, or change data which is not just a cache."""
+    """Return the requests of a call that publish a message, or change data which is not just a cache."""
     keys = _lasting_keys(call, caches)
     return [sent for sent in call.requests if _is_lasting(sent, keys, caches)]
 
@@ -25,7 +25,7 @@ def _is_lasting(sent: Sent, lasting_keys: set[bytes], caches: Caches) -> bool:
 
 
 def _lasting_keys(call: Call, caches: Caches) -> set[bytes]:
-    """The keys of a call that are neither temporary nor a cache."""
+    """Return the keys of a call that are neither temporary nor a cache."""
     looked_up = keys_of(sent for sent in call.requests if sent.command in ("get", "mget"))
     keys = set()
     for key, final_state in call.after.items():

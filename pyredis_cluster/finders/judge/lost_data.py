@@ -22,7 +22,7 @@ _MOST_COMPARED_BYTES: Final = 500
 
 
 class Loss(NamedTuple):
-    """`remover` has taken away a key or an `element` of it, and `storer` would have stored it again."""
+    """Data that a crash loses: `remover` removed a key or its `element`, and `storer` never ran."""
 
     remover: Sent
     storer: Sent
@@ -45,7 +45,7 @@ class Crash:
     def losses(self) -> Iterator[Loss]:
         """Yield the keys and elements that the crash loses, except for caches."""
         last_writes = {key: sent for sent in self._done for key in sent.after}
-        if any(_is_opaque(self._at_crash[key]) for key in last_writes):
+        if any(_has_unrecorded_elements(self._at_crash[key]) for key in last_writes):
             return  # The data may be in that key.
         for key, remover in last_writes.items():
             old_state = self._before[key]
@@ -71,15 +71,15 @@ class Crash:
         for element in sorted(_removed_elements(old_state, self._at_crash[key])):
             if _contains(present, element):
                 continue
-            destinations = {name for name in self._after if self._gains(name, element)}
+            destinations = {name for name in self._after if self._would_add(name, element)}
             if not self._evidence.knows_calls:
                 destinations.discard(key)  # The next test may simply add the same element.
             for storer in self._pending:
                 if destinations.intersection(storer.after):
                     yield Loss(remover, storer, key, element)
 
-    def _gains(self, key: bytes, element: bytes) -> bool:
-        """Whether the rest of the call would add an element to a key."""
+    def _would_add(self, key: bytes, element: bytes) -> bool:
+        """Return whether the rest of the call would add an element to a key."""
         final_state = self._after[key]
         if final_state is None:
             return False
@@ -91,27 +91,27 @@ class Crash:
         return any(_is_edited_copy(element, candidate) for candidate in added)
 
 
-def _is_opaque(state: KeyState | None) -> bool:
-    """Whether a key exists, but its elements are not recorded because of its size or type."""
+def _has_unrecorded_elements(state: KeyState | None) -> bool:
+    """Return whether a key exists, but its elements are not recorded because of its size or type."""
     if state is None:
         return False
     return state.items is None or state.type not in _READABLE_TYPES
 
 
 def _elements_of(state: KeyState | None) -> set[bytes]:
-    """The members, fields and values of a key."""
-    return {part for item in _items_of(state).items() for part in item if isinstance(part, bytes)}
+    """Return the members, fields and values of a key."""
+    return {part for item in _recorded_items(state).items() for part in item if isinstance(part, bytes)}
 
 
 def _removed_elements(old: KeyState, new: KeyState | None) -> set[bytes]:
-    """The members and fields that are gone, with their values. An overwritten value is not removed."""
+    """Return the members, fields and values that were removed. Overwritten values do not count."""
     if old.type == "string":
         if new is not None:
             return set()
         return {value for value in _elements_of(old) if len(value) >= _LEAST_VALUE}
-    kept = _items_of(new)
+    kept = _recorded_items(new)
     removed = set()
-    for name, value in _items_of(old).items():
+    for name, value in _recorded_items(old).items():
         if isinstance(name, bytes) and name not in kept:
             removed.add(name)
             if isinstance(value, bytes) and len(value) >= _LEAST_VALUE:
@@ -119,22 +119,22 @@ def _removed_elements(old: KeyState, new: KeyState | None) -> set[bytes]:
     return removed - {b""}
 
 
-def _items_of(state: KeyState | None) -> dict[Value, Value]:
-    """The members or fields of a key, each with its score or value; empty if they are not recorded."""
+def _recorded_items(state: KeyState | None) -> dict[Value, Value]:
+    """Map a key's members or fields to their scores or values, as far as they are recorded."""
     if state is None or state.items is None:
         return {}
     return dict(state.items)
 
 
 def _contains(elements: set[bytes], element: bytes) -> bool:
-    """Whether an element is one of these or, if it is long enough, a part of one."""
+    """Return whether an element is one of these or, if it is long enough, a part of one."""
     if len(element) < _LEAST_PART:
         return element in elements
     return any(element in candidate for candidate in elements)
 
 
 def _is_edited_copy(element: bytes, candidate: bytes) -> bool:
-    """Whether `candidate` is much like a JSON object, as a job is with a higher retry count."""
+    """Return whether `candidate` is a slightly changed copy of a JSON object, such as a retried job."""
     if not element.startswith(b"{"):
         return False  # Two ids, such as job:17 and job:18, are similar, too.
     matcher = SequenceMatcher(None, element[:_MOST_COMPARED_BYTES], candidate[:_MOST_COMPARED_BYTES])

@@ -58,10 +58,10 @@ class PausedCall:
         return keys_of(self.stale_reads)
 
     def fresh_replies(self, read: Sent) -> list[Value]:
-        """The replies to one of the call's reads, in each serial run in which the call came second."""
+        """Return the replies that this read got in the serial runs in which its call came second."""
         return replies_to(read, self.call.requests, [call.requests for call in self.when_second])
 
-    def crashes_only_here(self, call: Call) -> bool:
-        """Whether one of the two calls has crashed, although neither does in any serial run."""
+    def crashes_only_when_overlapped(self, call: Call) -> bool:
+        """Return whether one of the two calls has crashed, although neither does in any serial run."""
         serial_calls = [each for runs in self.overlap.serial for run in runs for each in run.calls]
         return call.has_crashed and not any(each.has_crashed for each in serial_calls)

@@ -16,28 +16,28 @@ _COUNTING_WRITES: Final = frozenset({"sadd", "srem", "zrem", "hdel"})
 """The reply to these is the number of elements that they have changed."""
 
 
-def fix_for(race: Race) -> str:
-    """The advice for a race."""
+def choose_race_advice(race: Race) -> str:
+    """Return the advice for a race."""
     if race.pattern is Pattern.HALF_WRITTEN:
         return "Do both writes in one command, MULTI or script."
     if race.pattern is Pattern.TORN_READ:
         return "Read everything in one command or MULTI, and expect that a value may be missing."
-    if advice := _single_command_for(race.first, race.second):
+    if advice := _suggest_single_command(race.first, race.second):
         return f"{advice} Or {_ATOMIC}"
     return _ATOMIC
 
 
-def _single_command_for(read: Sent, write: Sent) -> str:
-    """The advice to use a command that does both the read and the write; empty if there is none."""
+def _suggest_single_command(read: Sent, write: Sent) -> str:
+    """Return the advice to use a command that does both the read and the write, or "" if there is none."""
     is_same_key = read.keys == write.keys
     if read.command in ("lindex", "lrange") and (write.command in _LIST_REMOVALS or not is_same_key):
         return "Take the element with LPOP or LMOVE."
     if not is_same_key:
         return ""
     if write.command in _STRING_SETS:
-        return _replacement_for_set(read, write, create="SET NX", increment="INCRBY or DECRBY")
+        return _suggest_set_replacement(read, write, create="SET NX", increment="INCRBY or DECRBY")
     if write.command in _HASH_SETS:
-        return _replacement_for_set(read, write, create="HSETNX", increment="HINCRBY")
+        return _suggest_set_replacement(read, write, create="HSETNX", increment="HINCRBY")
     if write.command in DELETES and read.command in ("get", "exists") and read.reply:
         return "Use GETDEL."
     if write.command in _COUNTING_WRITES and write.reply == 0:
@@ -45,7 +45,7 @@ def _single_command_for(read: Sent, write: Sent) -> str:
     return ""
 
 
-def _replacement_for_set(read: Sent, write: Sent, *, create: str, increment: str) -> str:
+def _suggest_set_replacement(read: Sent, write: Sent, *, create: str, increment: str) -> str:
     """Advise the command `create` if the read found nothing, and `increment` if it found a number."""
     if _has_found_nothing(read):
         advice = f"Use {create} and check its reply if the value is only created once."

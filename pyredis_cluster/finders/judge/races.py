@@ -17,16 +17,24 @@ from pyredis_cluster.finders.command_sets import WAITING
 from pyredis_cluster.finders.judge.cache_fill import is_surely_cache_fill, looks_like_cache_fill
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.comparison import (
-    is_like,
-    is_state_like,
-    leaves_of,
-    texts_of,
+    iter_leaves,
+    iter_strings,
+    matches_samples,
+    state_matches_samples,
     varies_entirely,
 )
-from pyredis_cluster.finders.judge.outcome import answer_of, result_of
+from pyredis_cluster.finders.judge.outcome import result_or_error, success_indicator
 from pyredis_cluster.finders.judge.paused_call import PausedCall
-from pyredis_cluster.finders.plan.pauses import subject_of
-from pyredis_cluster.finders.record.runs import Call, Effect, Overlap, Sent, changes_in, keys_of, writes_to
+from pyredis_cluster.finders.plan.pauses import command_and_keys
+from pyredis_cluster.finders.record.runs import (
+    Call,
+    Effect,
+    Overlap,
+    Sent,
+    filter_changes,
+    filter_writes_to,
+    keys_of,
+)
 from pyredis_cluster.finders.values import Composite, Response, Value
 
 _CONDITIONAL_SETS: Final = frozenset({"set", "setnx", "msetnx", "hsetnx", "json.set"})
@@ -43,7 +51,7 @@ class Pattern(Enum):
 
 
 class Race(NamedTuple):
-    """The requests of the paused call between which the other must not run, and the keys that end wrong."""
+    """A race: the other call ran between the requests `first` and `second`, and left `damaged` keys wrong."""
 
     pattern: Pattern
     first: Sent
@@ -58,17 +66,17 @@ class Race(NamedTuple):
         """A value that is equal for all repetitions of this race, so that it is reported once."""
         if not self.is_harmful:
             return None  # One warning is enough for a pair of calls.
-        return _code_of(self.first), _code_of(self.second)
+        return _code_path_key(self.first), _code_path_key(self.second)
 
 
-def race_in(overlap: Overlap, caches: Caches) -> Race | None:
-    """The race in the first overlapping run, provided that each repetition of that run shows one, too."""
-    races = [_race_of(PausedCall(overlap, run, caches)) for run in overlap.runs]
+def find_race(overlap: Overlap, caches: Caches) -> Race | None:
+    """Return the race in the first overlapping run, or None unless every repetition shows one."""
+    races = [_match_race_pattern(PausedCall(overlap, run, caches)) for run in overlap.runs]
     return races[0] if all(races) else None
 
 
 def may_hide_race(overlap: Overlap, caches: Caches) -> bool:
-    """Whether the paused call overwrites a value that it has read too early, and all of that value varies.
+    """Return whether the paused call overwrites a stale value that is entirely random.
 
     Such a value, for example an encrypted one, looks the same with and without a lost update.
     """
@@ -85,31 +93,32 @@ def may_hide_race(overlap: Overlap, caches: Caches) -> bool:
 
 
 def _has_random_value(replies: Sequence[Value]) -> bool:
-    """Whether the repetitions of a read have a value that varies entirely, such as one field of a hash."""
-    values = [_values_in(reply) for reply in replies]
+    """Return whether some part of the reply, such as a hash field, differs in every repetition."""
+    values = [_reply_parts(reply) for reply in replies]
     return any(varies_entirely(samples) for samples in zip(*values, strict=False))
 
 
-def _values_in(reply: Value) -> Sequence[Value]:
+def _reply_parts(reply: Value) -> Sequence[Value]:
     if isinstance(reply, Composite):
         return [part for field in reply.fields for part in field]
     return reply if isinstance(reply, tuple) else [reply]
 
 
-def _race_of(paused: PausedCall) -> Race | None:
+def _match_race_pattern(paused: PausedCall) -> Race | None:
+    """Return the race that explains a non-serial outcome, or None."""
     if not paused.after_pause:
         return None  # The call has ended before its pause, so nothing has overlapped.
     if paused.outcome.is_serial():
         return None
-    if race := _stale_write(paused):
+    if race := _find_stale_write(paused):
         return None if _concerns_only_caches(paused, race) else race
-    if race := _torn_read(paused):
+    if race := _find_torn_read(paused):
         return race
-    return _half_written(paused)
+    return _find_half_written(paused)
 
 
-def _stale_write(paused: PausedCall) -> Race | None:
-    """A writes because of a read that is out of date.
+def _find_stale_write(paused: PausedCall) -> Race | None:
+    """Return the race in which call A writes based on an outdated read, or None.
 
     A: GET stock -> 5
                         B: DECR stock -> 4
@@ -124,8 +133,8 @@ def _stale_write(paused: PausedCall) -> Race | None:
     return Race(Pattern.STALE_WRITE, read, write, damaged, paused.overlap, is_harmful)
 
 
-def _torn_read(paused: PausedCall) -> Race | None:
-    """A combines reads from before and after B, and so crashes or gives a wrong answer.
+def _find_torn_read(paused: PausedCall) -> Race | None:
+    """Return the race in which call A mixes reads from before and after B, or None.
 
     A: EXISTS user -> 1
                         B: DEL user
@@ -133,7 +142,7 @@ def _torn_read(paused: PausedCall) -> Race | None:
     """
     if not paused.stale_reads:
         return None
-    if paused.crashes_only_here(paused.call):
+    if paused.crashes_only_when_overlapped(paused.call):
         is_harmful = True
     elif _has_impossible_result(paused):
         is_harmful = not isinstance(paused.call.result, Response)  # A page may mix old and new parts.
@@ -144,43 +153,45 @@ def _torn_read(paused: PausedCall) -> Race | None:
     return Race(Pattern.TORN_READ, first, second, paused.outcome.damaged, paused.overlap, is_harmful)
 
 
-def _half_written(paused: PausedCall) -> Race | None:
-    """B crashes over data that A has written only in part.
+def _find_half_written(paused: PausedCall) -> Race | None:
+    """Return the race in which call B crashes on data that A has partly written, or None.
 
     A: SET body hello
                         B: MGET body status -> [hello nil], and then a TypeError
     A: SET status 200
     """
-    done = changes_in(paused.before_pause)
-    pending = changes_in(paused.after_pause)
-    if done and pending and paused.crashes_only_here(paused.other):
+    done = filter_changes(paused.before_pause)
+    pending = filter_changes(paused.after_pause)
+    if done and pending and paused.crashes_only_when_overlapped(paused.other):
         return Race(Pattern.HALF_WRITTEN, done[-1], pending[0], paused.outcome.damaged, paused.overlap)
     return None
 
 
 def _writes_after_stale_reads(paused: PausedCall) -> Iterator[tuple[Sent, Sent]]:
     """Yield (read, write) for each write after the pause, and each read that is still stale by then."""
-    stale = {subject_of(read): read for read in paused.stale_reads}
+    stale = {command_and_keys(read): read for read in paused.stale_reads}
     # A write that changes nothing tells the call that it came too late. That helps only if the call reacts.
-    ignores_replies = is_like(result_of(paused.call), [result_of(call) for call in paused.when_first])
+    ignores_replies = matches_samples(
+        result_or_error(paused.call), [result_or_error(call) for call in paused.when_first]
+    )
     for sent in paused.after_pause:
         if sent.command in WAITING:
             return  # The call has waited for news, and so knows of the other.
-        stale.pop(subject_of(sent), None)  # A repeated read is up to date.
+        stale.pop(command_and_keys(sent), None)  # A repeated read is up to date.
         if sent.effect is Effect.CHANGE or (sent.is_write and ignores_replies):
             for read in reversed(stale.values()):
                 yield read, sent
 
 
 def _has_adopted_winner(paused: PausedCall) -> bool:
-    """Whether the call has lost a conditional write, such as SET NX, and has then read the winner's value."""
-    writes = writes_to(paused.stale_keys, paused.after_pause)
-    if not writes or changes_in(writes):
+    """Return whether the call lost a conditional write such as SET NX, and then reread the value."""
+    writes = filter_writes_to(paused.stale_keys, paused.after_pause)
+    if not writes or filter_changes(writes):
         return False
     if not _CONDITIONAL_SETS.issuperset(write.command for write in writes):
         return False
-    repeated = {subject_of(sent) for sent in paused.after_pause}
-    return repeated.issuperset(subject_of(read) for read in paused.stale_reads)
+    repeated = {command_and_keys(sent) for sent in paused.after_pause}
+    return repeated.issuperset(command_and_keys(read) for read in paused.stale_reads)
 
 
 def _relevance(read: Sent, write: Sent, *, damaged: Sequence[bytes]) -> int:
@@ -192,7 +203,7 @@ def _relevance(read: Sent, write: Sent, *, damaged: Sequence[bytes]) -> int:
 
 
 def _has_impossible_result(paused: PausedCall) -> bool:
-    """Whether a call that only reads returns a value that it returns in neither serial order."""
+    """Return whether a call that only reads returns a value that it returns in neither serial order."""
     call = paused.call
     if any(sent.is_write for each in (call, *paused.when_first) for sent in each.requests):
         return False
@@ -203,26 +214,26 @@ def _has_impossible_result(paused: PausedCall) -> bool:
     known_parts: set[Value] = set()
     for serial_calls in (paused.when_first, paused.when_second):
         results = tuple(each.result for each in serial_calls)
-        if is_like(call.result, results):
+        if matches_samples(call.result, results):
             return False
-        known_parts.update(leaves_of(results))
-    new_parts = set(leaves_of(call.result)) - known_parts
+        known_parts.update(iter_leaves(results))
+    new_parts = set(iter_leaves(call.result)) - known_parts
     for run in paused.overlap.runs:  # A part that is not in each repetition is merely random.
-        new_parts.intersection_update(leaves_of(run.calls[paused.overlap.paused].result))
+        new_parts.intersection_update(iter_leaves(run.calls[paused.overlap.paused].result))
     return bool(new_parts)
 
 
 def _concerns_only_caches(paused: PausedCall, race: Race) -> bool:
-    """Whether a stale write is not even worth a warning."""
+    """Return whether a stale write affects only caches, and so is not reported."""
     keys = [*race.first.keys, *race.second.keys, *race.damaged]
     return all(paused.caches.is_declared(key) for key in keys) or is_surely_cache_fill(paused)
 
 
 def _may_be_intended(paused: PausedCall, read: Sent, write: Sent) -> bool:
-    """Whether a stale write is only a warning."""
+    """Return whether a stale write also occurs in correct code, and so is only a warning."""
     if looks_like_cache_fill(paused):
         return True
-    if _has_only_come_late(paused) or _has_only_repeated_cleanup(paused):
+    if _lost_race_harmlessly(paused) or _has_only_repeated_cleanup(paused):
         return True
     if not _has_damage(paused):
         return True
@@ -231,53 +242,60 @@ def _may_be_intended(paused: PausedCall, read: Sent, write: Sent) -> bool:
         _races_with_itself(paused, read, write)
         or _relies_on_watch(paused, read, write)
         or _undoes_other_write(paused)
-        or paused.crashes_only_here(paused.call)
+        or paused.crashes_only_when_overlapped(paused.call)
     )
 
 
-def _has_only_come_late(paused: PausedCall) -> bool:
-    """Whether the data is right, and the call reports the conflict or has no further effect."""
+def _lost_race_harmlessly(paused: PausedCall) -> bool:
+    """Return whether the data is right, and the call reports the conflict or has no further effect."""
     call = paused.call
     if not paused.outcome.has_serial_data():
         return False
     if call.error is not None and call.crash is None:
         return True
-    if changes_in(paused.after_pause):
+    if filter_changes(paused.after_pause):
         return False
-    if call.result is None or _only_confirms(call):
+    if call.result is None or _succeeds_without_printing_reads(call):
         return True
     # A second delete may answer 204 or redirect, in place of 404. With 200, it may hand something out.
-    return answer_of(paused.when_second[0]) == HTTPStatus.NOT_FOUND and answer_of(call) != HTTPStatus.OK
+    return (
+        success_indicator(paused.when_second[0]) == HTTPStatus.NOT_FOUND
+        and success_indicator(call) != HTTPStatus.OK
+    )
 
 
-def _only_confirms(call: Call) -> bool:
-    """Whether the call is a command that succeeds, and prints none of the values that it has read."""
+def _succeeds_without_printing_reads(call: Call) -> bool:
+    """Return whether the call is a command that succeeds, and prints none of the values that it has read."""
     if not isinstance(call.result, Response) or call.result.status != _EXIT_SUCCESS:
         return False
-    output = " ".join(texts_of(call.result.body))
-    texts = [text for sent in call.requests if sent.effect is Effect.READ for text in texts_of(sent.reply)]
+    output = " ".join(iter_strings(call.result.body))
+    texts = [
+        text for sent in call.requests if sent.effect is Effect.READ for text in iter_strings(sent.reply)
+    ]
     return not any(re.search(rf"(?<!\w){re.escape(text)}(?!\w)", output) for text in texts if text)
 
 
 def _has_only_repeated_cleanup(paused: PausedCall) -> bool:
-    """Whether the only difference is that keys are gone which one call alone deletes, too.
+    """Return whether the only difference is that keys are gone which one call alone deletes, too.
 
     In a serial order, the second call leaves those keys behind. Here its writes came before the cleanup.
     """
     outcome = paused.outcome
-    if not outcome.damaged or changes_in(paused.after_pause):
+    if not outcome.damaged or filter_changes(paused.after_pause):
         return False
     if not (outcome.has_serial_results() and outcome.has_serial_key_count()):
         return False
-    sent_here = {subject_of(sent) for sent in paused.call.requests}
-    if not sent_here.issuperset(subject_of(sent) for sent in changes_in(paused.when_second[0].requests)):
+    sent_here = {command_and_keys(sent) for sent in paused.call.requests}
+    if not sent_here.issuperset(
+        command_and_keys(sent) for sent in filter_changes(paused.when_second[0].requests)
+    ):
         return False  # The stale read has cost a write.
     deleted = {key for key, state in paused.when_first[0].after.items() if state is None}
     return all(key in deleted and outcome.final_state(key) is None for key in outcome.damaged)
 
 
 def _has_damage(paused: PausedCall) -> bool:
-    """Whether a write is lost, or a result or a key is wrong by itself, and not only in combination."""
+    """Return whether a write is lost, or a single result or key matches neither serial order."""
     outcome = paused.outcome
     if any(outcome.final_state(key) is not None for key in _overwritten_keys(paused)):
         return True
@@ -287,14 +305,14 @@ def _has_damage(paused: PausedCall) -> bool:
 
 
 def _races_with_itself(paused: PausedCall, read: Sent, write: Sent) -> bool:
-    """Whether the other call runs the same lines, for both the read and the write."""
+    """Return whether the other call runs the same lines, for both the read and the write."""
     other_requests = (*paused.other.requests, *paused.other_when_first.requests)
-    other_code = {_code_of(sent) for sent in other_requests}
-    return _code_of(read) in other_code and _code_of(write) in other_code
+    other_code = {_code_path_key(sent) for sent in other_requests}
+    return _code_path_key(read) in other_code and _code_path_key(write) in other_code
 
 
 def _relies_on_watch(paused: PausedCall, read: Sent, write: Sent) -> bool:
-    """Whether the connection of the write was watching keys during the read, and so both should be atomic."""
+    """Return whether the writing connection had sent WATCH before the read."""
     is_watching = False
     for sent in paused.before_pause[: paused.before_pause.index(read)]:
         if sent.connection == write.connection and sent.command in ("watch", "unwatch", "exec"):
@@ -303,20 +321,20 @@ def _relies_on_watch(paused: PausedCall, read: Sent, write: Sent) -> bool:
 
 
 def _undoes_other_write(paused: PausedCall) -> bool:
-    """Whether an overwritten key ends as if the other call had never changed it."""
+    """Return whether an overwritten key ends as if the other call had never changed it."""
     for key in _overwritten_keys(paused):
         states_without_other = [call.after.get(key) for call in paused.when_first]
-        if is_state_like(paused.outcome.final_state(key), states_without_other):
+        if state_matches_samples(paused.outcome.final_state(key), states_without_other):
             return True
     return False
 
 
 def _overwritten_keys(paused: PausedCall) -> set[bytes]:
-    """The damaged keys that the call has changed after reading a stale value of them."""
-    changed_keys = keys_of(changes_in(paused.after_pause))
+    """Return the damaged keys that the call has changed after reading a stale value of them."""
+    changed_keys = keys_of(filter_changes(paused.after_pause))
     return paused.stale_keys & changed_keys & set(paused.outcome.damaged)
 
 
-def _code_of(sent: Sent) -> object:
-    """Identify the code that has sent a request. It takes two lines, as the last may be a thin wrapper."""
+def _code_path_key(sent: Sent) -> object:
+    """Return a key for the code that sent a request. It has two lines, as the last may be a wrapper."""
     return sent.command, *sent.caller.path[-2:], *sent.caller.in_packages

@@ -17,8 +17,8 @@ _MOST_TESTS: Final = 3
 """This many tests are traced for each path through the application."""
 
 
-def worth_tracing(tests: Iterable[Test]) -> Iterator[Test]:
-    """The tests with a line that causes several requests or may remove a TTL, unless shorter ones do too."""
+def select_tests_to_trace(tests: Iterable[Test]) -> Iterator[Test]:
+    """Yield the shortest tests in which one line sends several requests or may remove a TTL."""
     test_counts: Counter[object] = Counter()
     for test in sorted(tests, key=lambda test: len(test.run.requests)):
         requests = application_requests(test.run)
@@ -28,43 +28,43 @@ def worth_tracing(tests: Iterable[Test]) -> Iterator[Test]:
         calls = [list(group) for _, group in groupby(requests, lambda sent: sent.caller.origin)]
         if not any(len(call) > 1 or _may_remove_ttl(call[0]) for call in calls):
             continue
-        paths = {(test.allows_pairs, code_path_of(call), any(map(_may_remove_ttl, call))) for call in calls}
+        paths = {(test.allows_pairs, code_path_key(call), any(map(_may_remove_ttl, call))) for call in calls}
         test_counts.update(paths)
         if any(test_counts[path] <= _MOST_TESTS for path in paths):
             yield test
 
 
-def code_path_of(requests: Iterable[Sent]) -> object:
-    """A value that is equal for calls which send the same commands from the same lines."""
+def code_path_key(requests: Iterable[Sent]) -> object:
+    """Return a key that is equal for calls that send the same commands from the same lines."""
     return frozenset(
         (sent.caller.called, sent.caller.source, sent.command, sent.has_written) for sent in requests
     )
 
 
 def overwrite_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
-    """A step for each line that overwrites a key with a TTL, once with and once without keeping that."""
+    """Yield a step for each line that overwrites a key with a TTL, whether or not it keeps the TTL."""
     seen = set()
     for test, run in runs:
         for sent in filter(_may_remove_ttl, application_requests(run)):
             keeps_ttl = all(state is not None and state.has_ttl for state in sent.after.values())
-            situation = _situation_of(sent), keeps_ttl
+            situation = _situation_key(sent), keeps_ttl
             if situation not in seen:
                 seen.add(situation)
                 yield Step(test, Point(Fault.NO_FAULT, sent.moment), sent)
 
 
 def _may_remove_ttl(sent: Sent) -> bool:
-    """Whether the application overwrites a key that has a TTL."""
+    """Return whether the application overwrites a key that has a TTL."""
     has_ttl = Fault.EXPIRY in sent.faults  # The first run of a test records no key states.
-    return has_ttl and sent.overwrites and not sent.caller.is_own
+    return has_ttl and sent.overwrites and not sent.caller.is_sent_by_test
 
 
 def crash_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
-    """A step before each write that follows another write of its call. The same situation comes only once."""
+    """Yield an `app_crash` step between each two writes of a call, without duplicates."""
     seen = set()
     for test, run in runs:
         for previous, write in _successive_writes(run):
-            situation = _situation_of(previous), _situation_of(write)
+            situation = _situation_key(previous), _situation_key(write)
             if situation not in seen and not _are_sent_together(run, previous, write):
                 seen.add(situation)
                 yield Step(test, Point(Fault.APP_CRASH, write.moment), write)
@@ -83,13 +83,13 @@ def _successive_writes(run: Run) -> Iterator[tuple[Sent, Sent]]:
 
 
 def _are_sent_together(run: Run, first: Sent, second: Sent) -> bool:
-    """Whether two requests are in one pipeline."""
+    """Return whether two requests are in one pipeline."""
     if run.calls:
         return run.operation_of(first) is run.operation_of(second)
     return all(sent.is_pipelined for sent in run.requests[first.number : second.number])
 
 
-def _situation_of(sent: Sent) -> object:
-    """A value that is equal for requests from the same code, on keys of the same types and kinds of TTL."""
+def _situation_key(sent: Sent) -> object:
+    """Return a key that is equal for requests from the same code on keys in similar states."""
     states = frozenset((state.type, state.has_ttl) if state else None for state in sent.before.values())
     return sent.caller.called, sent.caller.source or sent.shape, states

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, Trait, checked_kinds, kinds_with
+from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, Trait, kinds_with, resolve_strict_kinds
 from pyredis_cluster.finders.points import Point
 
 BUDGET: Final = 100
@@ -29,7 +29,7 @@ class Choice:
     outage_s: float = OUTAGE_S
 
     def __post_init__(self) -> None:
-        self.kinds = checked_kinds(self.kinds)
+        self.kinds = resolve_strict_kinds(self.kinds)
         if not isinstance(self.budget, int) or self.budget < 0:
             raise ValueError(f"budget {self.budget!r}: must be a number of runs")
         if self.timeout_s is not None and not _is_positive_number(self.timeout_s):
@@ -38,14 +38,14 @@ class Choice:
             raise ValueError(f"outage_s {self.outage_s!r}: must be a number of seconds above 0")
 
     def waiting_s(self, point: Point | None) -> float:
-        """The seconds by which the fault of a point lengthens the limit."""
+        """Return the seconds that a point's fault adds to the time limit of a run."""
         if point is not None and point.fault.has(Trait.TIMED):
             return self.outage_s
         return 0.0
 
     @property
     def has_slow_kinds(self) -> bool:
-        """Whether some of the kinds are tried only once for each line of the test."""
+        """Whether any of the chosen kinds waits in real time."""
         return any(kind in self.kinds for kind in kinds_with(Trait.SLOW))
 
 

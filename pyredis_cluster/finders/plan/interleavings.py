@@ -25,7 +25,7 @@ class Exploration:
             yield from plans
 
     def add(self, plan: list[int], turns: Sequence[tuple[int, Sequence[int]]]) -> None:
-        """Add each plan that differs at one later turn. A turn is a call, and the calls that were ready."""
+        """Queue each plan that deviates from `turns` at one turn. A turn is (call, calls that were ready)."""
         actors = [actor for actor, _ in turns]
         for index in range(len(plan), len(turns)):
             actor, ready = turns[index]

@@ -10,7 +10,7 @@ from typing import Final
 from pyredis_cluster.finders.callers import Caller
 from pyredis_cluster.finders.command_sets import FLUSHES
 from pyredis_cluster.finders.faults import Fault, Trait, When
-from pyredis_cluster.finders.plan.sampling import in_turns, points_of, with_turns
+from pyredis_cluster.finders.plan.sampling import enumerate_in_groups, interleave_groups, list_points
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.record.runs import Run, Sent
 
@@ -21,12 +21,12 @@ _MOST_ALIKE: Final = 3
 """One fault is tried so often at requests that are alike, in different tests if possible."""
 
 
-def steps_of(test: Test, kinds: Collection[str]) -> Iterator[Step]:
+def list_steps(test: Test, kinds: Collection[str]) -> Iterator[Step]:
     """Yield the steps at the application's requests. A transaction counts as one request, its EXEC."""
     requests = test.run.requests
     of_application = {sent.number for sent in application_requests(test.run)}
     located_shapes = {sent.shape for sent in requests if sent.caller.source}
-    for point, sent in points_of(requests, kinds):
+    for point, sent in list_points(requests, kinds):
         step = Step(test, point, sent)
         subject = step.subject
         is_queued = sent.ending is None
@@ -42,84 +42,86 @@ def steps_of(test: Test, kinds: Collection[str]) -> Iterator[Step]:
 
 
 def application_requests(run: Run) -> list[Sent]:
-    """The requests of the application; if there are none, of the test's helpers, or else of the test."""
-    deepest = max((_depth(sent.caller) for sent in run.requests if sent.caller.source), default=0)
-    return [sent for sent in run.requests if _depth(sent.caller) >= deepest]
+    """Return the application's requests, or else those of the test's helpers, or of the test."""
+    deepest = max(
+        (_distance_from_test(sent.caller) for sent in run.requests if sent.caller.source), default=0
+    )
+    return [sent for sent in run.requests if _distance_from_test(sent.caller) >= deepest]
 
 
-def _depth(caller: Caller) -> int:
-    """0 for the test itself, 1 for a function beside it, and 2 for the application or an unknown caller."""
-    if caller.is_own:
+def _distance_from_test(caller: Caller) -> int:
+    """Return 0 for the test itself, 1 for its helpers, and 2 for the application or an unknown caller."""
+    if caller.is_sent_by_test:
         return 0
-    if caller.is_of_suite:
+    if caller.is_in_test_file:
         return 1
     return 2
 
 
-def plan_of(steps: Iterable[Step], seed: int) -> list[Step]:
-    """Put the steps into rounds, and leave out further repetitions.
+def build_plan(steps: Iterable[Step], seed: int) -> list[Step]:
+    """Order the steps in rounds, and drop excess repetitions.
 
     The first round has each site and kind once. The second has their variants, such as
     another moment or another command of the same line. The rest repeats those. The choice among equal
     steps depends on a hash, so that a new test changes little of the plan.
     """
-    variants, *repetitions = _rounds_of(_best_first(steps, seed), variant_of)
-    rounds = _rounds_of(variants, lambda step: (step.site, step.point.fault.kind))
+    variants, *repetitions = _split_into_rounds(_sort_by_preference(steps, seed), variant_key)
+    rounds = _split_into_rounds(variants, lambda step: (step.site, step.point.fault.kind))
     rounds += repetitions[: _MOST_ALIKE - 1]
     return [step for steps_in_round in rounds for step in steps_in_round]
 
 
-def _rounds_of(steps: Iterable[Step], group_of: Callable[[Step], object]) -> list[list[Step]]:
+def _split_into_rounds(steps: Iterable[Step], group_of: Callable[[Step], object]) -> list[list[Step]]:
     """Split steps into at least one round: the first step of each group, then the second, and so on."""
     rounds: list[list[Step]] = [[]]
-    for turn, step in with_turns(steps, group_of):
+    for turn, step in enumerate_in_groups(steps, group_of):
         if turn > len(rounds):
             rounds.append([])
         rounds[turn - 1].append(step)
     return rounds
 
 
-def _best_first(steps: Iterable[Step], seed: int) -> list[Step]:
+def _sort_by_preference(steps: Iterable[Step], seed: int) -> list[Step]:
     """Sort steps by preference. A test's repetitions of a variant come last, and only a few are kept."""
-    cost_of = cache(_cost_of)
+    cost_of = cache(_estimate_cost)
 
     def preference(step: Step) -> tuple[int, bool, tuple[int, int], int]:
-        """A sort key: the order of `_MOMENTS`, then writes before reads, and then cheap tests."""
+        """Return a sort key: the order of `_MOMENTS`, then writes before reads, and then cheap tests."""
         tie_breaker = zlib.crc32(f"{seed} {step.test.name} {step.point.at}".encode(errors="replace"))
         return _MOMENTS.index(step.point.when), not step.sent.has_written, cost_of(step.test), tie_breaker
 
-    rounds = _rounds_of(steps, lambda step: (step.test, variant_of(step)))
+    rounds = _split_into_rounds(steps, lambda step: (step.test, variant_key(step)))
     preferred = []
     for steps_in_round in rounds[:_MOST_ALIKE]:
         preferred += sorted(steps_in_round, key=preference)
     return preferred
 
 
-def _cost_of(test: Test) -> tuple[int, int]:
+def _estimate_cost(test: Test) -> tuple[int, int]:
     """Estimate a test's duration by its number of waits, and the magnitude of its number of requests."""
     requests = test.run.requests
     waits = [sent for sent in requests if sent.ending is When.WAITING]
     return len(waits), len(requests).bit_length()
 
 
-def in_shares(steps: Sequence[Step]) -> list[Step]:
-    """Let the faults take turns, so that each gets its share of any budget. Races get every other step."""
+def interleave_faults(steps: Sequence[Step]) -> list[Step]:
+    """Interleave the steps by fault, so that each gets a share of any budget. Races get half."""
     by_fault = sorted(steps, key=lambda step: list(Fault).index(step.point.fault))
-    mixed = in_turns(by_fault, lambda step: step.point.fault)
+    mixed = interleave_groups(by_fault, lambda step: step.point.fault)
     with_run = [step for step in mixed if step.needs_run]
-    alternating_with_races = in_turns(with_run, lambda step: bool(step.calls))
+    alternating_with_races = interleave_groups(with_run, lambda step: bool(step.calls))
     without_run = [step for step in steps if not step.needs_run]  # These cost nothing, so they come first.
     return without_run + alternating_with_races
 
 
-def for_command(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:
+def split_command_plan(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:
     """Split the plan for a command, whose calls are unknown, into the steps worth a run and the rest.
 
     Most steps can only give a warning, and a few of each fault are enough for that. Slow ones come last.
     """
     chosen = []
     rest = []
-    for turn, step in with_turns(plan, lambda step: (step.point.fault, _can_prove_bug(step))):
+    for turn, step in enumerate_in_groups(plan, lambda step: (step.point.fault, _can_prove_bug(step))):
         if _is_worth_run(step, turn):
             chosen.append(step)
         else:
@@ -129,14 +131,14 @@ def for_command(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:
 
 
 def _is_worth_run(step: Step, turn: int) -> bool:
-    """Whether to run a command for a step. `turn` is its position among similar steps, from 1."""
+    """Return whether to run a command for a step. `turn` is its position among similar steps, from 1."""
     if step.point.fault.has(Trait.SLOW):
         return turn <= _MOST_SLOW
     return turn <= _MOST_QUICK or _can_prove_bug(step)
 
 
 def _can_prove_bug(step: Step) -> bool:
-    """Whether a step can lead to an error, and not only to a warning, when the calls are unknown."""
+    """Return whether a step can lead to an error, and not only to a warning, when the calls are unknown."""
     fault = step.point.fault
     if not step.needs_run or fault.has(Trait.REFUSES):
         return True
@@ -145,8 +147,8 @@ def _can_prove_bug(step: Step) -> bool:
     return is_listener and closes_connection
 
 
-def variant_of(step: Step) -> object:
-    """A key that is equal for steps which probably send the application down the same path."""
+def variant_key(step: Step) -> object:
+    """Return a key that is equal for steps which probably send the application down the same path."""
     point = step.point
     if point.fault.has(Trait.OF_CALL):  # Its request is from a control run.
         return step.test, point
@@ -159,7 +161,7 @@ def variant_of(step: Step) -> object:
 
 
 def _previous_command(step: Step) -> str:
-    """The command just before a step's request, if the same caller has sent it; otherwise empty."""
+    """Return the command just before a step's request, if the same caller has sent it; otherwise empty."""
     if step.sent.number == 1:
         return ""
     previous = step.test.run.requests[step.sent.number - 2]  # The numbers begin at 1.

@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.plan.calls import code_path_of
+from pyredis_cluster.finders.plan.calls import code_path_key
 from pyredis_cluster.finders.plan.order import application_requests
-from pyredis_cluster.finders.plan.sampling import in_turns, with_turns
+from pyredis_cluster.finders.plan.sampling import enumerate_in_groups, interleave_groups
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.project import Role
 from pyredis_cluster.finders.record.gates import CLIENTS
-from pyredis_cluster.finders.record.runs import Call, Run, keys_of, keys_written_by, reads_in
+from pyredis_cluster.finders.record.runs import Call, Run, filter_reads, keys_of, keys_written_by
 
 _MOST_ALIKE: Final = 3
 _MOST_WITH_ITSELF: Final = 6
@@ -29,49 +29,55 @@ _UNKNOWN: Final = Obstacle(
 
 
 def race_steps(runs: Sequence[tuple[Test, Run]]) -> list[Step]:
-    """A step for each pair of calls that may conflict. Each pair of functions comes once before any twice."""
-    steps = [pair_step(test, call, earlier) for test, run in runs for call, earlier in _pairs_in(test, run)]
-    steps = [step for turn, step in with_turns(steps, _code_paths_of) if turn <= _MOST_ALIKE]
-    steps = in_turns(steps, _code_paths_of)
-    steps = [step for turn, step in with_turns(steps, _functions_of) if turn <= _most_like(step)]
-    steps.sort(key=_is_with_itself, reverse=True)
-    return in_turns(steps, _functions_of)
+    """Return a step for each pair of calls that may conflict, with distinct pairs of functions first."""
+    steps = [
+        pair_step(test, call, earlier)
+        for test, run in runs
+        for call, earlier in _find_conflicting_pairs(test, run)
+    ]
+    steps = [step for turn, step in enumerate_in_groups(steps, _code_paths_key) if turn <= _MOST_ALIKE]
+    steps = interleave_groups(steps, _code_paths_key)
+    steps = [
+        step for turn, step in enumerate_in_groups(steps, _functions_key) if turn <= _max_similar_steps(step)
+    ]
+    steps.sort(key=_is_paired_with_itself, reverse=True)
+    return interleave_groups(steps, _functions_key)
 
 
-def _is_with_itself(step: Step) -> bool:
+def _is_paired_with_itself(step: Step) -> bool:
     return step.point.since is None
 
 
-def _most_like(step: Step) -> int:
-    """The number of steps that are tried for the same pair of functions."""
-    return _MOST_WITH_ITSELF if _is_with_itself(step) else _MOST_ALIKE
+def _max_similar_steps(step: Step) -> int:
+    """Return the number of steps that are tried for the same pair of functions."""
+    return _MOST_WITH_ITSELF if _is_paired_with_itself(step) else _MOST_ALIKE
 
 
-def _functions_of(step: Step) -> object:
-    """A value that is equal for pairs whose requests come from the same functions."""
+def _functions_key(step: Step) -> object:
+    """Return a key that is equal for pairs whose requests come from the same functions."""
     functions_of_calls = set()
     for call in step.calls:
         functions_of_calls.add(
             frozenset((sent.caller.called, sent.caller.function) for sent in call.requests)
         )
-    return _is_with_itself(step), frozenset(functions_of_calls)
+    return _is_paired_with_itself(step), frozenset(functions_of_calls)
 
 
-def _code_paths_of(step: Step) -> object:
-    """A value that is equal for pairs which also take the same paths through those functions."""
-    return _functions_of(step), tuple(code_path_of(call.requests) for call in step.calls)
+def _code_paths_key(step: Step) -> object:
+    """Return a key that is equal for pairs that take the same paths through the same functions."""
+    return _functions_key(step), tuple(code_path_key(call.requests) for call in step.calls)
 
 
 def pair_step(test: Test, call: Call, earlier: Call) -> Step:
-    """The step in which a call overlaps with an earlier one, or with itself."""
+    """Return the step in which a call overlaps with an earlier one, or with itself."""
     first = call.requests[0]
     since = None if earlier is call else earlier.requests[0].moment
     return Step(test, Point(Fault.CONCURRENT_CALL, first.moment, since), first, (call, earlier))
 
 
-def unpairable(test: Test, run: Run) -> Iterator[tuple[Step, Obstacle]]:
+def find_unpairable_calls(test: Test, run: Run) -> Iterator[tuple[Step, Obstacle]]:
     """Yield the calls that may race with themselves, but cannot be repeated, each with the reason."""
-    obstacles = {call: _obstacle_for(call, test, run) for call in _distinct_calls(run)}
+    obstacles = {call: _find_pairing_obstacle(call, test, run) for call in _distinct_calls(run)}
     without_call = tuple(sent for sent in application_requests(run) if sent.keys and not run.call_of(sent))
     obstacles[Call(without_call)] = _UNKNOWN
     for call, obstacle in obstacles.items():
@@ -80,9 +86,11 @@ def unpairable(test: Test, run: Run) -> Iterator[tuple[Step, Obstacle]]:
             yield pair_step(test, call, call), obstacle
 
 
-def _pairs_in(test: Test, run: Run) -> Iterator[tuple[Call, Call]]:
+def _find_conflicting_pairs(test: Test, run: Run) -> Iterator[tuple[Call, Call]]:
     """Yield each call with itself and with earlier ones, if one of the two can disturb the other."""
-    footprints = [_Footprint(call) for call in _distinct_calls(run) if not _obstacle_for(call, test, run)]
+    footprints = [
+        _Footprint(call) for call in _distinct_calls(run) if not _find_pairing_obstacle(call, test, run)
+    ]
     for count, later in enumerate(footprints, 1):
         for earlier in reversed(footprints[:count]):
             if later.call.is_async != earlier.call.is_async:
@@ -96,17 +104,17 @@ def _pairs_in(test: Test, run: Run) -> Iterator[tuple[Call, Call]]:
 
 
 def _distinct_calls(run: Run) -> list[Call]:
-    """The application's calls, without most repetitions of a loop."""
+    """Return the application's calls, without most repetitions of a loop."""
     by_path: dict[object, list[Call]] = {}
     for call in dict.fromkeys(map(run.call_of, application_requests(run))):
         if call is not None and call.role is not Role.CLIENT:
-            by_path.setdefault(code_path_of(call.requests), []).append(call)
+            by_path.setdefault(code_path_key(call.requests), []).append(call)
     chosen = [call for calls in by_path.values() for call in _representatives(calls)]
     return sorted(chosen, key=lambda call: call.requests[0].number)
 
 
 def _representatives(calls: list[Call]) -> set[Call]:
-    """The first and the last call for each of a few sets of keys. The last may be close to a limit."""
+    """Return the first and the last call for a few sets of keys. The last may be close to a limit."""
     by_keys: dict[frozenset[bytes], list[Call]] = {}
     for call in calls:
         by_keys.setdefault(frozenset(call.after), []).append(call)
@@ -117,15 +125,15 @@ def _representatives(calls: list[Call]) -> set[Call]:
     return chosen
 
 
-def _obstacle_for(call: Call, test: Test, run: Run) -> Obstacle | None:
-    """Why a call cannot be repeated beside another; None if it can."""
+def _find_pairing_obstacle(call: Call, test: Test, run: Run) -> Obstacle | None:
+    """Return why a call cannot be repeated beside another, or None if it can."""
     if not test.allows_pairs:
         return _EXEMPT
     if call.is_generator:
         return _GENERATOR
     if _is_background(call) or _overlaps_another(call, run):
         return _NOT_ALONE
-    functions = [operation.place.function for operation in call.operations if operation.place]
+    functions = [operation.location.function for operation in call.operations if operation.location]
     if not any(function.startswith(CLIENTS) for function in functions):
         return _UNKNOWN
     return None
@@ -136,7 +144,7 @@ def _is_background(call: Call) -> bool:
 
 
 def _overlaps_another(call: Call, run: Run) -> bool:
-    """Whether the test runs another call at the same time. The helpers around a call do not count."""
+    """Return whether the test runs another call at the same time. The helpers around a call do not count."""
     for other in run.calls:
         if other is call or other.role < call.role or _is_background(other):
             continue
@@ -146,12 +154,12 @@ def _overlaps_another(call: Call, run: Run) -> bool:
 
 
 class _Footprint:
-    """The keys that a call uses. It has sent its `early_reads` before its last round trip."""
+    """The keys that a call reads and writes. `early_reads` are those read before its last round trip."""
 
     def __init__(self, call: Call) -> None:
         self.call = call
         last_trip = max((sent.number for sent in call.requests if not sent.is_pipelined), default=0)
-        reads = reads_in(call.requests)
+        reads = filter_reads(call.requests)
         self.reads = keys_of(reads)
         self.early_reads = keys_of(sent for sent in reads if sent.number < last_trip)
         self.writes: dict[bytes, set[Call]] = {}
@@ -161,14 +169,14 @@ class _Footprint:
                 self.writes.setdefault(key, set()).add(operation)
 
     def is_disturbed_by(self, other: _Footprint) -> bool:
-        """Whether the other call can make a read stale, or writes in several steps what this one reads."""
+        """Return whether the other call can make this one's reads stale or inconsistent."""
         if self.early_reads.intersection(other.writes):
             return True
         operations = {operation for key in self.reads for operation in other.writes.get(key, ())}
         return len(operations) > 1
 
     def is_preempted_by(self, earlier: _Footprint) -> bool:
-        """Whether this call might have written, too, if the same code had not read and written before."""
+        """Return whether an earlier call of the same code may have kept this one from writing."""
         if self.call.requests[0].caller.path != earlier.call.requests[0].caller.path:
             return False
         return bool(self.reads & earlier.early_reads & earlier.writes.keys())

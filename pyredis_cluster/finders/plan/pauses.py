@@ -1,19 +1,19 @@
-"""Reads from the two serial orders of a pair where it can matter to pause one of its calls."""
+"""Chooses where to pause a call of a pair, by comparing the pair's two serial orders."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import Final
 
-from pyredis_cluster.finders.plan.sampling import with_turns
-from pyredis_cluster.finders.record.runs import Effect, Run, Sent, changes_in, keys_of, reads_in
+from pyredis_cluster.finders.plan.sampling import enumerate_in_groups
+from pyredis_cluster.finders.record.runs import Effect, Run, Sent, filter_changes, filter_reads, keys_of
 from pyredis_cluster.finders.values import Value
 
 _MOST_PAUSES: Final = 8
 
 
-def pauses_of(paused: int, as_first: Run, as_second: Run) -> list[int]:
-    """The numbers of round trips after which to pause a call.
+def choose_pauses(paused: int, as_first: Run, as_second: Run) -> list[int]:
+    """Return the numbers of round trips after which to pause a call.
 
     That is after a read that may become stale, and between two writes that the other call reads.
     """
@@ -23,14 +23,14 @@ def pauses_of(paused: int, as_first: Run, as_second: Run) -> list[int]:
     after_reads = [
         count for count, requests in enumerate(round_trips[:-1], 1) if stale_reads.intersection(requests)
     ]
-    before_writes = [_delayed_until_write(pause, round_trips) for pause in after_reads]
+    before_writes = [_delay_until_write(pause, round_trips) for pause in after_reads]
     other_requests = as_first.calls[1 - paused].requests + as_second.calls[1 - paused].requests
-    between_writes = _between_changes_of(keys_of(reads_in(other_requests)), round_trips)
+    between_writes = _pauses_between_changes(keys_of(filter_reads(other_requests)), round_trips)
     pauses = dict.fromkeys(before_writes + after_reads + between_writes)
     return list(pauses)[:_MOST_PAUSES]
 
 
-def _delayed_until_write(pause: int, round_trips: Sequence[Sequence[Sent]]) -> int:
+def _delay_until_write(pause: int, round_trips: Sequence[Sequence[Sent]]) -> int:
     """Move a pause to just before the next round trip that writes, if there is one."""
     for count in range(pause, len(round_trips)):
         if any(sent.is_write for sent in round_trips[count]):
@@ -38,17 +38,17 @@ def _delayed_until_write(pause: int, round_trips: Sequence[Sequence[Sent]]) -> i
     return pause
 
 
-def _between_changes_of(keys: set[bytes], round_trips: Sequence[Sequence[Sent]]) -> list[int]:
-    """The pauses before each round trip that changes one of these keys, except for the first."""
-    pauses = [count for count, requests in enumerate(round_trips) if keys & keys_of(changes_in(requests))]
+def _pauses_between_changes(keys: set[bytes], round_trips: Sequence[Sequence[Sent]]) -> list[int]:
+    """Return the pauses before each round trip that changes one of these keys, except for the first."""
+    pauses = [count for count, requests in enumerate(round_trips) if keys & keys_of(filter_changes(requests))]
     return pauses[1:]
 
 
 def differing_reads(requests: Sequence[Sent], in_other_run: Sequence[Sent]) -> list[Sent]:
-    """The reads among a call's requests that have got another reply in another run."""
-    counterparts = _by_occurrence(in_other_run)
+    """Return the reads among a call's requests that have got another reply in another run."""
+    counterparts = _index_by_occurrence(in_other_run)
     reads = []
-    for occurrence, sent in _by_occurrence(requests).items():
+    for occurrence, sent in _index_by_occurrence(requests).items():
         if sent.effect is not Effect.READ or not sent.keys:
             continue
         if occurrence in counterparts and counterparts[occurrence].reply != sent.reply:
@@ -57,18 +57,21 @@ def differing_reads(requests: Sequence[Sent], in_other_run: Sequence[Sent]) -> l
 
 
 def replies_to(read: Sent, requests: Sequence[Sent], other_runs: Sequence[Sequence[Sent]]) -> list[Value]:
-    """The replies that one of a call's `requests` has got in those other runs that have it."""
-    occurrence = next(key for key, sent in _by_occurrence(requests).items() if sent is read)
-    indexes = [_by_occurrence(other_requests) for other_requests in other_runs]
+    """Return the replies that the same read got in the other runs."""
+    occurrence = next(key for key, sent in _index_by_occurrence(requests).items() if sent is read)
+    indexes = [_index_by_occurrence(other_requests) for other_requests in other_runs]
     return [index[occurrence].reply for index in indexes if occurrence in index]
 
 
-def _by_occurrence(requests: Sequence[Sent]) -> dict[object, Sent]:
+def _index_by_occurrence(requests: Sequence[Sent]) -> dict[object, Sent]:
     """Index the executed commands in a way that holds across runs, such as "the second GET of this key"."""
     executed = [sent for sent in requests if sent.effect is not Effect.NONE]
-    return {(count, subject_of(sent)): sent for count, sent in with_turns(executed, subject_of)}
+    return {
+        (count, command_and_keys(sent)): sent
+        for count, sent in enumerate_in_groups(executed, command_and_keys)
+    }
 
 
-def subject_of(sent: Sent) -> object:
-    """The command and the keys, which a request has in common with its repetitions."""
+def command_and_keys(sent: Sent) -> object:
+    """Return a request's command and keys, which identify it across repetitions."""
     return sent.command, *sent.keys

@@ -17,7 +17,7 @@ from pyredis_cluster.finders.record.runs import Sent
 _T = TypeVar("_T")
 
 
-def points_of(requests: Iterable[Sent], kinds: Collection[str] = KINDS) -> Iterator[tuple[Point, Sent]]:
+def list_points(requests: Iterable[Sent], kinds: Collection[str] = KINDS) -> Iterator[tuple[Point, Sent]]:
     """Yield each point with its request, given the requests of a run without a fault.
 
     A slow fault is only listed at the first of all requests that are alike.
@@ -25,15 +25,15 @@ def points_of(requests: Iterable[Sent], kinds: Collection[str] = KINDS) -> Itera
     seen = set()
     for point, sent, previous in _all_points(list(requests), kinds):
         if point.fault.has(Trait.SLOW):
-            likeness = (point.fault, point.when, _likeness(point, sent, previous))
-            if likeness in seen:
+            group_key = (point.fault, point.when, _similarity_key(point, sent, previous))
+            if group_key in seen:
                 continue
-            seen.add(likeness)
+            seen.add(group_key)
         yield point, sent
 
 
-def _likeness(point: Point, sent: Sent, previous: Sent | None) -> object:
-    """A value that is equal for the requests at which a fault would test the same code."""
+def _similarity_key(point: Point, sent: Sent, previous: Sent | None) -> object:
+    """Return a key that is equal for requests at which a fault would test the same code."""
     if point.when is When.AFTER:
         return sent.connection  # What an idle client does is the same after each request.
     if sent.caller.source:
@@ -55,19 +55,19 @@ def _all_points(requests: list[Sent], kinds: Collection[str]) -> Iterator[tuple[
             if fault.kind not in kinds or not declaration.applies_in_run(sent, history):
                 continue
             since = declaration.prepared_at(sent, history)
-            for when in _times(fault, sent, is_last=sent is requests[-1]):
+            for when in _fault_timings(fault, sent, is_last=sent is requests[-1]):
                 yield Point(fault, sent.moment, since=since, when=when, exact=exact), sent, previous
         history.advance(sent)
 
 
 def _commands_with_several_uses(requests: Iterable[Sent]) -> set[str]:
-    """The commands that are sent with more than one script or key pattern."""
+    """Return the commands that are sent with more than one script or key pattern."""
     uses = {(sent.command, sent.exact.command) for sent in requests if sent.exact}
     use_counts = Counter(command for command, _ in uses)
     return {command for command, count in use_counts.items() if count > 1}
 
 
-def _times(fault: Fault, sent: Sent, *, is_last: bool) -> Iterator[When]:
+def _fault_timings(fault: Fault, sent: Sent, *, is_last: bool) -> Iterator[When]:
     """Yield the times, relative to a request, at which a fault is worth trying."""
     yield When.BEFORE
     if not fault.has(Trait.ANY_TIME):
@@ -86,7 +86,7 @@ class _Candidate(NamedTuple):
     sent: Sent
 
     def combination(self) -> object:
-        """The fault with its time, and the request's command and key pattern."""
+        """Return the fault with its time, and the request's command and key pattern."""
         return self.point.fault, self.point.when, self.sent.shape
 
 
@@ -101,24 +101,24 @@ def sample(points: Sequence[tuple[Point, Sent]], budget: int, seed: int) -> list
     """
     candidates = [_Candidate(position, point, sent) for position, (point, sent) in enumerate(points)]
     random.Random(seed).shuffle(candidates)
-    candidates = in_turns(candidates, _Candidate.combination)
+    candidates = interleave_groups(candidates, _Candidate.combination)
     if any(point.fault.kind not in KINDS for point, _ in points):
         candidates.sort(key=lambda candidate: candidate.point.when is not When.WAITING)
-        candidates = in_turns(candidates, lambda candidate: candidate.point.fault)
+        candidates = interleave_groups(candidates, lambda candidate: candidate.point.fault)
     chosen = sorted(candidates[:budget], key=lambda candidate: candidate.position)
     return [candidate.point for candidate in chosen]
 
 
-def in_turns(items: Sequence[_T], group_of: Callable[[_T], object]) -> list[_T]:
-    """The first item of each group, then the second of each, and so on."""
+def interleave_groups(items: Sequence[_T], group_of: Callable[[_T], object]) -> list[_T]:
+    """Reorder the items: the first of each group, then the second of each, and so on."""
     items_by_turn: dict[int, list[_T]] = defaultdict(list)
-    for turn, item in with_turns(items, group_of):
+    for turn, item in enumerate_in_groups(items, group_of):
         items_by_turn[turn].append(item)
     return list(chain.from_iterable(items_by_turn.values()))
 
 
-def with_turns(items: Iterable[_T], group_of: Callable[[_T], object]) -> Iterator[tuple[int, _T]]:
-    """Yield for each item its position in its group, from 1, and the item."""
+def enumerate_in_groups(items: Iterable[_T], group_of: Callable[[_T], object]) -> Iterator[tuple[int, _T]]:
+    """Yield (position, item), where the position counts from 1 within the item's group."""
     taken: Counter[object] = Counter()
     for item in items:
         group = group_of(item)

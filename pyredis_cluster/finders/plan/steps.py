@@ -36,7 +36,7 @@ class Step(NamedTuple):
 
     @property
     def subject(self) -> Sent:
-        """The request whose code meets the fault. After a reply, the next one, if on the same connection."""
+        """The request whose code meets the fault. For a fault after a reply, that is the next request."""
         requests = self.test.run.requests
         if self.point.when is not When.AFTER or self.sent.number >= len(requests):
             return self.sent
@@ -48,38 +48,38 @@ class Step(NamedTuple):
     @property
     def site(self) -> str:
         """The call site, or else the shape of the request."""
-        return self.subject.caller.source or _shape_of(self.subject)
+        return self.subject.caller.source or _format_shape(self.subject)
 
     @property
     def function(self) -> str:
         """The function of the call site, or else the shape of the request."""
-        return function_of(self.subject)
+        return function_or_shape(self.subject)
 
     @property
     def functions(self) -> set[str]:
         """The functions that this step checks: all that use keys in its calls, or that of its site."""
         functions: set[str] = set()
         for call in self.calls:
-            functions.update(function_of(sent) for sent in call.requests if sent.keys)
+            functions.update(function_or_shape(sent) for sent in call.requests if sent.keys)
         if not functions:
             return {self.function}
         return functions
 
     @property
     def subjects(self) -> set[str]:
-        """Its `functions`, and for two different calls their pair: each alone may have been checked."""
+        """The names that this step counts as checked: its functions, and its pair of calls if they differ."""
         if len(set(self.calls)) < 2:
             return self.functions
-        names = sorted(function_of(call.requests[-1]) for call in self.calls)
+        names = sorted(function_or_shape(call.requests[-1]) for call in self.calls)
         return {*self.functions, " with ".join(names)}
 
 
-def function_of(sent: Sent) -> str:
-    """The function that has sent a request, or else the shape of the request."""
-    return sent.caller.function or _shape_of(sent)
+def function_or_shape(sent: Sent) -> str:
+    """Return the function that has sent a request, or else the shape of the request."""
+    return sent.caller.function or _format_shape(sent)
 
 
-def _shape_of(sent: Sent) -> str:
-    """The command and the pattern of its first key, such as `GET cart:*`."""
+def _format_shape(sent: Sent) -> str:
+    """Return the command and the pattern of its first key, such as `GET cart:*`."""
     command, *keys = sent.shape
     return " ".join([command.upper(), *keys])

@@ -41,7 +41,7 @@ _MOST_PLAYS: Final = 100
 
 
 class TimeBudget:
-    """A search stops after `limit_s`. One that `is_hurried` cannot overlap its runs, and so waits less."""
+    """The time limits of a search, which stops after `limit_s`. With `is_hurried`, it skips long waits."""
 
     def __init__(self, choice: Choice, limit_s: float = math.inf, *, is_hurried: bool = False) -> None:
         self._choice = choice
@@ -53,7 +53,7 @@ class TimeBudget:
         """The number of points that need a run. If they are few, each gets a larger share."""
         self._normal_s: dict[Test, float] = {}
         self._waited_out: set[object] = set()
-        """The `wait_of` each step that has caused a long wait."""
+        """The `wait_key` each step that has caused a long wait."""
         self._spent_s: dict[Fault, float] = defaultdict(float)
         """For each fault, the time that counts against its own limit."""
 
@@ -62,11 +62,11 @@ class TimeBudget:
         self._normal_s[test] = duration_s
 
     def _usual_s(self, test: Test) -> float:
-        """The duration of a test without a fault: the longer of its first and its normal run."""
+        """Return the duration of a test without a fault: the longer of its first and its normal run."""
         return max(test.run.duration_s, self._normal_s.get(test, 0))
 
     def share_s(self, step: Step) -> float:
-        """The time for all runs that lead to the verdict on a step."""
+        """Return the seconds that all runs of one step may take together."""
         if not self._is_hurried or self._choice.timeout_s:
             return math.inf
         share_count = min(max(self.point_count, 2), _SHARES)
@@ -78,10 +78,10 @@ class TimeBudget:
         """Note that a step has used up its share."""
         self._spent_s[step.point.fault] += self.share_s(step)
         if not step.calls:
-            self._waited_out.add(wait_of(step))
+            self._waited_out.add(wait_key(step))
 
     def limit_s(self, test: Test, step: Step | None) -> float:
-        """The time limit for the run of a step, or for a control."""
+        """Return the time limit for the run of a step, or for a control."""
         if step is not None and step.calls and self.share_s(step) < math.inf:
             return self.share_s(step)
         limit_s = self._choice.timeout_s
@@ -92,12 +92,16 @@ class TimeBudget:
         return limit_s
 
     def _allowance_s(self, step: Step | None) -> float:
-        """The part of a run's time limit that does not depend on the duration of its test."""
+        """Return the part of a run's time limit that does not depend on the duration of its test."""
         base_s = _HURRIED_RUN_S if self._is_hurried else _RUN_S
         if step is None:
             return base_s
         if step.point.fault.has(Trait.SILENT):
-            return _SILENCE_S if _may_notice_silence(_client_of(step)) else _UNNOTICED_SILENCE_S
+            return (
+                _SILENCE_S
+                if _may_notice_silence(_caller_with_client_settings(step))
+                else _UNNOTICED_SILENCE_S
+            )
         return base_s + _MOST_PLAYS * sum(call.duration_s for call in step.calls)
 
     @property
@@ -118,19 +122,19 @@ class TimeBudget:
         waited_s = run.duration_s - 2 * self._usual_s(step.test)
         if not fault.has(Trait.SLOW) or waited_s < _WAIT_S:
             return
-        if run.failure and run.failure.is_endless:  # Hangs have their own limit.
+        if run.failure and run.failure.is_timeout:  # Hangs have their own limit.
             return
         if _has_application_waited(run):
             self._spent_s[fault] += waited_s
-        elif _client_of(step).client and fault is not Fault.RACE:
+        elif _caller_with_client_settings(step).client and fault is not Fault.RACE:
             # The client has waited, and would do the same at any other call site.
-            self._waited_out.add(wait_of(step))
+            self._waited_out.add(wait_key(step))
         else:
             # The wait cannot be ascribed to a client's settings, so allow three of them.
             self._spent_s[fault] += _MOST_WAITING_S / 3
 
-    def obstacle_for(self, step: Step, hangs: int) -> Obstacle | None:
-        """Why a step is not worth its time, after so many `hangs` like its own."""
+    def find_obstacle(self, step: Step, hangs: int) -> Obstacle | None:
+        """Return why a step would take too long, or None. `hangs` counts the timeouts of similar steps."""
         if step.test.run.duration_s > self.left_s:
             return OUT_OF_TIME
         most_hangs = 1 if self._is_hurried else _MOST_HANGS
@@ -138,7 +142,7 @@ class TimeBudget:
             return Obstacle("after a similar hang", "Fix that hang first.")
         if not self._is_hurried:
             return None
-        if wait_of(step) in self._waited_out:
+        if wait_key(step) in self._waited_out:
             return Obstacle("because they would repeat a long wait", _LIFT)
         share_s = self._half_s if step.calls else _MOST_WAITING_S
         if self._spent_s[step.point.fault] >= share_s:
@@ -146,17 +150,17 @@ class TimeBudget:
         return None
 
 
-def wait_of(step: Step) -> object:
-    """A key that is equal for steps with the same wait. For a slow fault, the client determines it."""
+def wait_key(step: Step) -> object:
+    """Return a key that is equal for steps that would cause the same wait."""
     fault = step.point.fault
     if not fault.has(Trait.SLOW):
         return step.site, fault
-    client = _client_of(step)
+    client = _caller_with_client_settings(step)
     return fault, client.client, client.timeout_s, client.has_keepalive, step.point.when is When.WAITING
 
 
-def _client_of(step: Step) -> Caller:
-    """The caller of the request, or else of another in its test, whose client's settings are known."""
+def _caller_with_client_settings(step: Step) -> Caller:
+    """Return a caller in the step's test whose client settings are known, preferably its own."""
     if step.sent.caller.client:
         return step.sent.caller
     for sent in step.test.run.requests:
@@ -166,14 +170,14 @@ def _client_of(step: Step) -> Caller:
 
 
 def _may_notice_silence(caller: Caller) -> bool:
-    """Whether a caller's client may give up a silent connection in time. An unknown client may."""
+    """Return whether the caller's client may time out on a silent connection, or is unknown."""
     if not caller.client or caller.has_keepalive:
         return True
     return caller.timeout_s is not None and 0 < caller.timeout_s < _SILENCE_S
 
 
 def _has_application_waited(run: Run) -> bool:
-    """Whether the client has raised a connection error quickly, so that any wait was the application's."""
+    """Return whether the client failed quickly, so that any wait was the application's."""
     if not run.breaks:
         return False
     operation = run.operation_of(run.hit) if run.hit else None

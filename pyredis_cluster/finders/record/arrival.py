@@ -34,7 +34,7 @@ class Arrival:
 
     @classmethod
     def of(cls, session: Session, argv: Request, proceed: Proceed) -> Arrival | None:
-        """None for a request that is not recorded: a handshake, a topology query or a step of resharding."""
+        """Wrap a request. Return None for handshakes, topology queries and resharding commands."""
         entry = session.server.table.find(argv)
         if entry is None or not entry.takes(len(argv)) or entry.command.name in _OF_RESHARDING:
             return None
@@ -65,7 +65,7 @@ class Arrival:
         return [[b"MULTI"], *(queued for _, queued in transaction.requests), self.argv]
 
     @property
-    def use(self) -> str:
+    def variant_checksum(self) -> str:
         """A checksum of the script or function, if any, and the first key's pattern, as four hex digits."""
         words = []
         if self.entry.command.name in SCRIPT_CALLS:

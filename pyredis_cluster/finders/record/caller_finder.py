@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.finders.callers import Caller, Locate, caller_among
-from pyredis_cluster.finders.senders import senders_of
+from pyredis_cluster.finders.callers import Caller, Locate, common_caller
+from pyredis_cluster.finders.senders import find_sender_stacks
 
 if TYPE_CHECKING:
     from pyredis_cluster.finders.record.arrival import Arrival
@@ -19,12 +19,12 @@ _MOST_LOCATED: Final = 5000
 class CallerFinder:
     """Looks for callers in this process, or asks `locate` if the application runs in another one."""
 
-    def __init__(self, locate: Locate | None, *, finds_lines: bool) -> None:
+    def __init__(self, locate: Locate | None, *, finds_callers: bool) -> None:
         self._locate = locate
-        self._finds_lines = finds_lines
+        self._finds_lines = finds_callers
 
     def is_wanted_for(self, arrival: Arrival, sent: Sent) -> bool:
-        """Whether to look for the caller of a request that gets no fault."""
+        """Return whether to look for the caller of a request that gets no fault."""
         if not self._finds_lines or sent.number > _MOST_LOCATED:
             return False
         # A client does not wait for the reply to SUBSCRIBE, so its line would vary.
@@ -38,13 +38,13 @@ class CallerFinder:
             return previous.caller
         if self._locate is not None:
             return self._locate(arrival.session.address)
-        stacks = senders_of(arrival.session.address)
-        caller = caller_among(stacks)
+        stacks = find_sender_stacks(arrival.session.address)
+        caller = common_caller(stacks)
         if tracer is not None:
             tracer.note_sender(sent.number, stacks)
         return caller
 
 
 def _continues_transaction(arrival: Arrival, previous: Sent) -> bool:
-    """Whether a request joins the transaction of the previous request, whose caller is known."""
+    """Return whether a request joins the transaction of the previous request, whose caller is known."""
     return arrival.is_queued and previous.connection == arrival.connection and bool(previous.caller.source)

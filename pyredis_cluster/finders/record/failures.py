@@ -11,13 +11,13 @@ from enum import Enum
 from types import FrameType
 from typing import Final
 
-from pyredis_cluster.finders.callers import line_of
+from pyredis_cluster.finders.callers import first_project_line
 from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT, Role, SourceLocation
 
 AllowedErrors = bool | type[BaseException] | tuple[type[BaseException], ...]
 """The exceptions that do not count as failures: True for all errors of client libraries, or their classes."""
 
-_SLIPS: Final = (TypeError, AttributeError, LookupError, NameError)
+_CRASH_ERRORS: Final = (TypeError, AttributeError, LookupError, NameError)
 _MOST_LINES: Final = 12
 _CONNECTION_ERRORS: Final = frozenset({"ConnectionError", "TimeoutError", "ClusterDownError", "ClosingError"})
 """The names of base classes, in Python and in the client libraries."""
@@ -47,9 +47,9 @@ class TookTooLong(SystemExit):
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """Why a run has failed. `line` is the place in the user's code, if there is one.
+    """Why a run has failed. `line` is the line in the user's code, if there is one.
 
-    `classes` has the names of the exception's class and its bases. `is_of_connection` tells that it is, or
+    `classes` has the names of the exception's class and its bases. `is_connection_error` tells that it is, or
     was raised because of, a connection error or a timeout. `last_error` is the line with which the output
     of a command names its uncaught error.
     """
@@ -58,11 +58,11 @@ class Failure:
     text: str
     line: str = ""
     classes: frozenset[str] = frozenset()
-    is_of_connection: bool = False
+    is_connection_error: bool = False
     last_error: str = ""
-    place: SourceLocation | None = None
+    location: SourceLocation | None = None
     """The innermost line of the application that the exception has passed."""
-    slip: SourceLocation | None = None
+    crash_location: SourceLocation | None = None
     """The same line, for an error such as TypeError that no code of the project has raised on purpose."""
     kind: str = ""
     """The name of the exception's class."""
@@ -73,19 +73,19 @@ class Failure:
 
     @classmethod
     def of(cls, error: BaseException) -> Failure:
-        """The failure of a run that has ended with this exception."""
+        """Return the failure of a run that has ended with this exception."""
         innermost_first = list(traceback.walk_tb(error.__traceback__))[::-1]
-        place = _first_calling_place(innermost_first)
-        raiser, is_deliberate = _origin_of(error)
-        is_slip = isinstance(error, _SLIPS) and _is_accident(raiser, is_deliberate=is_deliberate)
+        location = _first_calling_location(innermost_first)
+        raiser, is_deliberate = _find_raiser(error)
+        is_crash = isinstance(error, _CRASH_ERRORS) and _is_unintended(raiser, is_deliberate=is_deliberate)
         return cls(
-            verdict=_verdict_of(error),
-            text=_text_of(error),
-            line=line_of(innermost_first),
-            classes=_classes_of(error),
-            is_of_connection=is_of_connection(error),
-            place=place,
-            slip=place if is_slip else None,
+            verdict=_classify_error(error),
+            text=_format_error(error),
+            line=first_project_line(innermost_first),
+            classes=_class_names(error),
+            is_connection_error=is_connection_error(error),
+            location=location,
+            crash_location=location if is_crash else None,
             kind=type(error).__name__,
             module=type(error).__module__,
             is_deliberate=is_deliberate,
@@ -100,66 +100,66 @@ class Failure:
         return first_line
 
     @property
-    def is_endless(self) -> bool:
+    def is_timeout(self) -> bool:
         """Whether the time limit has ended the run."""
         return self.verdict is Verdict.NO_END
 
     @property
-    def likeness(self) -> object:
+    def group_key(self) -> object:
         """The key by which the report groups failures. Client errors are grouped by exception class."""
         if self.verdict is Verdict.CLIENT_ERROR:
             return self.module, self.kind
-        return self.line, without_varying(self.text)
+        return self.line, strip_varying_parts(self.text)
 
 
-def is_of_connection(error: BaseException) -> bool:
-    """Whether this is a connection error or timeout, or was raised because of one."""
+def is_connection_error(error: BaseException) -> bool:
+    """Return whether this is a connection error or timeout, or was raised because of one."""
     if _is_assertion(error):
         return False
     if "Cluster cannot be connected" in str(error):  # coredis gives this error no cause.
         return True
-    causes = _with_causes(error, also_context=True)
-    return any(not _CONNECTION_ERRORS.isdisjoint(_classes_of(cause)) for cause in causes)
+    causes = _walk_causes(error, also_context=True)
+    return any(not _CONNECTION_ERRORS.isdisjoint(_class_names(cause)) for cause in causes)
 
 
-def without_varying(text: str) -> str:
-    """The text without the parts that differ between equal runs."""
+def strip_varying_parts(text: str) -> str:
+    """Return the text without the parts that differ between equal runs."""
     return _VARYING.sub("", text)
 
 
-def _text_of(error: BaseException) -> str:
-    """The first lines of the exception's class and message. For our time limit, only the message."""
+def _format_error(error: BaseException) -> str:
+    """Return the first lines of the exception's class and message. For our time limit, only the message."""
     if isinstance(error, TookTooLong):
         return str(error)
     lines = "".join(traceback.format_exception_only(error)).strip().splitlines()
     return "\n".join(lines[:_MOST_LINES])
 
 
-def _first_calling_place(entries: list[tuple[FrameType, int]]) -> SourceLocation | None:
-    """The first of these traceback entries that is in a test, a helper or the application."""
+def _first_calling_location(entries: list[tuple[FrameType, int]]) -> SourceLocation | None:
+    """Return the first of these traceback entries that is in a test, a helper or the application."""
     for frame, line_number in entries:
         if Role.MACHINERY < PROJECT.role_of(frame) < Role.CLIENT:
             return SourceLocation.of(frame, line_number)
     return None
 
 
-def _is_accident(raiser: Role, *, is_deliberate: bool) -> bool:
-    """Whether an exception comes neither from the client nor from a `raise` in the code under test."""
+def _is_unintended(raiser: Role, *, is_deliberate: bool) -> bool:
+    """Return whether an exception comes neither from the client nor from a `raise` in the code under test."""
     if raiser is Role.MACHINERY:  # For example, `json.loads(None)` raises TypeError with a `raise`.
         return True
     return raiser is not Role.CLIENT and not is_deliberate
 
 
-def _verdict_of(error: BaseException) -> Verdict:
+def _classify_error(error: BaseException) -> Verdict:
     if isinstance(error, TookTooLong):
         return Verdict.NO_END
-    if not _is_assertion(error) and any(map(_is_of_client, _with_causes(error))):
+    if not _is_assertion(error) and any(map(_is_client_error, _walk_causes(error))):
         return Verdict.CLIENT_ERROR
     return Verdict.WRONG_RESULT
 
 
-def _origin_of(error: BaseException) -> tuple[Role, bool]:
-    """Whose code has raised an exception, and whether with a `raise` statement."""
+def _find_raiser(error: BaseException) -> tuple[Role, bool]:
+    """Return the role of the code that raised an exception, and whether it used `raise`."""
     innermost = error.__traceback__
     if innermost is None:
         return Role.APPLICATION, True
@@ -171,19 +171,22 @@ def _origin_of(error: BaseException) -> tuple[Role, bool]:
 
 
 def _is_assertion(error: BaseException) -> bool:
-    """Whether this is an AssertionError, or a BaseException such as that of `pytest.fail`."""
+    """Return whether this is an AssertionError, or a BaseException such as that of `pytest.fail`."""
     return isinstance(error, AssertionError) or not isinstance(error, Exception)
 
 
-def _classes_of(error: BaseException) -> frozenset[str]:
-    """The names of the exception's class and its bases. Each kind of assertion counts as AssertionError."""
+def _class_names(error: BaseException) -> frozenset[str]:
+    """Return the names of the exception's class and its bases.
+
+    Each kind of assertion counts as AssertionError.
+    """
     names = {base.__name__ for base in type(error).__mro__}
     if _is_assertion(error):
         names.add("AssertionError")
     return frozenset(names)
 
 
-def _with_causes(error: BaseException, *, also_context: bool = False) -> Iterator[BaseException]:
+def _walk_causes(error: BaseException, *, also_context: bool = False) -> Iterator[BaseException]:
     """Yield the exception, its chain of causes, and the members of exception groups."""
     pending = [error]
     seen = set()
@@ -201,7 +204,7 @@ def _with_causes(error: BaseException, *, also_context: bool = False) -> Iterato
             pending.append(current.__context__)
 
 
-def _is_of_client(error: BaseException) -> bool:
-    """Whether this is Python's ConnectionError, or an exception of a Redis client library."""
+def _is_client_error(error: BaseException) -> bool:
+    """Return whether this is Python's ConnectionError, or an exception of a Redis client library."""
     packages = {base.__module__.partition(".")[0] for base in type(error).__mro__}
     return isinstance(error, ConnectionError) or not packages.isdisjoint(CLIENT_LIBRARIES)

@@ -23,13 +23,13 @@ _METHODS: Final = (
 
 
 class Gate(Protocol):
-    """Returns when a request may be sent. One request may pass a gate several times."""
+    """Delays a client until it may send its request. One request may pass a gate several times."""
 
     def wait(self) -> None:
-        """Block the thread."""
+        """Block the thread until it may send."""
 
     async def wait_in_task(self) -> None:
-        """Suspend the task."""
+        """Suspend the task until it may send."""
 
 
 GATE: Final[ContextVar[Gate | None]] = ContextVar("gate", default=None)
@@ -37,13 +37,13 @@ GATE: Final[ContextVar[Gate | None]] = ContextVar("gate", default=None)
 
 
 @contextlib.contextmanager
-def gated(default: Gate) -> Iterator[None]:
-    """A context in which the imported client libraries pass `GATE`, or else `default`."""
+def install_gates(default: Gate) -> Iterator[None]:
+    """Make the imported client libraries wait at `GATE`, or else at `default`, during the block."""
     with contextlib.ExitStack() as patches:
         for library in CLIENTS:
             for owner, name in _methods_to_gate(library):
                 method = vars(owner)[name]
-                patches.enter_context(patch.object(owner, name, _behind_gate(method, default)))
+                patches.enter_context(patch.object(owner, name, _wrap_with_gate(method, default)))
         yield
 
 
@@ -57,7 +57,7 @@ def _methods_to_gate(library: str) -> Iterator[tuple[type, str]]:
                 yield owner, method_name
 
 
-def _behind_gate(method: Any, default: Gate) -> Any:
+def _wrap_with_gate(method: Any, default: Gate) -> Any:
     """Wrap a blocking or asynchronous method, so that it first waits at the current gate."""
 
     def current_gate() -> Gate:

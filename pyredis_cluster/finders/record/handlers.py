@@ -13,8 +13,8 @@ from types import CodeType, FrameType
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 
 
-def handlers_of(error: BaseException, role: Role) -> tuple[SourceLocation | None, SourceLocation | None]:
-    """The outermost line with this role that an error has reached, and the innermost `except` that missed it.
+def find_handlers(error: BaseException, role: Role) -> tuple[SourceLocation | None, SourceLocation | None]:
+    """Return the line that caught an error, and an `except` clause that wrongly missed it.
 
     These are the `handler` and `missed_handler` of a `Break`.
     """
@@ -25,18 +25,18 @@ def handlers_of(error: BaseException, role: Role) -> tuple[SourceLocation | None
     if not entries:
         return None, None
     handler = SourceLocation.of(*entries[0])  # A traceback begins where the error was caught.
-    project_entries = [(frame, line) for frame, line in entries if PROJECT.file_of(frame).is_users]
+    project_entries = [(frame, line) for frame, line in entries if PROJECT.file_of(frame).is_project_code]
     if project_entries:  # Otherwise an installed package is under test.
         entries = project_entries
     for frame, line in reversed(entries):
-        missed_line = _missed_handler(frame, line, error)
+        missed_line = _find_missed_handler(frame, line, error)
         if missed_line is not None:
             return handler, SourceLocation.of(frame, missed_line)
     return handler, None
 
 
-def _missed_handler(frame: FrameType, line: int, error: BaseException) -> int | None:
-    """The line of an `except ConnectionError` around `line` that names Python's class, not the client's."""
+def _find_missed_handler(frame: FrameType, line: int, error: BaseException) -> int | None:
+    """Return the line of an enclosing `except ConnectionError` that names Python's own class."""
     if type(error).__name__ != "ConnectionError":
         return None
     missed_line = None
@@ -52,7 +52,7 @@ def _missed_handler(frame: FrameType, line: int, error: BaseException) -> int | 
 
 
 def _may_catch(name: str, frame: FrameType, error: BaseException) -> bool:
-    """Whether `except name` may catch an error. Only a built-in class can be ruled out."""
+    """Return whether `except name` may catch an error. Only a built-in class can be ruled out."""
     code = frame.f_code
     if name in frame.f_globals or name in code.co_varnames or name in code.co_freevars:
         return True
@@ -72,7 +72,7 @@ def _handlers_around(code: CodeType, line: int) -> Iterator[ast.ExceptHandler]:
 
 @lru_cache(maxsize=64)
 def _try_statements(source: str) -> list[ast.Try]:
-    """All `try` statements of a file. To save time, none if it does not mention ConnectionError."""
+    """Return all `try` statements of a file. To save time, none if it does not mention ConnectionError."""
     if "ConnectionError" not in source:
         return []
     try:

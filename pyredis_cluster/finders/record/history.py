@@ -27,20 +27,20 @@ class History:
                 self._last_writes[key] = sent
 
     def previous_on_connection(self, sent: Sent) -> Sent | None:
-        """The request that the same connection has sent before this one."""
+        """Return the request that the same connection has sent before this one."""
         return self._last_of_connection.get(sent.connection)
 
     def last_write_before(self, sent: Sent) -> Sent | None:
-        """The latest earlier request that has written one of this request's keys."""
+        """Return the latest earlier request that has written one of this request's keys."""
         writes = [self._last_writes[key] for key in sent.keys if key in self._last_writes]
         return max(writes, key=lambda write: write.number, default=None)
 
     def earlier_with_same_keys(self, sent: Sent) -> Iterator[Sent]:
-        """The earlier requests with exactly the keys of this one, latest first."""
+        """Return the earlier requests with exactly the keys of this one, latest first."""
         return reversed(self._by_keys[tuple(sent.keys)])
 
     def has_later_conflict(self, sent: Sent) -> bool:
-        """Whether another connection uses a key of this request later, and one of the two requests writes."""
+        """Return whether another connection later uses one of these keys, and either request writes."""
         return sent.number in self._numbers_with_conflict
 
     @cached_property

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from pyredis_cluster.finders.values import MOST_BYTES, Value, shortened
+from pyredis_cluster.finders.values import MOST_BYTES, Value, bytes_or_digest
 from pyredis_cluster.persistence.rdb.dump import dump_payload
 
 if TYPE_CHECKING:
@@ -27,13 +27,13 @@ States = Mapping[bytes, KeyState | None]
 """The state of each of some keys; None for a missing one."""
 
 
-def states_of(db: Database, keys: Iterable[bytes], *, is_exact: bool = False) -> States:
+def copy_key_states(db: Database, keys: Iterable[bytes], *, is_exact: bool = False) -> States:
     """Copy these keys. Without `is_exact`, this is O(1) for each, and a large key has only its size."""
     distinct_keys = dict.fromkeys(keys)
-    return {key: _state_of(db, key, is_exact=is_exact) for key in distinct_keys}
+    return {key: _copy_key_state(db, key, is_exact=is_exact) for key in distinct_keys}
 
 
-def _state_of(db: Database, key: bytes, *, is_exact: bool) -> KeyState | None:
+def _copy_key_state(db: Database, key: bytes, *, is_exact: bool) -> KeyState | None:
     value = db.peek_only(key)
     if value is None:
         return None
@@ -44,21 +44,24 @@ def _state_of(db: Database, key: bytes, *, is_exact: bool) -> KeyState | None:
     is_small = not value.knows_size and size <= size_limit
     items = None
     if is_small or is_exact:
-        items = tuple(_items_of(kind, value))
+        items = tuple(_list_items(kind, value))
     return KeyState(kind, has_ttl=key in db.expires, size=size, items=items)
 
 
-def _items_of(kind: str, value: Any) -> Iterable[tuple[Value, Value]]:
-    """The elements of a key, each with its value or score. Other types have only a hash of their dump."""
+def _list_items(kind: str, value: Any) -> Iterable[tuple[Value, Value]]:
+    """Return the elements of a key, each with its value or score.
+
+    Other types have only a hash of their dump.
+    """
     match kind:
         case "string":
-            return [(shortened(value.data), None)]
+            return [(bytes_or_digest(value.data), None)]
         case "list":
-            return ((shortened(data), None) for data in value)
+            return ((bytes_or_digest(data), None) for data in value)
         case "set":
             return sorted(value.members.items())
         case "hash":
-            return ((name, shortened(data)) for name, data in sorted(value.fields.items()))
+            return ((name, bytes_or_digest(data)) for name, data in sorted(value.fields.items()))
         case "zset":
             return sorted(value.scores.items())
     return [(None, hash(dump_payload(value, compress=False)))]

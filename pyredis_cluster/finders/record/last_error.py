@@ -24,7 +24,7 @@ _BY_CODE: Final = {
 
 
 def last_error(lines: Sequence[str]) -> str:
-    """The line of the error with which the output ends, apart from a stack trace; empty if there is none.
+    """Return the error line that ends the output, ignoring a stack trace, or "" if there is none.
 
     An error that other output follows was only logged.
     """
@@ -33,7 +33,7 @@ def last_error(lines: Sequence[str]) -> str:
 
 
 def last_exception(lines: Sequence[str], codes: Collection[str]) -> str:
-    """The last line with one of the servers' error `codes`, or else with an error, wherever it is."""
+    """Return the last line that has one of the error `codes`, or else any error. Return "" if none has."""
     quoting = [line for line in lines if any(f"{code} " in line for code in codes)]
     if quoting:
         return quoting[-1]
@@ -44,14 +44,14 @@ def last_exception(lines: Sequence[str], codes: Collection[str]) -> str:
     return ""
 
 
-def classes_in(error: str) -> frozenset[str]:
-    """The names of the exception classes that the line of an error stands for, with their known bases."""
+def exception_class_names(error: str) -> frozenset[str]:
+    """Return the exception classes that an error line names, with their known base classes."""
     names = set(_CLASS.findall(error))
     names.update(_BY_CODE[word] for word in error.split() if word in _BY_CODE)
     bases = {_BASES[name] for name in names if name in _BASES}
     return frozenset(names | bases)
 
 
-def reads_like_break(error: str) -> bool:
-    """Whether the line of an error tells of a lost connection or a timeout."""
+def mentions_connection_error(error: str) -> bool:
+    """Return whether an error line mentions a lost connection or a timeout."""
     return "Assertion" not in error and bool(_OF_CONNECTION.search(error))

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from pyredis_cluster.execution.declarations.command import WRITE
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.points import Moment
-from pyredis_cluster.finders.record.key_states import KeyState, states_of
+from pyredis_cluster.finders.record.key_states import KeyState, copy_key_states
 from pyredis_cluster.finders.record.runs import Effect, Sent
 from pyredis_cluster.finders.values import MOST_BYTES, Digest, ErrorReply, Value
 from pyredis_cluster.protocol.request import hiredis
@@ -56,12 +56,12 @@ class Recorder:
         sent = Sent(
             number=len(self.requests) + 1,
             moment=self._next_moment(command),
-            words=tuple(map(_beginning_of, requests[:_KEPT])),
-            digest=hash(tuple(map(_identity_of, requests))),
+            words=tuple(map(_truncate_request, requests[:_KEPT])),
+            digest=hash(tuple(map(_retry_identity, requests))),
             keys=arrival.keys,
             faults=tuple(faults),
             connection=arrival.connection,
-            exact=self._next_moment(f"{command}@{arrival.use}"),
+            exact=self._next_moment(f"{command}@{arrival.variant_checksum}"),
             is_claim=arrival.is_claim,
             is_pipelined=bool(arrival.session.out),
         )
@@ -73,7 +73,7 @@ class Recorder:
         return Moment(name, self._occurrences[name])
 
     def request_before(self, sent: Sent) -> Sent | None:
-        """The request with the previous number; None for the first of the run."""
+        """Return the request with the previous number, or None for the first of the run."""
         if sent.number == 1:
             return None
         return self.requests[sent.number - 2]  # Numbers begin at 1.
@@ -99,7 +99,7 @@ class Recorder:
             if is_queued:
                 self._queued.setdefault(arrival.connection, []).append((number, arrival))
             elif reply_chunks := session.out[reply_start:]:
-                self._note_reply(number, arrival, _parsed(reply_chunks), has_written)
+                self._note_reply(number, arrival, _parse_reply(reply_chunks), has_written)
         # A client that is blocked, but not on keys, may be running a script that changes more keys.
         if session.blocked is None or session.blocked.places:
             self.finish()
@@ -109,11 +109,11 @@ class Recorder:
         running = self._running
         if running is not None and reply in _REFUSALS:
             running.before.clear()
-        self.update(number, reply=reply, effect=_effect_of(arrival, reply, has_written))
+        self.update(number, reply=reply, effect=_classify_effect(arrival, reply, has_written))
         queued = self._queued.pop(arrival.connection, None)
         if queued is None:
             return
-        replies = _replies_in_transaction(reply, len(queued))
+        replies = _split_exec_reply(reply, len(queued))
         for (queued_number, queued_arrival), queued_reply in zip(queued, replies, strict=False):
             self._note_reply(queued_number, queued_arrival, queued_reply, has_written)
 
@@ -123,7 +123,7 @@ class Recorder:
         if running is None:
             return
         new_keys = [key for key in keys if key not in running.before]
-        running.before.update(states_of(running.db, new_keys, is_exact=running.is_exact))
+        running.before.update(copy_key_states(running.db, new_keys, is_exact=running.is_exact))
 
     def finish(self) -> None:
         """Complete the record of the latest request with the states of its keys before and after it."""
@@ -132,13 +132,13 @@ class Recorder:
             return
         self._running = None
         if self.requests[running.number - 1].has_written:
-            after = states_of(running.db, running.before, is_exact=running.is_exact)
+            after = copy_key_states(running.db, running.before, is_exact=running.is_exact)
         else:
             after = running.before
         self.update(running.number, before=running.before, after=after)
 
 
-def _effect_of(arrival: Arrival, reply: Value, has_written: bool) -> Effect:
+def _classify_effect(arrival: Arrival, reply: Value, has_written: bool) -> Effect:
     """Classify a request that has run. For a queued one, `has_written` refers to its whole transaction."""
     command = arrival.entry.command
     if isinstance(reply, ErrorReply) or command.group == "transactions":
@@ -150,7 +150,7 @@ def _effect_of(arrival: Arrival, reply: Value, has_written: bool) -> Effect:
     return Effect.READ
 
 
-def _replies_in_transaction(reply: Value, count: int) -> Sequence[Value]:
+def _split_exec_reply(reply: Value, count: int) -> Sequence[Value]:
     """Split the reply to EXEC into those of its `count` requests. An aborted transaction has none."""
     if isinstance(reply, Digest):  # It was too large to parse, so its digest stands for each part.
         return [reply] * count
@@ -159,13 +159,13 @@ def _replies_in_transaction(reply: Value, count: int) -> Sequence[Value]:
     return ()
 
 
-def _beginning_of(argv: list[bytes]) -> tuple[bytes, ...]:
-    """The first bytes of the first words of a request."""
+def _truncate_request(argv: list[bytes]) -> tuple[bytes, ...]:
+    """Return the first bytes of the first words of a request."""
     return tuple(word[:_KEPT] for word in argv[:_KEPT])
 
 
-def _identity_of(argv: list[bytes]) -> tuple[bytes, ...]:
-    """The words by which a retry is recognized. Scripts go by SHA-1: a client may repeat EVALSHA as EVAL."""
+def _retry_identity(argv: list[bytes]) -> tuple[bytes, ...]:
+    """Return the words that identify a retry. Scripts count by SHA-1, as EVAL may follow EVALSHA."""
     name = argv[0].lower()
     if name in (b"eval", b"eval_ro"):
         sha = hashlib.sha1(argv[1], usedforsecurity=False).hexdigest().encode()
@@ -175,8 +175,8 @@ def _identity_of(argv: list[bytes]) -> tuple[bytes, ...]:
     return tuple(argv)
 
 
-def _parsed(chunks: Sequence[bytes]) -> Value:
-    """The value of an encoded reply; for a large one, only its size and checksum."""
+def _parse_reply(chunks: Sequence[bytes]) -> Value:
+    """Parse an encoded reply. Return only the size and checksum of a large one."""
     size = sum(map(len, chunks))
     if size > MOST_BYTES:
         checksum = 0
@@ -187,17 +187,17 @@ def _parsed(chunks: Sequence[bytes]) -> Value:
     reader = hiredis.Reader()
     reader.feed(encoded)
     try:
-        return _frozen(reader.gets())
+        return _make_hashable(reader.gets())
     except (hiredis.ProtocolError, TypeError):  # hiredis cannot represent every reply of RESP3.
         return encoded
 
 
-def _frozen(reply: Any) -> Value:
-    """A hashable form of a parsed reply. A map is flattened as in RESP2, and an error keeps only its code."""
+def _make_hashable(reply: Any) -> Value:
+    """Convert a reply to a hashable value. Maps are flattened, and errors keep only their code."""
     if isinstance(reply, dict):
-        return tuple(map(_frozen, chain.from_iterable(reply.items())))
+        return tuple(map(_make_hashable, chain.from_iterable(reply.items())))
     if isinstance(reply, list | set):
-        return tuple(map(_frozen, reply))
+        return tuple(map(_make_hashable, reply))
     if isinstance(reply, Exception):
         code, _, _ = str(reply).partition(" ")
         return ErrorReply(code)

@@ -98,33 +98,33 @@ class Sent:
         return bool(self.commands & {"set", "mset", "getset"})
 
     def is_at(self, point: Point) -> bool:
-        """Whether this is the request that gets the fault of a point."""
+        """Return whether this is the request that gets the fault of a point."""
         is_named = (point.exact or point.at) in (self.moment, self.exact)
         return is_named and (point.fault in self.faults or point.fault.has(Trait.OF_CALL))
 
 
 def keys_of(requests: Iterable[Sent]) -> set[bytes]:
-    """The keys that these requests name."""
+    """Return the keys that these requests name."""
     return {key for sent in requests for key in sent.keys}
 
 
 def keys_written_by(requests: Iterable[Sent]) -> set[bytes]:
-    """The keys of the requests that have changed data, including the undeclared keys of scripts."""
+    """Return the keys of the requests that have changed data, including the undeclared keys of scripts."""
     return {key for sent in requests if sent.has_written for key in sent.after}
 
 
-def reads_in(requests: Iterable[Sent]) -> list[Sent]:
-    """The commands that have only read data."""
+def filter_reads(requests: Iterable[Sent]) -> list[Sent]:
+    """Return the commands that have only read data."""
     return [sent for sent in requests if sent.effect is Effect.READ]
 
 
-def changes_in(requests: Iterable[Sent]) -> list[Sent]:
-    """The commands that have changed data."""
+def filter_changes(requests: Iterable[Sent]) -> list[Sent]:
+    """Return the commands that have changed data."""
     return [sent for sent in requests if sent.effect is Effect.CHANGE]
 
 
-def writes_to(keys: set[bytes], requests: Iterable[Sent]) -> list[Sent]:
-    """The commands that have changed one of these keys, or have tried to."""
+def filter_writes_to(keys: set[bytes], requests: Iterable[Sent]) -> list[Sent]:
+    """Return the commands that have changed one of these keys, or have tried to."""
     return [sent for sent in requests if sent.is_write and keys.intersection(sent.keys)]
 
 
@@ -144,7 +144,7 @@ class Call:
     view_error: Failure | None = None
     """The exception that the project's code has raised into a framework."""
     role: Role = Role.APPLICATION
-    place: SourceLocation | None = None
+    location: SourceLocation | None = None
     occurrence: int = 0
     """Identifies the call across runs: 2 for the second call of its function."""
     began: float = 0
@@ -184,8 +184,8 @@ class Call:
 
     @property
     def crash(self) -> Failure | None:
-        """The error of the call or its view, if that is a slip such as TypeError."""
-        return next((each for each in (self.error, self.view_error) if each and each.slip), None)
+        """The error of the call or its view, if that is an unintended one such as TypeError."""
+        return next((each for each in (self.error, self.view_error) if each and each.crash_location), None)
 
     @property
     def has_crashed(self) -> bool:
@@ -199,7 +199,7 @@ class Call:
 
 
 class Break(NamedTuple):
-    """A connection error that the client has raised within `call`, and the way that it took from there."""
+    """A connection error that the client raised within `call`, and where the application handled it."""
 
     call: Call
     error: Failure
@@ -218,13 +218,16 @@ class Break(NamedTuple):
         if last_operation.error is None:
             return False
         if call.error is not None:
-            return call.error.is_endless
+            return call.error.is_timeout
         # If the time limit interrupts the trace function, the end of the call is not recorded.
         return not call.has_ended and not call.is_root
 
 
 class Listener(NamedTuple):
-    """A client that waited in `request` when the fault came. It `is_absent` if it has not done so again."""
+    """A client that was subscribed or blocked in `request`.
+
+    It `is_absent` if it did not resume after the fault.
+    """
 
     request: Words
     is_absent: bool
@@ -236,7 +239,7 @@ class Listener(NamedTuple):
 
 
 class Injection(NamedTuple):
-    """What became of the fault at `point`. `hit` is its request; None if it has not happened."""
+    """The outcome of the fault at `point`. `hit` is the faulted request, or None if it never came."""
 
     point: Point | None = None
     hit: Sent | None = None
@@ -319,15 +322,15 @@ class Run:
         )
 
     def request_at(self, point: Point) -> Sent | None:
-        """The request that a point names."""
+        """Return the request that a point names."""
         return next((sent for sent in self.requests if sent.is_at(point)), None)
 
     def call_of(self, sent: Sent | None) -> Call | None:
-        """The call that has sent a request, if that is known."""
+        """Return the call that has sent a request, if that is known."""
         return self._call_by_request.get(sent)
 
     def operation_of(self, sent: Sent) -> Call | None:
-        """The operation that has sent a request, if that is known."""
+        """Return the operation that has sent a request, if that is known."""
         return self._operation_by_request.get(sent)
 
     @cached_property
@@ -345,8 +348,8 @@ class Run:
                 for sent in operation.requests:
                     yield call, operation, sent
 
-    def failed_with(self, error: BaseException, allowed: AllowedErrors) -> Run:
-        """This run with the exception that has ended it, which `allowed` may accept."""
+    def with_failure(self, error: BaseException, allowed: AllowedErrors) -> Run:
+        """Return a copy of this run that failed with `error`, and note whether `allowed` accepts it."""
         if self.failure is not None and not isinstance(error, TookTooLong):
             return self  # The time limit has ended the fault, which has caused this exception.
         failure = Failure.of(error)

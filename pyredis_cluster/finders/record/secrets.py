@@ -19,8 +19,8 @@ _LEAST_UNIQUE: Final = 8
 """A shorter password is only masked as a whole word."""
 
 
-def passwords_in(config: Config) -> Iterator[bytes]:
-    """The passwords in the configuration of a server."""
+def config_passwords(config: Config) -> Iterator[bytes]:
+    """Yield the passwords in the configuration of a server."""
     for directive in ("requirepass", "masterauth"):
         if password := config.shown(directive):
             yield password
@@ -30,8 +30,8 @@ def passwords_in(config: Config) -> Iterator[bytes]:
                 yield rule.removeprefix(b">")
 
 
-def passwords_of(argv: list[bytes]) -> list[bytes]:
-    """The password in `AUTH [user] password` or `HELLO version AUTH user password`; else an empty list."""
+def request_passwords(argv: list[bytes]) -> list[bytes]:
+    """Return a list with the password of an AUTH or HELLO request, or an empty list."""
     command = argv[0].lower()
     if command == b"auth" and len(argv) > 1:
         return [argv[-1]]
@@ -48,25 +48,25 @@ class PasswordCollector:
 
     def read_request(self, argv: list[bytes]) -> None:
         """Collect the password with which a request logs in, if any."""
-        self.found.update(passwords_of(argv))
+        self.found.update(request_passwords(argv))
 
     def read_config(self, config: Config) -> None:
         """Collect the passwords in the configuration of a server."""
-        self.found.update(passwords_in(config))
+        self.found.update(config_passwords(config))
 
 
-def quotable(text: str, passwords: Iterable[bytes]) -> str:
-    """The text with its passwords masked, and with nothing that a terminal would obey."""
+def sanitize(text: str, passwords: Iterable[bytes]) -> str:
+    """Mask the passwords in a text, and remove its terminal escape sequences."""
     text = _COLOUR.sub("", text)
     text = _IN_URL.sub(r"\1***", text)
     for password in passwords:
         if password:
-            text = _masked(text, password)
+            text = _mask_password(text, password)
     return printable(text)
 
 
-def _masked(text: str, password: bytes) -> str:
-    """The text with `***` for each spelling of a password."""
+def _mask_password(text: str, password: bytes) -> str:
+    """Return the text with `***` for each spelling of a password."""
     plain = password.decode(errors="replace")
     in_str_literal = repr(plain)[1:-1]
     in_bytes_literal = repr(password)[2:-1]

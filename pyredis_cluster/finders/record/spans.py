@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from pyredis_cluster.finders.project import Role, SourceLocation
 from pyredis_cluster.finders.record.failures import Failure
-from pyredis_cluster.finders.record.handlers import handlers_of
+from pyredis_cluster.finders.record.handlers import find_handlers
 from pyredis_cluster.finders.record.runs import Break, Call, Sent
 
 _AT_ONCE_S: Final = 0.1
@@ -18,13 +18,13 @@ _AT_ONCE_S: Final = 0.1
 
 @dataclass(eq=False, slots=True)
 class Span:
-    """The life of a frame with which a `Role`, a view, a thread or a task begins."""
+    """One traced frame: the start of a test, an application call, a client call, a thread or a task."""
 
     facts: dict[str, Any]
     """The fields of its `Call` that are known so far."""
     role: Role
-    place: SourceLocation
-    is_users: bool
+    location: SourceLocation
+    is_project_code: bool
     runner: object
     """Its thread and task."""
     parent: Span | None
@@ -47,10 +47,10 @@ class Span:
     @property
     def is_view(self) -> bool:
         """Whether installed code, such as a web framework, has called into the project here."""
-        return self.is_users and self.parent is not None and not self.parent.is_users
+        return self.is_project_code and self.parent is not None and not self.parent.is_project_code
 
     def operation(self) -> Span:
-        """This span; or, if it is a task that a client has started and awaited, that client's operation."""
+        """Return the client operation that this span belongs to, which is usually the span itself."""
         parent = self.parent
         if parent is None or not self.is_root:
             return self
@@ -60,7 +60,7 @@ class Span:
         return self
 
     def call(self) -> Span:
-        """The span of the call to which this one belongs. Work that outlives a call is no part of it."""
+        """Return the span of the call that this span belongs to. Work that outlives a call is separate."""
         parent = self.parent
         if parent is None:
             return self._surrounding_call(default=self)
@@ -79,16 +79,16 @@ class Span:
         return self._surrounding_call(default=parents_call)
 
     def _surrounding_call(self, default: Span) -> Span:
-        """The test's call that began before this span and ended after it, or else `default`."""
+        """Return the test's call that began before this span and ended after it, or else `default`."""
         if self.during is not None and self.ended < self.during.ended:
             return self.during
         return default
 
 
-def assemble(
+def assemble_calls(
     senders: Mapping[Sent, Span], errors: Sequence[tuple[Span, BaseException]]
 ) -> tuple[tuple[Call, ...], tuple[Break, ...]]:
-    """The calls that have sent these requests or met these exceptions, and their connection errors."""
+    """Build the calls and the connection errors of a run from its traced spans."""
     requests: dict[Span, list[Sent]] = defaultdict(list)
     operations: dict[Span, list[Span]] = defaultdict(list)
     for sent, span in senders.items():
@@ -111,24 +111,24 @@ def assemble(
     calls = {}
     for call, spans in operations.items():
         distinct_spans = dict.fromkeys(spans)
-        records = tuple(_record_of(span, requests[span]) for span in distinct_spans if span is not call)
+        records = tuple(_build_call(span, requests[span]) for span in distinct_spans if span is not call)
         calls[call] = replace(
-            _record_of(call, requests[call]),
+            _build_call(call, requests[call]),
             operations=records,
             view_error=view_errors.get(call),
             blocks_loop=any(record.blocks_loop for record in records),
         )
-    breaks = tuple(_break_of(span, error, calls[span.call()]) for span, error in connection_errors)
+    breaks = tuple(_build_break(span, error, calls[span.call()]) for span, error in connection_errors)
     return tuple(calls.values()), breaks
 
 
-def _record_of(span: Span, requests: Sequence[Sent]) -> Call:
-    """The record of a call or operation, without any inner operations."""
+def _build_call(span: Span, requests: Sequence[Sent]) -> Call:
+    """Return the record of a call or operation, without any inner operations."""
     is_detached = span.is_root and span.parent is not None and span.parent.role >= span.role
     return Call(
         tuple(requests),
         role=span.role,
-        place=span.place,
+        location=span.location,
         ended=span.ended,
         is_root=span.is_root,
         is_detached=is_detached,
@@ -136,21 +136,21 @@ def _record_of(span: Span, requests: Sequence[Sent]) -> Call:
     )
 
 
-def _break_of(operation: Span, error: BaseException, call: Call) -> Break:
-    """The record of a connection error that an operation of `call` has raised."""
-    handler, missed_handler = handlers_of(error, call.role)
+def _build_break(operation: Span, error: BaseException, call: Call) -> Break:
+    """Return the record of a connection error that an operation of `call` has raised."""
+    handler, missed_handler = find_handlers(error, call.role)
     return Break(
         call, Failure.of(error), handler=handler, missed_handler=missed_handler, is_fatal=_is_fatal(operation)
     )
 
 
 def _is_fatal(operation: Span) -> bool:
-    """Whether a thread or task has ended with the connection error of this operation, or right after it."""
+    """Return whether this operation's connection error has ended its thread or task."""
     if operation.is_root:
         return True
     call = operation.call()
     if not call.is_root:
         return False
-    if "error" in call.facts and call.facts["error"].is_of_connection:
+    if "error" in call.facts and call.facts["error"].is_connection_error:
         return True
     return call.ended_s < operation.ended_s + _AT_ONCE_S

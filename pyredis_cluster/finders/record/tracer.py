@@ -22,12 +22,12 @@ from weakref import WeakKeyDictionary
 
 from pyredis_cluster.finders import frameworks
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
-from pyredis_cluster.finders.record.failures import Failure, is_of_connection
-from pyredis_cluster.finders.record.gates import gated
+from pyredis_cluster.finders.record.failures import Failure, is_connection_error
+from pyredis_cluster.finders.record.gates import install_gates
 from pyredis_cluster.finders.record.runs import Break, Call, Sent
-from pyredis_cluster.finders.record.spans import Span, assemble
+from pyredis_cluster.finders.record.spans import Span, assemble_calls
 from pyredis_cluster.finders.senders import Stack, frames_from
-from pyredis_cluster.finders.values import value_of
+from pyredis_cluster.finders.values import freeze_value
 from pyredis_cluster.server import real_time
 
 _CURRENT: Final[ContextVar[_Watch | None]] = ContextVar("span", default=None)
@@ -57,8 +57,8 @@ class Tracer:
         """The watched frame that has started each thread."""
 
     @contextlib.contextmanager
-    def tracing(self) -> Iterator[None]:
-        """A context that traces this thread, new threads and executors, in place of any other tracer."""
+    def trace(self) -> Iterator[None]:
+        """Trace this thread, new threads and executors during the block, replacing any other tracer."""
         usual_trace = sys.gettrace()
         usual_thread_trace = threading.gettrace()
         usual_start = Thread.start
@@ -70,14 +70,14 @@ class Tracer:
                 # A thread that a fault leaves behind must not block the exit, or print after the report.
                 thread.daemon = True
                 vars(thread)["_invoke_excepthook"] = lambda thread: None
-                self._starters[thread] = self._current()
+                self._starters[thread] = self._current_watch()
             usual_start(thread)
 
         def submit(pool: ThreadPoolExecutor, /, *args: Any, **options: Any) -> Any:
-            return usual_submit(pool, self._work_for, self._current(), *args, **options)
+            return usual_submit(pool, self._run_submitted_work, self._current_watch(), *args, **options)
 
         with (
-            gated(self),
+            install_gates(self),
             patch.object(ThreadPoolExecutor, "submit", submit),
             patch.object(Thread, "start", start),
         ):
@@ -102,7 +102,7 @@ class Tracer:
             self.senders[number] = operations.pop()
 
     def _innermost_span(self, stack: Stack) -> Span | None:
-        """The span of the innermost frame that this tracer watches."""
+        """Return the span of the innermost frame that this tracer watches."""
         for frame in stack:
             watch = frame.f_trace
             if type(watch) is _Watch and watch.tracer is self:
@@ -110,11 +110,11 @@ class Tracer:
         return None
 
     def calls(self, requests: Sequence[Sent]) -> tuple[tuple[Call, ...], tuple[Break, ...]]:
-        """The calls and connection errors of the run. Call this once, after `tracing`."""
+        """Return the calls and connection errors of the run. Call this once, after `trace`."""
         errors = self.errors
         self.errors = []  # Their tracebacks would keep the test's objects alive.
         senders = {sent: self.senders[sent.number] for sent in requests if sent.number in self.senders}
-        return assemble(senders, errors)
+        return assemble_calls(senders, errors)
 
     def wait(self) -> None:
         """As a `Gate`, begin to trace a thread that is older than the test. This never blocks."""
@@ -132,22 +132,24 @@ class Tracer:
         """As a `Gate`, begin to trace the thread of the current task. This never suspends."""
         self.wait()
 
-    def _work_for(self, submitter: _Watch | None, work: Any, /, *args: Any, **options: Any) -> Any:
+    def _run_submitted_work(self, submitter: _Watch | None, work: Any, /, *args: Any, **options: Any) -> Any:
         """In an executor's thread, trace `work` as a part of the frame that has submitted it."""
         _CURRENT.set(submitter)
         if self.is_on:
             sys.settrace(self._on_call)
         return work(*args, **options)
 
-    def _current(self) -> _Watch | None:
-        """The innermost watched frame of this thread or task, or else the one that has started the thread."""
+    def _current_watch(self) -> _Watch | None:
+        """Return the innermost watched frame of this thread or task, or else of the thread's starter."""
         watch = _CURRENT.get()
         if watch is not None and watch.tracer is self:
             return watch
         return self._starters.get(threading.current_thread())
 
     def _on_call(self, frame: FrameType, event: str = "", argument: object = None) -> Any:
-        """The global trace function. Returns the `_Watch` of a frame that has a span, and None for others.
+        """Return the global trace function.
+
+        Returns the `_Watch` of a frame that has a span, and None for others.
 
         Python calls this for every frame, so the common cases return first.
         """
@@ -164,22 +166,22 @@ class Tracer:
         # A test file has both tests and helpers, so the role can change within it.
         if outer is not None and file.role is not Role.HELPER:
             outer_file = PROJECT.file_of(outer)
-            is_same_kind = outer_file.role is file.role and outer_file.is_users == file.is_users
+            is_same_kind = outer_file.role is file.role and outer_file.is_project_code == file.is_project_code
             if is_same_kind and outer.f_code.co_qualname not in frameworks.TRANSPARENT:
                 return None
-        span = self._span_for(frame)
+        span = self._start_span(frame)
         if span is None:
             return None
         return self.watch(span, frame)
 
-    def _span_for(self, frame: FrameType) -> Span | None:
-        """A new span for a frame that begins; None if the frame is only a part of the current span."""
+    def _start_span(self, frame: FrameType) -> Span | None:
+        """Return a new span for a starting frame, or None if it is part of the current span."""
         if frame.f_code.co_qualname in frameworks.TRANSPARENT:
             return None
         file = PROJECT.file_of(frame)
         role = PROJECT.role_of(frame)
         runner = _current_runner()
-        watch = self._current()
+        watch = self._current_watch()
         parent = watch.span if watch is not None else None
         if role is Role.TEST:
             if self.running and file.role is Role.TEST:
@@ -188,25 +190,25 @@ class Tracer:
                 parent.role = Role.TEST  # It only runs the test, as Django's TestCase does.
         if parent is not None and Role.TEST < role <= parent.role:
             # Control comes no closer to Redis here. Only a thread, task, view or wrapped command gets a span.
-            is_view = file.is_users and not parent.is_users and parent.role is Role.APPLICATION
+            is_view = file.is_project_code and not parent.is_project_code and parent.role is Role.APPLICATION
             if runner == parent.runner and not is_view and not _is_wrapped_command(frame):
                 return None
             if role is Role.HELPER and parent.role >= Role.APPLICATION:
                 role = Role.APPLICATION  # A callback in a test file works for the application.
-        place = SourceLocation.of(frame)
-        self._occurrences[place] += 1
+        location = SourceLocation.of(frame)
+        self._occurrences[location] += 1
         return Span(
-            facts=self._first_facts(frame, occurrence=self._occurrences[place]),
+            facts=self._initial_call_fields(frame, occurrence=self._occurrences[location]),
             role=role,
-            place=place,
-            is_users=file.is_users,
+            location=location,
+            is_project_code=file.is_project_code,
             runner=runner,
             parent=parent,
             during=self._latest_running_call(),
         )
 
-    def _first_facts(self, frame: FrameType, occurrence: int) -> dict[str, Any]:
-        """The fields of a `Call` that are known when its frame begins."""
+    def _initial_call_fields(self, frame: FrameType, occurrence: int) -> dict[str, Any]:
+        """Return the fields of a `Call` that are known when its frame begins."""
         code = frame.f_code
         is_async = bool(code.co_flags & (inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR))
         is_blocking = not is_async and code.co_name != "__await__"
@@ -223,25 +225,25 @@ class Tracer:
         return running[0] if running else None
 
     def watch(self, span: Span, frame: FrameType) -> Any:
-        """The local trace function for the frame of a new span."""
+        """Start following the frame of a new span, and return its local trace function."""
         frame.f_trace_lines = False
         if span.is_from_test and span.role is Role.APPLICATION and not span.facts["is_generator"]:
             self.running.append(span)
         return _Watch(self, span).enter()
 
     def note_end(self, span: Span, frame: FrameType) -> None:
-        """Called when the frame of a span has returned or raised."""
+        """Handle the end of a span's frame. Subclasses override this."""
 
 
 def _current_runner() -> tuple[int, int | None]:
-    """The ids of the current thread and task."""
+    """Return the ids of the current thread and task."""
     loop = asyncio._get_running_loop()
     task_id = id(asyncio.current_task(loop)) if loop else None
     return threading.get_ident(), task_id
 
 
 def _is_wrapped_command(frame: FrameType) -> bool:
-    """Whether a frame is a client's `execute_command` that code outside the client has called.
+    """Return whether a frame is a client's `execute_command` that code outside the client has called.
 
     Such a wrapper runs within an operation, but may handle its errors.
     """
@@ -323,7 +325,7 @@ class _Watch:
             return
         yielded = facts.get("result", ())
         if len(yielded) < _MOST_YIELDS:
-            facts["result"] = (*yielded, value_of(value))
+            facts["result"] = (*yielded, freeze_value(value))
 
     @property
     def _is_result_needed(self) -> bool:
@@ -346,14 +348,14 @@ class _Watch:
             self.tracer.running.remove(span)
         if value is not None and self._is_result_needed:
             # A framework may return the exception as a part of its result.
-            span.facts["result"], error = frameworks.outcome_of(value)
+            span.facts["result"], error = frameworks.read_outcome(value)
         if error is not None:
             self._note_error(error)
         elif self._has_met_connection_error():
             self.tracer.on_swallowed()
 
     def _has_met_connection_error(self) -> bool:
-        """Whether this span is a call in which an operation has raised a connection error."""
+        """Return whether this span is a call in which an operation has raised a connection error."""
         return any(
             failed.role is Role.CLIENT and failed.call() is self.span for failed, _ in self.tracer.errors
         )
@@ -367,7 +369,7 @@ class _Watch:
         if not self.tracer.notes_errors or not isinstance(error, Exception):
             return
         if span.role is Role.CLIENT:
-            if is_of_connection(error):
+            if is_connection_error(error):
                 self.tracer.errors.append((span, error))
         elif span.is_view:
             self.tracer.errors.append((span, error))

@@ -8,7 +8,7 @@ from typing import Final
 
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.report.findings import Finding, Replay
+from pyredis_cluster.finders.report.findings import Replay, SearchFinding
 from pyredis_cluster.finders.report.results import MatchedRun
 
 _MOST_LINES: Final = 6
@@ -25,15 +25,15 @@ class Style:
     for_run: bool
     is_verbose: bool
 
-    def abridged(self, texts: list[str]) -> list[str]:
-        """The first few texts and the number of the others. A verbose report has all texts."""
+    def abridge(self, texts: list[str]) -> list[str]:
+        """Keep the first few texts, and count the others. A verbose report keeps all."""
         if self.is_verbose or len(texts) <= _MOST_LISTED:
             return texts
         return [*texts[:_MOST_LISTED], f"and {len(texts) - _MOST_LISTED} more"]
 
 
-def heading_of(finding: Finding) -> str:
-    """The level and rule of a finding, with its site. A general rule has its cause instead, if any."""
+def format_heading(finding: SearchFinding) -> str:
+    """Return the level and rule of a finding, with its site. A general rule has its cause instead, if any."""
     example = finding.example
     rule = finding.rule
     heading = f"{example.level} {rule.name}: {rule.title}"
@@ -45,10 +45,10 @@ def heading_of(finding: Finding) -> str:
     return f"{heading} at {example.site}"
 
 
-def one_line_text(finding: Finding, style: Style) -> str:
-    """The heading and first site of a general finding, and the error if any of its runs has failed."""
+def format_one_line(finding: SearchFinding, style: Style) -> str:
+    """Return the heading and first site of a general finding, and the error if any of its runs has failed."""
     first_site, *other_sites = finding.sites
-    line = f"{heading_of(finding)}, at {first_site}"
+    line = f"{format_heading(finding)}, at {first_site}"
     if other_sites:
         line += f" and {len(other_sites)} more"
     headline = _failure_headline(finding)
@@ -59,11 +59,11 @@ def one_line_text(finding: Finding, style: Style) -> str:
     return f"{line}; a test fails: {headline}"
 
 
-def _failure_headline(finding: Finding) -> str:
-    """The first error of a finding's runs in one line; empty if they have all passed."""
+def _failure_headline(finding: SearchFinding) -> str:
+    """Return the first error of a finding's runs in one line, or "" if they have all passed."""
     if failed_runs := _one_run_per_exception_class(finding):
         first, *others = failed_runs
-        headline = _cut(first.exception, _HEADLINE_WIDTH)
+        headline = _truncate(first.exception, _HEADLINE_WIDTH)
         if others:
             headline += f" (and {counted(len(others), 'other error')})"
         return headline
@@ -71,24 +71,24 @@ def _failure_headline(finding: Finding) -> str:
         if matched.text:
             # The text for a command ends with the line of its error, and then its exit code or time limit.
             last_lines = matched.text.splitlines()[-2:]
-            return " ".join(_cut(line.strip(), _HEADLINE_WIDTH) for line in last_lines)
+            return " ".join(_truncate(line.strip(), _HEADLINE_WIDTH) for line in last_lines)
     return ""
 
 
-def full_text(finding: Finding, style: Style, replay: Replay) -> str:
-    """The heading of a finding, and a labelled row for each of its details."""
+def format_in_full(finding: SearchFinding, style: Style, replay: Replay) -> str:
+    """Return the heading of a finding, and a labelled row for each of its details."""
     rows = _general_rows(finding, style) if finding.rule.is_general else _site_rows(finding, style)
     rows["fix"] = finding.example.advice
     rows["replay"] = replay(finding.example)
-    lines = [_labelled(label, text) for label, text in rows.items() if text]
-    return "\n".join([heading_of(finding), *lines])
+    lines = [_add_label(label, text) for label, text in rows.items() if text]
+    return "\n".join([format_heading(finding), *lines])
 
 
-def _general_rows(finding: Finding, style: Style) -> dict[str, str]:
-    """The labels and texts for a finding that concerns no particular line."""
+def _general_rows(finding: SearchFinding, style: Style) -> dict[str, str]:
+    """Return the labels and texts for a finding that concerns no particular line."""
     example = finding.example
     rows = {
-        "at": ", ".join(style.abridged(finding.sites)),
+        "at": ", ".join(style.abridge(finding.sites)),
         "example": example.condition,
         "then": "\n".join(example.seen),
     }
@@ -98,25 +98,25 @@ def _general_rows(finding: Finding, style: Style) -> dict[str, str]:
         # The example must not hide another class of exception.
         failed_runs = _one_run_per_exception_class(finding)
         exceptions = [f"{matched.exception[:_WIDTH]} ({matched.site})" for matched in failed_runs]
-        rows["test"] = "\n".join(style.abridged(exceptions))
+        rows["test"] = "\n".join(style.abridge(exceptions))
     return rows
 
 
-def _site_rows(finding: Finding, style: Style) -> dict[str, str]:
-    """The labels and texts for a finding whose heading names its site."""
+def _site_rows(finding: SearchFinding, style: Style) -> dict[str, str]:
+    """Return the labels and texts for a finding whose heading names its site."""
     example = finding.example
     failure_label = "output" if style.for_run else "test"
     return {
         "when": example.condition.removeprefix("when "),
         "then": "\n".join(example.seen),
         failure_label: _failure_text(example),
-        "events": "\n".join(_without_middle(_events_of(example))),
-        "also at": ", ".join(style.abridged(finding.sites[1:])),
+        "events": "\n".join(_elide_middle(_event_lines(example))),
+        "also at": ", ".join(style.abridge(finding.sites[1:])),
     }
 
 
-def _one_run_per_exception_class(finding: Finding) -> list[MatchedRun]:
-    """The first run with each class of exception. The classes are ordered by their last run."""
+def _one_run_per_exception_class(finding: SearchFinding) -> list[MatchedRun]:
+    """Return the first run with each class of exception. The classes are ordered by their last run."""
     first_runs: dict[str, MatchedRun] = {}
     for matched in reversed(finding.runs):
         if matched.exception:
@@ -125,30 +125,30 @@ def _one_run_per_exception_class(finding: Finding) -> list[MatchedRun]:
     return list(reversed(first_runs.values()))
 
 
-def _labelled(label: str, text: str) -> str:
+def _add_label(label: str, text: str) -> str:
     """Indent a text, and put the label into the margin of its first line."""
     indented = textwrap.indent(text, " " * _LABEL_WIDTH)
     return f"  {label}:".ljust(_LABEL_WIDTH) + indented[_LABEL_WIDTH:]
 
 
-def _events_of(matched: MatchedRun) -> list[str]:
-    """The lines for the servers' events after the fault."""
+def _event_lines(matched: MatchedRun) -> list[str]:
+    """Return the lines for the servers' events after the fault."""
     if matched.point.startswith(Fault.OUTAGE.kind):
         return []  # Their times would mislead, because the client's pauses were skipped.
-    events = matched.story[1:]  # The first is the request, which the condition already shows.
+    events = matched.timeline[1:]  # The first is the request, which the condition already shows.
     return [line.strip() for line in events if not line.endswith(" is stopped")]
 
 
 def _failure_text(matched: MatchedRun) -> str:
-    """The line at which a run has failed, and an excerpt of its error or output."""
-    lines = [_cut(line, _WIDTH) for line in _without_middle(matched.text.splitlines())]
+    """Return the line at which a run has failed, and an excerpt of its error or output."""
+    lines = [_truncate(line, _WIDTH) for line in _elide_middle(matched.text.splitlines())]
     if matched.line:
         lines.insert(0, f"fails at {matched.line}")
     return "\n".join(lines)
 
 
-def _without_middle(lines: list[str]) -> list[str]:
-    """At most `_MOST_LINES` lines, with dots in place of the others."""
+def _elide_middle(lines: list[str]) -> list[str]:
+    """Return at most `_MOST_LINES` lines, with dots in place of the others."""
     if len(lines) <= _MOST_LINES:
         return lines
     head_count = _MOST_LINES // 2
@@ -156,5 +156,5 @@ def _without_middle(lines: list[str]) -> list[str]:
     return [*lines[:head_count], "...", *lines[-tail_count:]]
 
 
-def _cut(line: str, width: int) -> str:
+def _truncate(line: str, width: int) -> str:
     return line if len(line) <= width else f"{line[:width]}..."

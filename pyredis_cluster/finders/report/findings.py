@@ -14,7 +14,7 @@ Replay = Callable[[MatchedRun], str]
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class SearchFinding:
     """The matched runs with one cause, beginning with the best example."""
 
     runs: list[MatchedRun]
@@ -38,44 +38,46 @@ class Finding:
         return list(dict.fromkeys(sites))
 
 
-class Findings:
+class SearchFindings:
     """The findings of a search, which are `new`, `flaky`, `known`, `ignored` or `dismissed`."""
 
     def __init__(self, matched_runs: Sequence[MatchedRun]) -> None:
-        self.ignored = _grouped(run for run in matched_runs if run.is_ignored)
+        self.ignored = _group_into_findings(run for run in matched_runs if run.is_ignored)
         valid_runs = [run for run in matched_runs if not (run.is_void or run.is_ignored)]
 
         self.dismissed_runs = [run for run in valid_runs if run.level == Level.DISMISSED.value]
-        self.dismissed = _grouped(self.dismissed_runs)
+        self.dismissed = _group_into_findings(self.dismissed_runs)
 
         self.reported_runs = [run for run in valid_runs if run.level != Level.DISMISSED.value]
         """The runs with an error or a warning. An updated baseline lists all of them."""
-        self.known = _grouped(run for run in self.reported_runs if run.is_known)
+        self.known = _group_into_findings(run for run in self.reported_runs if run.is_known)
 
         new_runs = [run for run in self.reported_runs if not run.is_known]
-        self.new = _grouped(run for run in new_runs if not run.is_flaky)
+        self.new = _group_into_findings(run for run in new_runs if not run.is_flaky)
         self.failing = [finding for finding in self.new if finding.example.fails]
 
         # A flaky run adds nothing if another run has confirmed the same cause.
         failing_groups = {finding.example.group for finding in self.failing}
-        self.flaky = _grouped(run for run in new_runs if run.is_flaky and run.group not in failing_groups)
+        self.flaky = _group_into_findings(
+            run for run in new_runs if run.is_flaky and run.group not in failing_groups
+        )
 
 
-def _grouped(matched_runs: Iterable[MatchedRun]) -> list[Finding]:
-    """One finding for each `group` of the runs, sorted by level, rule and site."""
+def _group_into_findings(matched_runs: Iterable[MatchedRun]) -> list[SearchFinding]:
+    """Return one finding for each `group` of the runs, sorted by level, rule and site."""
     groups: dict[str, list[MatchedRun]] = {}
     for matched in sorted(matched_runs, key=_rank_as_example):
         groups.setdefault(matched.group, []).append(matched)
-    return sorted(map(Finding, groups.values()), key=_position_in_report)
+    return sorted(map(SearchFinding, groups.values()), key=_position_in_report)
 
 
 def _rank_as_example(matched: MatchedRun) -> tuple[str, bool, bool, list[int]]:
-    """A sort key that prefers errors, then failing runs, then confirmed ones, and then simple ones."""
+    """Return a sort key that prefers errors, then failing runs, then confirmed ones, and then simple ones."""
     return matched.level, not matched.fails, not matched.is_confirmed, matched.effort
 
 
-def _position_in_report(finding: Finding) -> tuple[str, int, str]:
-    """A sort key: errors before warnings, then the order of the rules, and then the file and line."""
+def _position_in_report(finding: SearchFinding) -> tuple[str, int, str]:
+    """Return a sort key: errors before warnings, then the order of the rules, and then the file and line."""
     example = finding.example
     path, _, line_number = example.site.rpartition(":")
     padded_site = f"{path}:{line_number:>6}"  # Line 9 must sort before line 10.

@@ -40,23 +40,23 @@ class _Comment(NamedTuple):
 
 
 class IgnoreComments:
-    """A comment applies to the statement that it is in or follows. On its own line, to the next one.
+    """The project's ignore comments. Each covers its own statement, or the next if it stands alone.
 
     If that statement is a `def`, a `class` or a decorator, the comment applies to the whole definition.
     """
 
     def __init__(self, results: Results) -> None:
-        """The comments that are read, used or wrong are noted in `results`."""
+        """Return the comments that are read, used or wrong are noted in `results`."""
         self._results = results
         self._files: dict[str, list[_Comment]] = {}
 
-    def read_files_of(self, lines: Iterable[str]) -> None:
+    def read_files(self, lines: Iterable[str]) -> None:
         """Read the files of these lines, so that their comments are checked even without a finding."""
         for line in lines:
             self._comments_at(line)
 
     def ignore(self, rule: str, lines: Iterable[str]) -> bool:
-        """Whether a comment ignores a rule at any of these lines. That comment then counts as used."""
+        """Return whether a comment ignores a rule at any of these lines. That comment then counts as used."""
         is_ignored = False
         for line in lines:
             for comment in self._comments_at(line):
@@ -66,7 +66,7 @@ class IgnoreComments:
         return is_ignored
 
     def _comments_at(self, line: str) -> list[_Comment]:
-        """The comments that cover a line such as `shop.py:31`. Each file is read only once."""
+        """Return the comments that cover a line such as `shop.py:31`. Each file is read only once."""
         name, _, number = line.rpartition(":")
         if not number.isdecimal():  # The site is the shape of a request.
             return []
@@ -76,11 +76,11 @@ class IgnoreComments:
 
     def _read(self, name: str) -> Iterator[_Comment]:
         """Yield the ignore comments in the file with this name, and note them in the results."""
-        source = _source_of(name)
+        source = _read_source(name)
         if "pyredis" not in source.lower():
             return
         try:
-            comments = list(_comments_in(source))
+            comments = list(_find_comments(source))
         except (ValueError, SyntaxError, tokenize.TokenError):
             return
         for token, scope in comments:
@@ -89,7 +89,7 @@ class IgnoreComments:
             self._check_verb(token.string, line)
             for found in _PATTERN.finditer(token.string):
                 rule_list = "".join(found.groups(default=""))  # At most one of the groups has matched.
-                for rule in self._rules_in(rule_list, line):
+                for rule in self._parse_rules(rule_list, line):
                     self._results.comments.add((line, rule))
                     yield _Comment(line, rule, scope)
 
@@ -101,8 +101,8 @@ class IgnoreComments:
                 f"{line}: the comment says {found['verb']!r}. Did you mean ignore?"
             )
 
-    def _rules_in(self, text: str, line: str) -> set[str]:
-        """The known rules that a comment names. Missing and unknown names are noted as problems."""
+    def _parse_rules(self, text: str, line: str) -> set[str]:
+        """Return the known rules that a comment names. Missing and unknown names are noted as problems."""
         problems = self._results.wrong_comments
         names = set(re.findall(r"\w+", text.lower().replace("-", "_")))
         if not names:
@@ -115,9 +115,9 @@ class IgnoreComments:
         return names.intersection(RULES)
 
 
-def _comments_in(source: str) -> Iterator[tuple[tokenize.TokenInfo, range]]:
+def _find_comments(source: str) -> Iterator[tuple[tokenize.TokenInfo, range]]:
     """Yield each comment with the line numbers that it covers. Raises the errors of `ast` and `tokenize`."""
-    definitions = _definitions_in(source)
+    definitions = _find_definitions(source)
     waiting: list[tokenize.TokenInfo] = []
     first_line = 1
     for token in tokenize.generate_tokens(io.StringIO(source).readline):
@@ -127,13 +127,13 @@ def _comments_in(source: str) -> Iterator[tuple[tokenize.TokenInfo, range]]:
             last_line, _ = token.start
             statement = range(first_line, last_line + 1)
             for comment in waiting:
-                yield comment, _scope_of(comment, statement, definitions)
+                yield comment, _covered_lines(comment, statement, definitions)
             waiting = []
             first_line = statement.stop
 
 
-def _scope_of(comment: tokenize.TokenInfo, statement: range, definitions: dict[int, ast.stmt]) -> range:
-    """The lines that a comment covers: its statement, or the whole definition which that begins."""
+def _covered_lines(comment: tokenize.TokenInfo, statement: range, definitions: dict[int, ast.stmt]) -> range:
+    """Return the lines that a comment covers: its statement, or the whole definition which that begins."""
     header_line = next((number for number in statement if number in definitions), None)
     if header_line is None:
         return statement
@@ -144,8 +144,8 @@ def _scope_of(comment: tokenize.TokenInfo, statement: range, definitions: dict[i
     return range(statement.start, (definition.end_lineno or header_line) + 1)
 
 
-def _definitions_in(source: str) -> dict[int, ast.stmt]:
-    """The functions and classes, by the line numbers of their keywords and decorators."""
+def _find_definitions(source: str) -> dict[int, ast.stmt]:
+    """Return the functions and classes, by the line numbers of their keywords and decorators."""
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # A project may treat an invalid escape sequence as an error.
         tree = ast.parse(source)
@@ -158,8 +158,8 @@ def _definitions_in(source: str) -> dict[int, ast.stmt]:
     return definitions
 
 
-def _source_of(name: str) -> str:
-    """The text of a source file; empty if it cannot be read."""
+def _read_source(name: str) -> str:
+    """Return the text of a source file, or "" if it cannot be read."""
     for folder in (PROJECT.root, *sys.path):
         with contextlib.suppress(OSError, ValueError, SyntaxError), tokenize.open(Path(folder, name)) as file:
             return file.read()

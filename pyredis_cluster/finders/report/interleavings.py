@@ -20,8 +20,8 @@ _WIDTH: Final = 50
 _COLUMN_GAP: Final = 3
 
 
-def race_text(race: Race) -> str:
-    """The requests of a race, then its outcome and those of both serial orders. The paused call is A."""
+def format_race(race: Race) -> str:
+    """Format a race: its requests, its outcome, and the outcomes of both serial orders."""
     overlap = race.overlap
     run = overlap.runs[0]
     call_a = overlap.paused
@@ -30,9 +30,9 @@ def race_text(race: Race) -> str:
     raced_keys = {*race.first.keys, *race.second.keys}
     damaged_keys = sorted(race.damaged, key=lambda key: key not in raced_keys)  # The raced ones come first.
 
-    names = [_name_of(call, raced_keys) for call in run.calls]
-    rows = _excerpt_of(race, raced_keys.union(damaged_keys[:1]))
-    lines = [*columns_of(run, order, names, rows), ""]
+    names = [_call_name(call, raced_keys) for call in run.calls]
+    rows = _select_rows(race, raced_keys.union(damaged_keys[:1]))
+    lines = [*format_columns(run, order, names, rows), ""]
 
     compared = {
         "this order:": run,
@@ -40,14 +40,14 @@ def race_text(race: Race) -> str:
         "B, then A:": overlap.serial[call_b][0],
     }
     varying = _varying_fields(overlap.serial[0], damaged_keys)
-    outcomes = outcomes_of(list(compared.values()), order, damaged_keys, varying)
+    outcomes = format_outcomes(list(compared.values()), order, damaged_keys, varying)
     for label, outcome in zip(compared, outcomes, strict=True):
         lines.append(f"{label:12}{outcome}")
     return "\n".join(lines)
 
 
-def _excerpt_of(race: Race, keys: set[bytes]) -> Sequence[Sent]:
-    """The requests to show. Of a long run, these are the ones with `keys`, around the pause."""
+def _select_rows(race: Race, keys: set[bytes]) -> Sequence[Sent]:
+    """Return the requests to show. For a long run, keep only those with `keys` near the pause."""
     rows: Sequence[Sent] = race.overlap.runs[0].requests
     if len(rows) > _MOST_ROWS:
         rows = [sent for sent in rows if sent.command != "exec" and not keys.isdisjoint(sent.keys)]
@@ -59,7 +59,7 @@ def _excerpt_of(race: Race, keys: set[bytes]) -> Sequence[Sent]:
 
 
 def _varying_fields(runs: Sequence[Run], keys: Sequence[bytes]) -> set[object]:
-    """The fields of hashes that differ between runs in the same order, such as times."""
+    """Return the fields of hashes that differ between runs in the same order, such as times."""
     first_items = _hash_items_after(runs[0], keys)
     varying: set[object] = set()
     for run in runs[1:]:
@@ -69,7 +69,7 @@ def _varying_fields(runs: Sequence[Run], keys: Sequence[bytes]) -> set[object]:
 
 
 def _hash_items_after(run: Run, keys: Sequence[bytes]) -> set[tuple[Value, Value]]:
-    """The fields and values that the hashes among these keys have at the end of a run."""
+    """Return the fields and values that the hashes among these keys have at the end of a run."""
     items: set[tuple[Value, Value]] = set()
     for key in keys:
         state = run.whole.after.get(key)
@@ -78,8 +78,8 @@ def _hash_items_after(run: Run, keys: Sequence[bytes]) -> set[tuple[Value, Value
     return items
 
 
-def _name_of(call: Call, keys: Collection[bytes]) -> str:
-    """The outermost function of the project that uses these keys, such as a view."""
+def _call_name(call: Call, keys: Collection[bytes]) -> str:
+    """Return the outermost function of the project that uses these keys, such as a view."""
 
     def relevance(sent: Sent) -> tuple[bool, bool]:
         has_call_site = bool(sent.caller.source)
@@ -96,7 +96,9 @@ def _name_of(call: Call, keys: Collection[bytes]) -> str:
     return name.split(".")[-1]  # All are inner functions, so use the bare name of the last.
 
 
-def columns_of(run: Run, order: Sequence[int], names: Sequence[str], rows: Sequence[Sent]) -> Iterator[str]:
+def format_columns(
+    run: Run, order: Sequence[int], names: Sequence[str], rows: Sequence[Sent]
+) -> Iterator[str]:
     """Yield a header, and a line for each request in `rows`, indented to the column of its call.
 
     `order` has the index of the call in each column, and `names` the name for each such index.
@@ -107,7 +109,7 @@ def columns_of(run: Run, order: Sequence[int], names: Sequence[str], rows: Seque
         headers.append(f"{_letter(column)}: {names[call_index]}")
         for sent in run.calls[call_index].requests:
             column_of[sent] = column
-    cells = [(column_of[sent], _cell_of(sent)) for sent in rows if sent in column_of]
+    cells = [(column_of[sent], _format_cell(sent)) for sent in rows if sent in column_of]
 
     last_column = len(order) - 1
     padded_texts = headers[:last_column] + [text for column, text in cells if column < last_column]
@@ -120,8 +122,8 @@ def columns_of(run: Run, order: Sequence[int], names: Sequence[str], rows: Seque
         yield f"(and {counted(hidden, 'other request')})"
 
 
-def _cell_of(sent: Sent) -> str:
-    """The call site, the request and its reply, such as `shop.py:31 GET n -> 4`."""
+def _format_cell(sent: Sent) -> str:
+    """Return the call site, the request and its reply, such as `shop.py:31 GET n -> 4`."""
     request = request_text(list(sent.words[0]))
     reply = reply_text(sent.reply)
     if sent.command == "exec":
@@ -130,36 +132,36 @@ def _cell_of(sent: Sent) -> str:
             reply = "(as above)"
     elif sent.effect is Effect.NONE and sent.reply is None:
         reply = "(waits)" if sent.ending is When.WAITING else "QUEUED"
-    return f"{os.path.basename(sent.caller.source)} {_cut(request, 40)} -> {_cut(reply, 16)}"
+    return f"{os.path.basename(sent.caller.source)} {_truncate(request, 40)} -> {_truncate(reply, 16)}"
 
 
-def outcomes_of(
+def format_outcomes(
     runs: Sequence[Run], order: Sequence[int], keys: Sequence[bytes], varying: Collection[object] = ()
 ) -> Iterator[str]:
-    """For each run, the results of its calls and the first few keys. Long texts show where they differ.
+    """Yield one line for each run, with the results of its calls and its first few keys.
 
     The `varying` fields of a hash come last, so that they do not hide the difference.
     """
     results_by_run: list[list[str]] = [[] for _ in runs]
     for column, call_index in enumerate(order):
-        texts = _contrasted([_result_of(run.calls[call_index]) for run in runs])
+        texts = _truncate_keeping_difference([_format_result(run.calls[call_index]) for run in runs])
         for results, text in zip(results_by_run, texts, strict=True):
             results.append(f"{_letter(column)} {text}")
     lines = [", ".join(results) for results in results_by_run]
     for key in keys[:_MOST_KEYS]:
-        texts = _contrasted([_final_state_text(run, key, varying) for run in runs])
+        texts = _truncate_keeping_difference([_final_state_text(run, key, varying) for run in runs])
         lines = [f"{line}; {word_text(key)} {text}" for line, text in zip(lines, texts, strict=True)]
     yield from lines
 
 
-def _result_of(call: Call) -> str:
+def _format_result(call: Call) -> str:
     if call.error is not None:
         return f"raises {call.error.kind}"
     return f"returns {result_text(call.result)}" if call.has_ended else "does not end"
 
 
 def _final_state_text(run: Run, key: bytes, varying: Collection[object]) -> str:
-    """The state of a key after a run, such as `= [a b]` or `is deleted`."""
+    """Return the state of a key after a run, such as `= [a b]` or `is deleted`."""
     if key not in run.whole.after:
         return "is unchanged"
     state = run.whole.after[key]
@@ -176,7 +178,7 @@ def _final_state_text(run: Run, key: bytes, varying: Collection[object]) -> str:
 
 
 def _content_text(state: KeyState, varying: Collection[object]) -> str | None:
-    """The elements of a key, with the `varying` fields of a hash last; None if they were not recorded."""
+    """Format a key's elements, with `varying` hash fields last. Return None if they are unrecorded."""
     if not state.items:
         return None
     steady_texts = []
@@ -202,19 +204,19 @@ def _element_text(element: Value) -> str:
     return repr(element)[2:-1]  # without the b and the quotes
 
 
-def _contrasted(texts: list[str]) -> list[str]:
-    """Cut texts to a width. If that would hide their first difference, skip a part of what they share."""
+def _truncate_keeping_difference(texts: list[str]) -> list[str]:
+    """Truncate the texts so that their first difference stays visible."""
     shared_length = len(os.path.commonprefix(texts))  # noqa: RUF071 - no paths
     are_different = len(set(texts)) > 1
     if are_different and shared_length > _WIDTH - 10:
         # Keep the beginning, and some context before the difference.
         texts = [f"{text[:11]}...{text[shared_length - 16 :]}" for text in texts]
-    return [_cut(text, _WIDTH) for text in texts]
+    return [_truncate(text, _WIDTH) for text in texts]
 
 
 def _letter(column: int) -> str:
     return chr(ord("A") + column)
 
 
-def _cut(text: str, width: int) -> str:
+def _truncate(text: str, width: int) -> str:
     return text if len(text) <= width else f"{text[: width - 3]}..."

@@ -1,4 +1,4 @@
-"""Matches findings with a baseline, also one in the first format, which lists kinds of faults, not rules."""
+"""Matches findings with a baseline, including old baselines that list kinds of faults instead of rules."""
 
 from __future__ import annotations
 
@@ -16,44 +16,44 @@ from pyredis_cluster.finders.record.runs import keys_of
 _MOST_REQUESTS: Final = 300
 
 
-def entry_of(step: Step, rule: Rule, match: Match) -> str:
-    """The line of a baseline for a finding."""
-    function = match.place.function if match.place else step.function
+def baseline_entry(step: Step, rule: Rule, match: Match) -> str:
+    """Return the line of a baseline for a finding."""
+    function = match.location.function if match.location else step.function
     return f"{rule.name} {function}"
 
 
 def is_listed(baseline: Baseline, step: Step, evidence: Evidence, rule: Rule, match: Match) -> bool:
-    """Whether the baseline has a finding, under its present name or an earlier one."""
+    """Return whether the baseline has a finding, under its present name or an earlier one."""
     if any(baseline.has(entry) for entry in _possible_entries(step, evidence, rule, match)):
         return True
     request = step.subject
-    return baseline.had(step.point.fault.kind, request.command.upper(), [request.caller.wrapper])
+    return baseline.has_legacy_entry(step.point.fault.kind, request.command.upper(), [request.caller.wrapper])
 
 
 def _possible_entries(step: Step, evidence: Evidence, rule: Rule, match: Match) -> list[str]:
-    """The lines with which this version or an earlier one may have listed a finding."""
-    functions = [place.function for place in (match.place, match.call_site) if place]
+    """Return the lines with which this version or an earlier one may have listed a finding."""
+    functions = [location.function for location in (match.location, match.call_site) if location]
     entries = [f"{rule.name} {function}" for function in functions or [step.function]]
     former_functions = [*functions, step.function]
-    if evidence.failure and evidence.failure.place:
-        former_functions.append(evidence.failure.place.function)
+    if evidence.failure and evidence.failure.location:
+        former_functions.append(evidence.failure.location.function)
     for name in rule.formerly:
         entries += [f"{name} {function}" for function in former_functions]
-    return [*entries, old_entry(step)]
+    return [*entries, legacy_entry(step)]
 
 
-def is_excused(baseline: Baseline, rule: Rule, evidence: Evidence) -> bool:
-    """Whether a finding must not fail the run, because the baseline's version may have missed it."""
+def is_newer_than_baseline(baseline: Baseline, rule: Rule, evidence: Evidence) -> bool:
+    """Return whether the version that wrote the baseline could not have made this finding."""
     return baseline.is_outdated and not _was_findable(rule, evidence)
 
 
-def old_entry(step: Step) -> str:
-    """The line in the first format for any finding at this step."""
+def legacy_entry(step: Step) -> str:
+    """Return the line with which an old-format baseline lists any finding at this step."""
     return f"{step.point.fault.kind} {step.function}"
 
 
 def _was_findable(rule: Rule, evidence: Evidence) -> bool:
-    """Whether the version that wrote baselines in the first format would have made this finding."""
+    """Return whether the version that wrote baselines in the first format would have made this finding."""
     fault = evidence.fault
     if fault.has(Trait.SLOW) or fault.has(Trait.OF_SEARCH) or evidence.hit.number > _MOST_REQUESTS:
         return False  # It tried few or none of these.
@@ -63,16 +63,18 @@ def _was_findable(rule: Rule, evidence: Evidence) -> bool:
     if failure is None:
         return rule not in (handlers.wrong_except, handlers.broken_handler)
     if rule is recovery.no_recovery:
-        return failure.is_of_connection
-    if evidence.run.breaks or failure.is_of_connection:
+        return failure.is_connection_error
+    if evidence.run.breaks or failure.is_connection_error:
         return False  # It accepted a connection error that was raised or logged.
     if fault is Fault.EXPIRY or evidence.run.injection.expired:
-        return bool(failure.slip or failure.last_error)  # After an expiry, it reported only crashes.
+        return bool(
+            failure.crash_location or failure.last_error
+        )  # After an expiry, it reported only crashes.
     return True
 
 
 def _leaves_keys_until_end(evidence: Evidence) -> bool:
-    """Whether the call's keys are named in requests and outlast the test. The old version saw no others."""
+    """Return whether the call's keys are named in requests, and still exist after the test."""
     run = evidence.run
     if any(sent.command in FLUSHES for sent in run.requests[evidence.hit.number :]):
         return False

@@ -16,13 +16,13 @@ from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Listener, Sent
 from pyredis_cluster.finders.report import known
 from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
-from pyredis_cluster.finders.report.interleavings import race_text
+from pyredis_cluster.finders.report.interleavings import format_race
 from pyredis_cluster.finders.report.results import MatchedRun
-from pyredis_cluster.finders.report.texts import RESENT, condition_of, quoted, sent_text
-from pyredis_cluster.finders.report.timeline import short_story
+from pyredis_cluster.finders.report.texts import RESENT, describe_fault, sanitize_for_report, sent_text
+from pyredis_cluster.finders.report.timeline import summarize_timeline
 
 
-class _Standing(NamedTuple):
+class _RankedMatch(NamedTuple):
     """A match, and whether the user has accepted it with a comment or in the baseline."""
 
     rule: Rule
@@ -46,84 +46,87 @@ class Describer:
 
     def describe(self, step: Step, evidence: Evidence, matches: list[tuple[Rule, Match]]) -> MatchedRun:
         """Describe a run by its most serious match that is new to the user."""
-        standings = [self._standing_of(step, evidence, rule, match) for rule, match in matches]
-        standings.sort(key=lambda standing: standing.rank)
-        rule, match, is_ignored, is_listed = standings[0]
-        level, fails = self._severity_of(evidence, rule, match)
+        ranked_matches = [self._rank_match(step, evidence, rule, match) for rule, match in matches]
+        ranked_matches.sort(key=lambda ranked: ranked.rank)
+        rule, match, is_ignored, is_listed = ranked_matches[0]
+        level, fails = self._decide_severity(evidence, rule, match)
         run = evidence.run
-        place = match.place or SourceLocation(step.site, step.function)
+        location = match.location or SourceLocation(step.site, step.function)
         failure = match.failure or run.failure
         return MatchedRun(
-            group=f"{rule.name} {_cause_of(rule, match, place)}",
+            group=f"{rule.name} {_grouping_cause(rule, match, location)}",
             is_ignored=is_ignored,
             is_known=is_listed and level is not Level.DISMISSED,
             needs_proof=fails and step.needs_run and not (is_listed or is_ignored),
             rule=rule.name,
             level=level.value,
             fails=fails,
-            outcome=rule.outcome or _outcome_of(evidence),
-            site=place.line,
-            call_site=(match.call_site or place).line,
-            exception=quoted(run, _exception_of(failure)),
-            function=place.function.partition("::")[2],
-            entries=[known.entry_of(step, standing.rule, standing.match) for standing in standings],
-            superseded=known.old_entry(step),
+            outcome=rule.outcome or _default_outcome(evidence),
+            site=location.line,
+            call_site=(match.call_site or location).line,
+            exception=sanitize_for_report(run, _exception_headline(failure)),
+            function=location.function.partition("::")[2],
+            entries=[known.baseline_entry(step, ranked.rule, ranked.match) for ranked in ranked_matches],
+            superseded=known.legacy_entry(step),
             test=step.test.name,
             point=str(step.point.with_exact_name()),
-            condition=_condition_of(evidence, place),
-            text=quoted(run, failure.text) if failure is not None else "",
+            condition=_describe_condition(evidence, location),
+            text=sanitize_for_report(run, failure.text) if failure is not None else "",
             line=failure.line if failure is not None else "",
-            seen=quoted(run, match.template.format(*map(_fact_text, match.facts))).splitlines(),
-            story=short_story(run.injection.events),
+            seen=sanitize_for_report(run, match.template.format(*map(_fact_text, match.facts))).splitlines(),
+            timeline=summarize_timeline(run.injection.events),
             advice=match.advice or rule.advice,
-            effort=_effort_of(evidence),
+            effort=_complexity_rank(evidence),
             shows_in_test=failure is not None and rule.shows_in_test,
         )
 
-    def _standing_of(self, step: Step, evidence: Evidence, rule: Rule, match: Match) -> _Standing:
-        lines = [place.line for place in (match.place, match.call_site, match.later_site) if place]
+    def _rank_match(self, step: Step, evidence: Evidence, rule: Rule, match: Match) -> _RankedMatch:
+        """Look up whether a comment or the baseline accepts a match."""
+        lines = [
+            location.line for location in (match.location, match.call_site, match.later_site) if location
+        ]
         is_ignored = any(
             self._comments.ignore(name, lines or [step.site]) for name in (rule.name, rule.alias)
         )
         is_listed = known.is_listed(self._baseline, step, evidence, rule, match)
-        return _Standing(rule, match, is_ignored, is_listed)
+        return _RankedMatch(rule, match, is_ignored, is_listed)
 
-    def _severity_of(self, evidence: Evidence, rule: Rule, match: Match) -> tuple[Level, bool]:
-        """The level of a match, and whether it fails the search."""
+    def _decide_severity(self, evidence: Evidence, rule: Rule, match: Match) -> tuple[Level, bool]:
+        """Return the level of a match, and whether it fails the search."""
         level = rule.level_of(match)
         if level is Level.DISMISSED:
             return level, False
-        if known.is_excused(self._baseline, rule, evidence):
+        if known.is_newer_than_baseline(self._baseline, rule, evidence):
             return Level.WARNING, False
         return level, level is Level.ERROR or self._fails_on_warnings
 
 
-def _cause_of(rule: Rule, match: Match, place: SourceLocation) -> str:
-    """The text by which the matches of one rule are grouped into findings."""
+def _grouping_cause(rule: Rule, match: Match, location: SourceLocation) -> str:
+    """Return the text by which the matches of one rule are grouped into findings."""
     if match.cause:
         return match.cause
     if rule.is_general or rule.level is Level.DISMISSED:
         return ""
-    return place.function
+    return location.function
 
 
-def _exception_of(failure: Failure | None) -> str:
-    """The exception in one line; empty if there is none, as for a mere exit code."""
+def _exception_headline(failure: Failure | None) -> str:
+    """Return the exception in one line, or "" if there is none, as for a mere exit code."""
     if failure is not None and (failure.kind or failure.last_error):
         return failure.headline
     return ""
 
 
-def _condition_of(evidence: Evidence, place: SourceLocation) -> str:
-    """The fault in words. It names the line of the request, unless that is the blamed `place`."""
-    condition = condition_of(evidence.run, with_line=place.line != evidence.hit.caller.line)
+def _describe_condition(evidence: Evidence, location: SourceLocation) -> str:
+    """Describe the fault. Name the request's line only if it differs from the blamed `location`."""
+    condition = describe_fault(evidence.run, with_line=location.line != evidence.hit.caller.line)
     if evidence.client_repeats:
         return condition + RESENT
     return condition
 
 
-def _effort_of(evidence: Evidence) -> list[int]:
-    """A sort key that prefers simple faults, then those before a request, and then short runs."""
+def _complexity_rank(evidence: Evidence) -> list[int]:
+    """Return a sort key that prefers simple faults, then those before a request, and then short runs."""
     run = evidence.run
     return [list(Fault).index(evidence.fault), run.injection.when is not When.BEFORE, len(run.requests)]
 
@@ -131,7 +134,7 @@ def _effort_of(evidence: Evidence) -> list[int]:
 def _fact_text(fact: object) -> str:
     match fact:
         case Race():
-            return race_text(fact)
+            return format_race(fact)
         case Sent():
             return f"`{sent_text(fact)}`"
         case Listener():
@@ -144,9 +147,9 @@ def _fact_text(fact: object) -> str:
             return str(fact)
 
 
-def _outcome_of(evidence: Evidence) -> str:
-    """The JSON report's `outcome`, for a rule that does not determine it."""
-    if not evidence.ends_with(Verdict.WRONG_RESULT) and evidence.changes_again(evidence.client_repeats):
+def _default_outcome(evidence: Evidence) -> str:
+    """Return the JSON report's `outcome`, for a rule that does not determine it."""
+    if not evidence.ends_with(Verdict.WRONG_RESULT) and evidence.is_applied_twice(evidence.client_repeats):
         return "applied_twice"
     failure = evidence.run.failure
     if failure is None or failure.verdict is Verdict.CLIENT_ERROR:

@@ -15,7 +15,7 @@ _INTERRUPTED: Final = "after the interruption"
 
 @dataclass(kw_only=True)
 class ReportedRun:
-    """A run that a policy reports. The engine confirms one of each `group` that `needs_proof`."""
+    """A run that appears in a report. The engine confirms one run of each `group` that `needs_proof`."""
 
     group: str
     needs_proof: bool = True
@@ -51,7 +51,7 @@ class MatchedRun(ReportedRun):
     text: str
     line: str
     seen: list[str]
-    story: list[str]
+    timeline: list[str]
     advice: str
     effort: list[int]
     """A report shows the run of a finding that takes the least effort to understand."""
@@ -149,7 +149,7 @@ class Results(Tally):
         return _INTERRUPTED in self.left_out
 
     def export(self) -> dict[str, Any]:
-        """All fields, for `merge` in another process."""
+        """Return all fields as built-in types, for `merge` in another process."""
         return {
             **vars(self),
             "not_reached": dict(self.not_reached),

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from pyredis_cluster.finders.report.findings import Finding, Findings, Replay
+from pyredis_cluster.finders.report.findings import Replay, SearchFinding, SearchFindings
 from pyredis_cluster.finders.report.results import Results
 from pyredis_cluster.finders.report.search_summary import ineffective_declarations
 from pyredis_cluster.finders.report.unchecked import Functions, is_out_of_time
 
 
-def search_json(results: Results, findings: Findings, replay: Replay) -> dict[str, Any]:
-    """The whole report, for `json.dumps`."""
+def search_json(results: Results, findings: SearchFindings, replay: Replay) -> dict[str, Any]:
+    """Return the whole report, for `json.dumps`."""
     chosen_kinds = dict.fromkeys(results.chosen)  # Each xdist worker has added the same kinds.
     return {
         "findings": [_finding_json(finding, replay) for finding in findings.new],
@@ -37,7 +37,7 @@ def search_json(results: Results, findings: Findings, replay: Replay) -> dict[st
     }
 
 
-def _finding_json(finding: Finding, replay: Replay) -> dict[str, Any]:
+def _finding_json(finding: SearchFinding, replay: Replay) -> dict[str, Any]:
     example = finding.example
     return {
         "level": example.level,
@@ -51,7 +51,7 @@ def _finding_json(finding: Finding, replay: Replay) -> dict[str, Any]:
         "text": example.text,
         "line": example.line,
         "seen": example.seen,
-        "story": example.story,
+        "story": example.timeline,
         "advice": example.advice,
         "also_at": finding.sites[1:],
         "replay": replay(example),

@@ -9,8 +9,8 @@ from typing import Final
 
 from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.finders.judge.rules.rule import Level
-from pyredis_cluster.finders.report.finding_text import Style, full_text, heading_of, one_line_text
-from pyredis_cluster.finders.report.findings import Findings, Replay
+from pyredis_cluster.finders.report.finding_text import Style, format_heading, format_in_full, format_one_line
+from pyredis_cluster.finders.report.findings import Replay, SearchFindings
 from pyredis_cluster.finders.report.ignore_comments import COMMENT
 from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.search_json import search_json
@@ -24,7 +24,7 @@ _ROUTINE_HEADING: Final = "Routine warnings (-v shows each in full, with a fix a
 _RULES_THAT_EXCUSE_CACHES: Final = ("race_condition", "lost_data", "swallowed_error")
 
 
-class Report:
+class SearchReport:
     """The report of a search. `strict_option` is the option that makes warnings fail the run, if any."""
 
     def __init__(
@@ -40,7 +40,7 @@ class Report:
         self._replay = replay
         self._style = Style(for_run=for_run, is_verbose=is_verbose)
         self._strict_option = strict_option
-        self._findings = Findings(results.matched_runs)
+        self._findings = SearchFindings(results.matched_runs)
         self._routine = [finding for finding in self._findings.new if finding.rule.is_routine]
         self._notable = [finding for finding in self._findings.new if not finding.rule.is_routine]
         self._file_messages: list[str] = []
@@ -50,7 +50,7 @@ class Report:
     def _reasons_to_fail(self) -> Iterator[tuple[str, str]]:
         """Yield a title and a text for each failing finding, and for a search that proves too little."""
         for finding in self._findings.failing:
-            yield heading_of(finding), full_text(finding, self._style, self._replay)
+            yield format_heading(finding), format_in_full(finding, self._style, self._replay)
         results = self._results
         if results.errors:
             yield "the search is incomplete", "\n".join(results.errors)
@@ -86,7 +86,7 @@ class Report:
         if self._results.is_interrupted or self._results.errors:
             self._file_messages.append("The search has stopped early, so update the baseline again.")
         for finding in self._findings.new:
-            self.failures.pop(heading_of(finding), None)
+            self.failures.pop(format_heading(finding), None)
 
     def __str__(self) -> str:
         summary = summary_line(self._results, self._findings, self._style)
@@ -101,12 +101,12 @@ class Report:
     def _finding_paragraphs(self) -> Iterator[str]:
         """Yield a paragraph for each new finding. Routine warnings come last, and by default share one."""
         for finding in self._notable:
-            yield full_text(finding, self._style, self._replay)
+            yield format_in_full(finding, self._style, self._replay)
         if self._style.is_verbose or self._strict_option:
             for finding in self._routine:
-                yield full_text(finding, self._style, self._replay)
+                yield format_in_full(finding, self._style, self._replay)
         elif self._routine:
-            lines = [one_line_text(finding, self._style) for finding in self._routine]
+            lines = [format_one_line(finding, self._style) for finding in self._routine]
             yield "\n".join([_ROUTINE_HEADING, *lines])
 
     def _flaky_and_dismissed_lines(self) -> Iterator[str]:
@@ -124,7 +124,7 @@ class Report:
 
     def _hints(self) -> Iterator[str]:
         """Yield lines on ineffective declarations, how to accept a finding, and why warnings fail the run."""
-        yield from self._style.abridged(ineffective_declarations(self._results))
+        yield from self._style.abridge(ineffective_declarations(self._results))
         shown = self._notable + self._routine
         if not shown:
             return
@@ -145,8 +145,8 @@ class Report:
             )
 
     def _has_failing_warning(self) -> bool:
-        """Whether a warning is still among the `failures`, from which a baseline update removes it."""
+        """Return whether a warning is still among the `failures`, from which a baseline update removes it."""
         return any(
-            finding.example.level == Level.WARNING.value and heading_of(finding) in self.failures
+            finding.example.level == Level.WARNING.value and format_heading(finding) in self.failures
             for finding in self._findings.failing
         )

@@ -10,9 +10,9 @@ from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.points import DIFFERING
 from pyredis_cluster.finders.report.finding_text import Style
-from pyredis_cluster.finders.report.findings import Findings
+from pyredis_cluster.finders.report.findings import SearchFindings
 from pyredis_cluster.finders.report.results import Results
-from pyredis_cluster.finders.report.texts import CACHED_RESULTS, NO_REQUESTS, notes_on
+from pyredis_cluster.finders.report.texts import CACHED_RESULTS, NO_REQUESTS, untried_kinds_notes
 from pyredis_cluster.finders.report.unchecked import Functions, full_listing, is_out_of_time, short_listing
 
 _MOST_LEFT_OUT: Final = 3
@@ -23,7 +23,7 @@ _REQUEST_DEPENDENT_KINDS: Final = {fault.kind for fault in Fault if fault.need a
 """The kinds of faults that need a certain request, which no option can provide."""
 
 
-def search_notes(results: Results, findings: Findings, style: Style) -> Iterator[str]:
+def search_notes(results: Results, findings: SearchFindings, style: Style) -> Iterator[str]:
     """Yield lines on the skipped tests, faults and functions, the client's retries, and dismissed runs."""
     if results.excluded:
         yield f"Not searched: {counted(results.excluded, 'test')} with the marker redis_no_bug_search."
@@ -33,7 +33,7 @@ def search_notes(results: Results, findings: Findings, style: Style) -> Iterator
         return
     if results.unrepeatable:
         yield "Not searched, because they fail when they are repeated without a fault:"
-        for line in style.abridged(results.unrepeatable):
+        for line in style.abridge(results.unrepeatable):
             yield f"  {line[:_WIDTH]}"
     elif not (results.tried or results.errors or results.is_interrupted):
         yield _nothing_tried_note(results, style)
@@ -56,7 +56,7 @@ def _nothing_tried_note(results: Results, style: Style) -> str:
 
 
 def _retries_note(results: Results) -> str:
-    """A line on how often the client has sent a lost request again."""
+    """Return a line on how often the client has sent a lost request again."""
     verb = "retries" if results.retries > results.breaks / 2 else "does not retry"
     if 0 < results.retries < results.breaks:
         verb = f"mostly {verb}"
@@ -67,16 +67,16 @@ def _retries_note(results: Results) -> str:
 
 
 def _impossible_kinds_notes(results: Results, style: Style) -> list[str]:
-    """Lines on the chosen kinds of faults that applied to no request."""
+    """Return lines on the chosen kinds of faults that applied to no request."""
     kinds = results.chosen
     if results.points:
         # If there was anything to try, only the kinds matter that other servers would allow.
         kinds = [kind for kind in kinds if kind not in _REQUEST_DEPENDENT_KINDS]
-    return notes_on(kinds, results.possible, for_run=style.for_run)
+    return untried_kinds_notes(kinds, results.possible, for_run=style.for_run)
 
 
-def _dismissed_note(findings: Findings, style: Style) -> str:
-    """A line with the number of runs that each rule has dismissed."""
+def _dismissed_note(findings: SearchFindings, style: Style) -> str:
+    """Return a line with the number of runs that each rule has dismissed."""
     counts = Counter(matched.rule for matched in findings.dismissed_runs)
     listing = ", ".join(f"{count} {rule}" for rule, count in counts.most_common())
     if style.is_verbose:
@@ -85,7 +85,7 @@ def _dismissed_note(findings: Findings, style: Style) -> str:
 
 
 def ineffective_declarations(results: Results) -> list[str]:
-    """A message for each ignore comment, package name and cache pattern that is wrong or was not used."""
+    """Return a message for each wrong or unused ignore comment, package name and cache pattern."""
     messages = sorted(results.wrong_comments)
     for name in sorted(results.missing_packages):
         messages.append(f"The harmless package `{name}` was not found. Use the name by which it is imported.")
@@ -101,8 +101,8 @@ def ineffective_declarations(results: Results) -> list[str]:
     return messages
 
 
-def summary_line(results: Results, findings: Findings, style: Style) -> str:
-    """The numbers of findings, points and functions, and how the search has ended."""
+def summary_line(results: Results, findings: SearchFindings, style: Style) -> str:
+    """Return the report's last line: the counts of findings, points and functions, and the status."""
     sentences = [_findings_text(findings), _points_text(results, style)]
     if results.functions:
         sentences.append(str(Functions.of(results)))
@@ -115,7 +115,7 @@ def summary_line(results: Results, findings: Findings, style: Style) -> str:
     return ". ".join(sentences) + "."
 
 
-def _findings_text(findings: Findings) -> str:
+def _findings_text(findings: SearchFindings) -> str:
     levels = Counter(finding.example.level for finding in findings.new)
     text = f"{counted(levels['error'], 'error')} and {counted(levels['warning'], 'warning')}"
     if findings.known:
@@ -126,7 +126,7 @@ def _findings_text(findings: Findings) -> str:
 
 
 def _points_text(results: Results, style: Style) -> str:
-    """How many points were tried or not reached, and the main reasons for leaving out others."""
+    """Return how many points were tried or not reached, and the main reasons for leaving out others."""
     text = f"{results.tried} of {counted(results.points, 'point')} tried"
     if not style.for_run:
         text += f" in {counted(results.tests, 'test')}"

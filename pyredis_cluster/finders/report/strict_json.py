@@ -6,12 +6,12 @@ from typing import Any
 
 from pyredis_cluster.deployment.events.request_texts import request_text
 from pyredis_cluster.finders.report.strict_results import FailedRun, StrictResults
-from pyredis_cluster.finders.report.texts import quoted
-from pyredis_cluster.finders.report.timeline import short_story
+from pyredis_cluster.finders.report.texts import sanitize_for_report
+from pyredis_cluster.finders.report.timeline import summarize_timeline
 
 
 def strict_json(results: StrictResults) -> dict[str, Any]:
-    """The whole report, for `json.dumps`."""
+    """Return the whole report, for `json.dumps`."""
     failed_runs = [failed for group in results.failure_groups() for failed in group]
     return {
         "points": results.point_count,
@@ -33,10 +33,10 @@ def _failure_json(failed: FailedRun) -> dict[str, Any]:
         "point": str(injection.point),
         "condition": failed.condition,
         "verdict": failed.failure.verdict.name.lower(),
-        "text": quoted(failed.run, failed.failure.text),
+        "text": sanitize_for_report(failed.run, failed.failure.text),
         "waiters": [
             {"request": request_text(list(listener.request)), "came_back": not listener.is_absent}
             for listener in injection.listeners
         ],
-        "story": short_story(injection.events),
+        "story": summarize_timeline(injection.events),
     }

@@ -22,7 +22,7 @@ class FailedRun(ReportedRun):
 
 @dataclass(kw_only=True)
 class StrictResults(Tally):
-    """The test has `point_count` injection points, of which the plan has `planned_count`."""
+    """The results of one test's strict runs. `planned_count` of its `point_count` points were planned."""
 
     choice: Choice
     normal_run: Run
@@ -48,7 +48,7 @@ class StrictResults(Tally):
         return WAITS_FOR_REPLICA.reason not in self.not_reached
 
     def failure_groups(self) -> list[list[FailedRun]]:
-        """The failed runs in groups of equal failures, with the worst verdict first."""
+        """Return the failed runs in groups of equal failures, with the worst verdict first."""
         groups: dict[str, list[FailedRun]] = {}
         for verdict in Verdict:
             for failed in self.failed_runs:

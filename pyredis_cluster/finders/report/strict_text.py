@@ -11,8 +11,13 @@ from pyredis_cluster.finders.points import DIFFERING, Point
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.report.strict_results import FailedRun, StrictResults
-from pyredis_cluster.finders.report.texts import CACHED_RESULTS, NO_REQUESTS, listener_text, quoted
-from pyredis_cluster.finders.report.timeline import short_story
+from pyredis_cluster.finders.report.texts import (
+    CACHED_RESULTS,
+    NO_REQUESTS,
+    listener_text,
+    sanitize_for_report,
+)
+from pyredis_cluster.finders.report.timeline import summarize_timeline
 
 _MOST_LISTED: Final = 5
 _UNREPEATABLE: Final = (
@@ -22,7 +27,7 @@ _UNREPEATABLE: Final = (
 
 
 def strict_text(results: StrictResults, replay: Callable[[Point], str], notes: Sequence[str]) -> str:
-    """Each distinct failure, the `notes` and the summary; or else why the test could not be checked."""
+    """Format each distinct failure, the `notes` and the summary, or why the test was not checked."""
     if results.control_failure is not None:
         return "\n".join([_UNREPEATABLE, *_failure_lines(results.control_failure, results.normal_run)])
     if not results.point_count:
@@ -38,7 +43,7 @@ def strict_text(results: StrictResults, replay: Callable[[Point], str], notes: S
 
 
 def strict_summary(results: StrictResults) -> str:
-    """One line with the numbers of points that were tried, have failed, and were not reached."""
+    """Return one line with the numbers of points that were tried, have failed, and were not reached."""
     requests = counted(len(results.normal_run.requests), "request")
     tried = f"{results.tried} of {counted(results.point_count, 'point')} tried in {requests}"
     if results.planned_count < results.point_count:
@@ -57,7 +62,7 @@ def strict_summary(results: StrictResults) -> str:
 def _group_lines(
     group: list[FailedRun], results: StrictResults, replay: Callable[[Point], str]
 ) -> Iterator[str]:
-    """The lines for a group of equal failures: the first in full, the others in one line each."""
+    """Yield the lines for a group of equal failures: the first in full, the others in one line each."""
     first, *others = group
     yield f"fails {first.condition}"
     if first.is_flaky:
@@ -65,7 +70,7 @@ def _group_lines(
     yield from _failure_lines(first.failure, first.run)
     for listener in first.run.injection.listeners[:_MOST_LISTED]:
         yield f"  {listener_text(listener)}"
-    if timeline := short_story(first.run.injection.events):
+    if timeline := summarize_timeline(first.run.injection.events):
         yield "  timeline:"
         yield from (f"  {line}" for line in timeline)
     yield f"  replay: {replay(_point_to_replay(first, results))}"
@@ -76,13 +81,13 @@ def _group_lines(
 
 
 def _point_to_replay(failed: FailedRun, results: StrictResults) -> Point:
-    """The point of a run. It needs its exact name if the order of the requests varies."""
+    """Return the point of a run. It needs its exact name if the order of the requests varies."""
     point = failed.run.injection.point
     assert point is not None
     return point.with_exact_name() if results.is_unsteady else point
 
 
 def _failure_lines(failure: Failure, run: Run) -> Iterator[str]:
-    place = f" at {failure.line}" if failure.line else ""
-    yield f"  {failure.verdict.value}{place}:"
-    yield textwrap.indent(quoted(run, failure.text), "    ")
+    location = f" at {failure.line}" if failure.line else ""
+    yield f"  {failure.verdict.value}{location}:"
+    yield textwrap.indent(sanitize_for_report(run, failure.text), "    ")

@@ -13,13 +13,13 @@ from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
 from pyredis_cluster.finders.report.results import Results
 
 
-def survey(tests: Sequence[Test], caches: Caches, results: Results) -> IgnoreComments:
-    """Add the functions, cache patterns and ignore comments to `results`. Returns the comments."""
+def survey_tests(tests: Sequence[Test], caches: Caches, results: Results) -> IgnoreComments:
+    """Add the tests' functions, cache patterns and ignore comments to `results`. Return the comments."""
     keys: set[bytes] = set()
     lines: set[str] = set()
     for test in tests:
         for sent in application_requests(test.run):
-            if sent.caller.function and not sent.caller.is_own:
+            if sent.caller.function and not sent.caller.is_sent_by_test:
                 results.functions.add(sent.caller.function)
         for sent in test.run.requests:
             keys.update(sent.keys)
@@ -28,10 +28,10 @@ def survey(tests: Sequence[Test], caches: Caches, results: Results) -> IgnoreCom
     results.cache_patterns.update(caches.patterns)
     results.used_cache_patterns.update(caches.patterns_matching(keys))
     comments = IgnoreComments(results)
-    comments.read_files_of(lines)
+    comments.read_files(lines)
     return comments
 
 
 def missing_packages(names: Iterable[str]) -> set[str]:
-    """The names of top-level packages that cannot be found. None of them is imported."""
+    """Return the names of top-level packages that cannot be found. None of them is imported."""
     return {name for name in names if name not in sys.modules and importlib.util.find_spec(name) is None}

@@ -9,7 +9,7 @@ from pyredis_cluster.deployment.events.request_texts import request_text, word_t
 from pyredis_cluster.execution.faults.replies import NO_TRUE_BLACK_HOLE
 from pyredis_cluster.finders.faults import Fault, Need, Trait, kinds_with
 from pyredis_cluster.finders.record.runs import Listener, Run, Sent
-from pyredis_cluster.finders.record.secrets import quotable
+from pyredis_cluster.finders.record.secrets import sanitize
 from pyredis_cluster.finders.values import Composite, Digest, ErrorReply, Response, Value
 from pyredis_cluster.server.faults.packets import CAN_DROP
 
@@ -25,24 +25,24 @@ NO_REQUESTS: Final = (
 )
 
 
-def quoted(run: Run, text: str) -> str:
-    """The user's text without the passwords of a run, so that a report can show it."""
-    return quotable(text, run.passwords)
+def sanitize_for_report(run: Run, text: str) -> str:
+    """Mask the run's passwords in a text, and remove its terminal escape sequences."""
+    return sanitize(text, run.passwords)
 
 
 def sent_text(sent: Sent) -> str:
-    """A request, or for EXEC its transaction."""
+    """Format a request in one line. For EXEC, format its whole transaction."""
     return request_text(*map(list, sent.words))
 
 
 def listener_text(listener: Listener) -> str:
-    """A line that tells whether a client has waited again after the fault."""
+    """Return a line that tells whether a client has waited again after the fault."""
     verb = "did not come" if listener.is_absent else "came"
     return f"the client that waited in `{request_text(list(listener.request))}` {verb} back"
 
 
 def reply_text(reply: Value) -> str:
-    """A reply in one line."""
+    """Return a reply in one line."""
     if isinstance(reply, tuple):
         return f"[{' '.join(map(reply_text, reply))}]"
     if isinstance(reply, bytes):
@@ -53,7 +53,7 @@ def reply_text(reply: Value) -> str:
 
 
 def result_text(value: Value) -> str:
-    """The result of a call in one line, much as Python would show it."""
+    """Return the result of a call in one line, much as Python would show it."""
     match value:
         case tuple():
             return "[" + ", ".join(map(result_text, value)) + "]"
@@ -79,8 +79,8 @@ def result_text(value: Value) -> str:
             return repr(value)
 
 
-def condition_of(run: Run, *, with_line: bool = True) -> str:
-    """The fault of a run in words, such as "when the reply to request 4, `INCR n` (shop.py:31), is lost"."""
+def describe_fault(run: Run, *, with_line: bool = True) -> str:
+    """Describe a run's fault, as in "when the reply to request 4, `INCR n`, is lost"."""
     point = run.injection.point
     hit = run.hit
     if point is None or hit is None:
@@ -92,8 +92,8 @@ def condition_of(run: Run, *, with_line: bool = True) -> str:
     return "when " + clause.removesuffix(",")  # The request may end the clause.
 
 
-def notes_on(chosen: Collection[str], possible: Collection[str], *, for_run: bool) -> list[str]:
-    """Lines on the `chosen` kinds that were not `possible` at any request, or are weaker on this system."""
+def untried_kinds_notes(chosen: Collection[str], possible: Collection[str], *, for_run: bool) -> list[str]:
+    """Return notes on the `chosen` kinds that applied to no request, or are weaker on this system."""
     lines = []
     for need, kinds in _unmet_needs(chosen, possible).items():
         line = f"Not tried: {', '.join(kinds)}. Requires {need.what}."
@@ -107,7 +107,7 @@ def notes_on(chosen: Collection[str], possible: Collection[str], *, for_run: boo
 
 
 def _unmet_needs(chosen: Collection[str], possible: Collection[str]) -> dict[Need, list[str]]:
-    """The `chosen` kinds of faults that were not `possible`, grouped by their requirement."""
+    """Return the `chosen` kinds of faults that were not `possible`, grouped by their requirement."""
     unmet: dict[Need, list[str]] = {}
     for fault in Fault:
         need = fault.need

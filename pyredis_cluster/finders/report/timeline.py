@@ -16,8 +16,8 @@ _SMALL_STEPS: Final = ("+failover-state", "+slave", "-slave", "+config-update", 
 """The prefixes of the channels on which sentinels publish the small steps of a failover."""
 
 
-def short_story(events: Sequence[Event]) -> list[str]:
-    """One line for each distinct event, from the last request with a fault on, without details.
+def summarize_timeline(events: Sequence[Event]) -> list[str]:
+    """Return one line for each distinct event since the last faulted request, without details.
 
     The middle of a long timeline is left out.
     """
@@ -25,7 +25,7 @@ def short_story(events: Sequence[Event]) -> list[str]:
     for event in _since_last_hit(events):
         if not _is_detail(event):
             equal_events.setdefault(event.what, []).append(event)
-    lines = [_line_for(group) for group in equal_events.values()]
+    lines = [_format_event_group(group) for group in equal_events.values()]
     hidden_count = len(lines) - _FIRST_LINES - _LAST_LINES
     if hidden_count <= 1:  # The notice would take a line, too.
         return lines
@@ -33,7 +33,7 @@ def short_story(events: Sequence[Event]) -> list[str]:
 
 
 def _since_last_hit(events: Sequence[Event]) -> Sequence[Event]:
-    """The events from the last request with a fault on; all of them if there is no such request."""
+    """Return the events from the last request with a fault on; all of them if there is no such request."""
     for index in reversed(range(len(events))):
         if events[index].kind == "request_hit":
             return events[index:]
@@ -45,8 +45,8 @@ def _is_detail(event: Event) -> bool:
     return event.kind in _DETAILS or channel.startswith(_SMALL_STEPS)
 
 
-def _line_for(equal_events: list[Event]) -> str:
-    """The first of some equal events, with the number of other nodes that have had it."""
+def _format_event_group(equal_events: list[Event]) -> str:
+    """Format the first of several equal events, with the number of other nodes that had it."""
     first, *others = equal_events
     other_nodes = {event.node for event in others} - {first.node}
     if other_nodes:

@@ -29,7 +29,10 @@ class Functions(NamedTuple):
 
     @classmethod
     def of(cls, results: Results) -> Functions:
-        """A function is partly checked if it has met a fault, but has missed a kind or a pair."""
+        """Sort the functions by coverage.
+
+        A partly checked one got some faults, but missed a kind or a pair.
+        """
         tried = results.functions & {function for function, _ in results.checked}
         missed: set[str] = set()
         for fault in results.unchecked:
@@ -62,7 +65,7 @@ class _Gap:
 
 
 def is_out_of_time(results: Results) -> bool:
-    """Whether the search's time limit has cost injection points, or the runs that would have found some."""
+    """Return whether the time limit made the search skip any point or normal run."""
     if OUT_OF_TIME.reason in results.left_out:
         return True
     return any(reason == OUT_OF_TIME.reason for _, _, reason, _ in results.skipped)
@@ -72,7 +75,7 @@ def full_listing(results: Results) -> Iterator[str]:
     """Yield each reason with its advice, and a line for each function or pair."""
     for reason, count in results.not_reached.items():
         yield _not_reached_line(reason, count)
-    for gap in _gaps_in(results):
+    for gap in _group_gaps(results):
         yield f"Not checked with {', '.join(sorted(gap.kinds))} ({gap.reason}):"
         yield from (f"  {name}" for name in sorted(gap.names))
         yield f"  {gap.advice}"
@@ -83,16 +86,16 @@ def full_listing(results: Results) -> Iterator[str]:
 
 def short_listing(results: Results) -> Iterator[str]:
     """Yield one line for each of the main reasons why points were not reached or functions not checked."""
-    gaps = _varied_first(_gaps_in(results))
+    gaps = _move_similar_reasons_last(_group_gaps(results))
     yield from _short_not_reached_lines(results, except_for={gap.reason for gap in gaps})
     unexplained = _unexplained_functions(results)
     if not (gaps or unexplained):
         return
     yield "Not checked (-v lists all functions, and what you can do):"
     # Only variants of a reason are cut, so that a rare reason is never hidden.
-    shown = max(_MOST_REASONS, len({_wording_of(gap) for gap in gaps}))
+    shown = max(_MOST_REASONS, len({_generic_reason(gap) for gap in gaps}))
     for gap in gaps[:shown]:
-        yield f"  {_shortened(gap.reason)}: {_kinds_text(gap.kinds)} in {_names_text(gap.names)}"
+        yield f"  {_shorten(gap.reason)}: {_kinds_text(gap.kinds)} in {_names_text(gap.names)}"
     if len(gaps) > shown:
         yield f"  and {counted(len(gaps) - shown, 'similar reason')}"
     if unexplained:
@@ -100,7 +103,7 @@ def short_listing(results: Results) -> Iterator[str]:
 
 
 def _unexplained_functions(results: Results) -> set[str]:
-    """The unchecked functions that no reason names, for example because no chosen fault applies to them."""
+    """Return the unchecked functions for which no reason was recorded."""
     return set(Functions.of(results).not_checked) - {missed.function for missed in results.unchecked}
 
 
@@ -109,7 +112,7 @@ def _short_not_reached_lines(results: Results, *, except_for: set[str]) -> Itera
     counts = results.not_reached
     reasons = [reason for reason, _ in counts.most_common() if reason not in except_for]
     for reason in reasons[:_MOST_REASONS]:
-        yield _not_reached_line(_shortened(reason), counts[reason])
+        yield _not_reached_line(_shorten(reason), counts[reason])
     if rare_reasons := reasons[_MOST_REASONS:]:
         total = sum(counts[reason] for reason in rare_reasons)
         yield f"{total} not reached for other reasons (-v lists them)."
@@ -119,7 +122,7 @@ def _not_reached_line(reason: str, count: int) -> str:
     return f"{count} not reached, because {reason}."
 
 
-def _gaps_in(results: Results) -> list[_Gap]:
+def _group_gaps(results: Results) -> list[_Gap]:
     """Group the missed faults by reason and advice. The gaps with the most functions come first."""
     gaps: dict[tuple[str, str], _Gap] = {}
     for name, kind, reason, advice in results.unchecked:
@@ -129,24 +132,24 @@ def _gaps_in(results: Results) -> list[_Gap]:
     return sorted(gaps.values(), key=lambda gap: (-len(gap.names), gap.reason))
 
 
-def _varied_first(gaps: list[_Gap]) -> list[_Gap]:
+def _move_similar_reasons_last(gaps: list[_Gap]) -> list[_Gap]:
     """Move reasons to the end that differ from an earlier one only in an address or a file name."""
     seen: Counter[str] = Counter()
     ranks: dict[str, int] = {}
     for gap in gaps:
-        wording = _wording_of(gap)
+        wording = _generic_reason(gap)
         ranks.setdefault(gap.reason, seen[wording])
         seen[wording] += 1
     return sorted(gaps, key=lambda gap: ranks[gap.reason])
 
 
-def _wording_of(gap: _Gap) -> str:
-    """The reason of a gap, without its addresses and file names."""
+def _generic_reason(gap: _Gap) -> str:
+    """Return the reason of a gap, without its addresses and file names."""
     return _ADDRESS_OR_NAME.sub("", gap.reason)
 
 
-def _shortened(reason: str) -> str:
-    """Cut out the middle, because a path ends with the name of its file."""
+def _shorten(reason: str) -> str:
+    """Shorten a long reason in the middle, so that a file name at its end survives."""
     if len(reason) <= _REASON_WIDTH:
         return reason
     half = _REASON_WIDTH // 2
@@ -160,15 +163,15 @@ def _kinds_text(kinds: set[str]) -> str:
 
 
 def _names_text(names: set[str]) -> str:
-    """The names if they are short, or else their number."""
+    """Return the names if they are short, or else their number."""
     text = ", ".join(sorted(names))
     if len(text) <= _NAMES_WIDTH:
         return text
-    counts = Counter(map(_noun_for, names))
+    counts = Counter(map(_classify_name, names))
     return " and ".join(counted(count, noun) for noun, count in sorted(counts.items()))
 
 
-def _noun_for(name: str) -> str:
+def _classify_name(name: str) -> str:
     if _PAIR.fullmatch(name):
         return "pair"
     if "::" in name:

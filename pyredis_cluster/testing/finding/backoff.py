@@ -16,7 +16,7 @@ from pyredis_cluster.finders.inject.injector import Injector
 
 
 class _WithQuickSleep:
-    """Stands for the module `time` or `asyncio` in a cluster client, which has retry loops of its own."""
+    """A proxy for `time` or `asyncio` in a cluster client, which shortens the sleeps of its retry loops."""
 
     def __init__(self, module: Any, quick: Callable[[float], object]) -> None:
         self._module = module
@@ -33,14 +33,14 @@ class _WithQuickSleep:
 
 
 @contextlib.contextmanager
-def without_backoff(injector: Injector) -> Iterator[None]:
-    """A context in which redis-py and valkey-py pause only as long as the servers need."""
+def skip_backoff(injector: Injector) -> Iterator[None]:
+    """Make redis-py and valkey-py sleep between retries only as long as the servers need."""
     process_id = os.getpid()
 
     def pauses(seconds: float) -> Iterator[float]:
         if os.getpid() != process_id:  # A forked child has only a copy of the injector.
             return iter([seconds])
-        return injector.pauses_for(seconds)
+        return injector.backoff_pauses(seconds)
 
     def sleep(seconds: float) -> None:
         for pause_s in pauses(seconds):

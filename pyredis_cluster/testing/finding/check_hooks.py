@@ -11,7 +11,7 @@ import pytest
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
 from pyredis_cluster.finders.cluster_check.checker import Checker
 from pyredis_cluster.finders.cluster_check.report import Report
-from pyredis_cluster.finders.from_options import baseline_of
+from pyredis_cluster.finders.from_options import read_baseline
 from pyredis_cluster.finders.options import (
     CHECK_FOR,
     CLUSTER_ALLOW,
@@ -19,8 +19,8 @@ from pyredis_cluster.finders.options import (
     CLUSTER_CHECK_JSON,
     OptionValues,
 )
-from pyredis_cluster.testing.finding.choices import fakeredis_hint, option_values
-from pyredis_cluster.testing.finding.failures import Failures
+from pyredis_cluster.testing.finding.choices import fakeredis_hint, read_option_values
+from pyredis_cluster.testing.finding.failures import FailureReports
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
 from pyredis_cluster.testing.fixtures.ini_values import option_path
 from pyredis_cluster.testing.servers.base import load_hosted_profile
@@ -35,15 +35,15 @@ class CheckHooks:
     """The plugin of `--redis-cluster-check` and `--redis-check-for`. Raises UsageError for wrong options."""
 
     def __init__(self, config: pytest.Config) -> None:
-        values = option_values(config)
-        self._checker = _checker_of(config, values)
+        values = read_option_values(config)
+        self._checker = _build_checker(config, values)
         self._json_path = values.get(CLUSTER_CHECK_JSON)
         try:
-            self._baseline = baseline_of(values)
+            self._baseline = read_baseline(values)
         except ValueError as error:
             raise pytest.UsageError(str(error)) from None
         self._report: Report | None = None
-        self._failures: Failures | None = None
+        self._failures: FailureReports | None = None
         self._notes = list(self._baseline.problems)
         self._forked = ForkedTests(config, "Not fully checked, because their forked process sent no results:")
         checking = contextlib.ExitStack()
@@ -54,7 +54,7 @@ class CheckHooks:
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, Any, None]:
         """Count the next requests as those of this test, even if it sends them from a forked process."""
         with contextlib.suppress(ValueError):  # The setup reports it.
-            self._checker.begin_test(item.nodeid, _allowed_in(item))
+            self._checker.begin_test(item.nodeid, _read_allow_markers(item))
         yield
 
     @pytest.hookimpl(tryfirst=True)
@@ -63,7 +63,7 @@ class CheckHooks:
         if self._forked.is_in_child:
             self._checker.clear()  # The parent has these findings already.
         try:
-            self._checker.begin_test(item.nodeid, _allowed_in(item))
+            self._checker.begin_test(item.nodeid, _read_allow_markers(item))
         except ValueError as error:
             raise pytest.fail.Exception(f"{ALLOW}: {error}", pytrace=False) from None
 
@@ -97,7 +97,7 @@ class CheckHooks:
             return
         if session.config.option.collectonly:
             return
-        report = self._checker.report().beside(self._baseline)
+        report = self._checker.report().without_known(self._baseline)
         self._report = report
         if not report.requests:
             self._notes += fakeredis_hint(session.config)
@@ -105,7 +105,7 @@ class CheckHooks:
         updates_baseline = self._baseline.updates and report.requests > 0
         if report.has_failed and not updates_baseline:
             _fail_session(session, pytest.ExitCode.TESTS_FAILED)
-            self._failures = Failures("redis-check", report.failures())
+            self._failures = FailureReports("redis-check", report.failures())
             self._failures.add_to_junit(session.config)
         try:
             if self._json_path is not None:
@@ -125,8 +125,8 @@ class CheckHooks:
             self._failures.add_to_summary(terminalreporter)
 
 
-def _checker_of(config: pytest.Config, values: OptionValues) -> Checker:
-    """A checker with the service's profile and the ini file's allow list. Raises UsageError."""
+def _build_checker(config: pytest.Config, values: OptionValues) -> Checker:
+    """Return a checker with the service's profile and the ini file's allow list. Raises UsageError."""
     service = values.get(CHECK_FOR)
     if service is not None and service.lower().endswith(".toml"):
         service = str(option_path(config, service))
@@ -141,8 +141,8 @@ def _checker_of(config: pytest.Config, values: OptionValues) -> Checker:
     return Checker(allowed, None, profile, for_cluster=values.is_set(CLUSTER_CHECK))
 
 
-def _allowed_in(item: pytest.Item) -> AllowList:
-    """The cases that the markers of a test accept. Raises ValueError."""
+def _read_allow_markers(item: pytest.Item) -> AllowList:
+    """Return the cases that the markers of a test accept. Raises ValueError."""
     entries: list[str] = []
     for marker in item.iter_markers(ALLOW):
         if marker.args:

@@ -36,7 +36,7 @@ class ChildProcesses:
         self._older_children = _own_children()
 
     @classmethod
-    def enrol(cls) -> None:
+    def register_forked_process(cls) -> None:
         """Register this process, which has just been forked, if it belongs to the current run."""
         children = cls.newest
         if children is not None and not children.add_this_process():
@@ -67,8 +67,8 @@ class ChildProcesses:
             return False
         return True
 
-    def living(self) -> set[int]:
-        """The ids of the processes, except the workers of pools."""
+    def living_ids(self) -> set[int]:
+        """Return the ids of the processes, except the workers of pools."""
         self._id_file.seek(0)
         registered = map(int, self._id_file.read().split())
         forked = {process_id for process_id in registered if not self._try_lock(process_id)}
@@ -78,7 +78,7 @@ class ChildProcesses:
     def kill(self, only: set[int] | None = None) -> None:
         """Kill the processes, or those among `only`, with their descendants. Then `close`."""
         for _ in range(_MOST_ROUNDS):
-            living = self.living()
+            living = self.living_ids()
             if only is not None:
                 living &= only
             if not living:
@@ -99,8 +99,10 @@ class ChildProcessHooks:
     """The id of pytest's process during a watched run; None between runs."""
 
     @contextlib.contextmanager
-    def ending_processes(self, config: pytest.Config, has_failed: Callable[[], bool]) -> Iterator[None]:
-        """A context for one run, which kills the run's child processes if it fails.
+    def kill_leftover_processes(
+        self, config: pytest.Config, has_failed: Callable[[], bool]
+    ) -> Iterator[None]:
+        """Kill the child processes of a run when the block exits, if the run has failed.
 
         If the run passes, later tests may need its processes, so they are killed when pytest exits.
         """
@@ -116,15 +118,15 @@ class ChildProcessHooks:
             self._process_id = None
             if has_failed():
                 children.kill()
-            elif living := children.living():
+            elif living := children.living_ids():
                 config.add_cleanup(lambda: children.kill(living))
             else:
                 children.close()
 
     def exit_if_forked(self, error: BaseException | None) -> None:
-        """End a child that a fault has thrown out of the test. It would go on as a second pytest."""
+        """Exit a forked child that an exception has thrown out of the test, before it continues as pytest."""
         if self._process_id not in (None, os.getpid()):
-            os._exit(_exit_code_for(error))
+            os._exit(_exit_code(error))
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_fixture_setup(self, fixturedef: Any) -> Generator[None, Any, None]:
@@ -138,8 +140,8 @@ class ChildProcessHooks:
             spared.close()
 
 
-def _exit_code_for(error: BaseException | None) -> int:
-    """The exit code of a Python program that ends with this exception, or with none."""
+def _exit_code(error: BaseException | None) -> int:
+    """Return the exit code of a Python program that ends with this exception, or with none."""
     if error is None:
         return 0
     if not isinstance(error, SystemExit):
@@ -150,7 +152,10 @@ def _exit_code_for(error: BaseException | None) -> int:
 
 
 def _children(process_id: int, thread: int | str = "*") -> set[int]:
-    """The ids of the children that one or all threads of a process have started. Empty without /proc."""
+    """Return the ids of the children that one or all threads of a process have started.
+
+    Empty without /proc.
+    """
     found: set[int] = set()
     with contextlib.suppress(OSError):
         for path in Path(f"/proc/{process_id}/task").glob(f"{thread}/children"):
@@ -159,14 +164,17 @@ def _children(process_id: int, thread: int | str = "*") -> set[int]:
 
 
 def _pool_workers() -> set[int | None]:
-    """The ids of the workers of process pools. A pool would break or hang if one of them were killed."""
+    """Return the ids of the workers of process pools.
+
+    A pool would break or hang if one of them were killed.
+    """
     executors = list(getattr(sys.modules.get("concurrent.futures.process"), "_threads_wakeups", ()))
     workers = {child.pid for child in multiprocessing.active_children() if "PoolWorker-" in child.name}
     return workers.union(*(executor.processes for executor in executors))
 
 
 def _own_children() -> set[int]:
-    """The ids of the children of `multiprocessing`, and of any others that this thread has started."""
+    """Return the ids of the children of `multiprocessing`, and of any others that this thread has started."""
     started = {child.pid for child in multiprocessing.active_children() if child.pid}
     return started | _children(os.getpid(), threading.get_native_id())
 
@@ -186,4 +194,4 @@ def _kill_tree(process_id: int) -> None:
 
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=ChildProcesses.enrol)
+    os.register_at_fork(after_in_child=ChildProcesses.register_forked_process)

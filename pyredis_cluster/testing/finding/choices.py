@@ -32,20 +32,22 @@ from pyredis_cluster.testing.fixtures.ini_values import (
 _COMMENT_WITH_SPACE: Final = re.compile(r"(?:^|\s)[#;](?:\s.*)?$", re.DOTALL)
 
 
-def option_values(config: pytest.Config) -> OptionValues:
-    """The options of the command line together with the settings of the ini file."""
+def read_option_values(config: pytest.Config) -> OptionValues:
+    """Return the options of the command line together with the settings of the ini file."""
     values = command_line_values(config)
     try:
         for option in OPTIONS:
             if option.ini_help:
-                values.set_default(option, _ini_setting(config, option), partial(configured_path, config))
+                values.set_default(
+                    option, _read_ini_setting(config, option), partial(configured_path, config)
+                )
     except ValueError as error:
         raise pytest.UsageError(str(error)) from None
     return values
 
 
-def _ini_setting(config: pytest.Config, option: Option[Any]) -> list[str] | str | bool | None:
-    """The setting of an option in the ini file, in the form that the command line's parser would give it."""
+def _read_ini_setting(config: pytest.Config, option: Option[Any]) -> list[str] | str | bool | None:
+    """Read an option from the ini file, in the form that the command line's parser produces."""
     key = option.key_in(FrontEnd.PYTEST)
     if option is CLUSTER_ALLOW:
         # The pattern of a key may begin with `#`, so a comment needs a space after that.
@@ -59,8 +61,8 @@ def _ini_setting(config: pytest.Config, option: Option[Any]) -> list[str] | str 
     return parse_bool(key, text) if option.is_flag else text
 
 
-def allowed_errors_of(values: OptionValues) -> AllowedErrors:
-    """The default for `allow_errors`. This imports the user's modules, so call it after collection."""
+def import_allowed_errors(values: OptionValues) -> AllowedErrors:
+    """Import the exception classes of `--redis-fault-allow-errors`. Call this after collection."""
     names = values.get(FAULT_ALLOW_ERRORS)
     if names is None:
         return False
@@ -83,7 +85,7 @@ def _exception_class(name: str) -> type[BaseException]:
 
 
 def fakeredis_hint(config: pytest.Config) -> list[str]:
-    """A line for a run in which no request has reached our servers, if fakeredis may be the reason."""
+    """Return a hint if fakeredis may be why no request reached our servers."""
     if "fakeredis" not in sys.modules or config.option.redis_replace_fakeredis:
         return []
     return ["The tests import fakeredis: add --redis-replace-fakeredis to run them on our server."]

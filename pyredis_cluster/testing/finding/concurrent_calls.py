@@ -15,16 +15,16 @@ from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.guard.guard import Guard
-from pyredis_cluster.finders.guard.surroundings import PatchSnapshot
+from pyredis_cluster.finders.guard.patch_snapshot import PatchSnapshot
 from pyredis_cluster.finders.inject.invocations import (
-    arguments_of,
+    all_arguments,
+    capture_invocation,
+    capture_thread_settings,
+    copy_test_clients,
     decorated_code,
-    invocation_of,
     is_decorator,
-    rewinder_of,
     shared_state,
-    thread_settings,
-    with_own_clients,
+    snapshot_arguments,
 )
 from pyredis_cluster.finders.inject.stage import Stage
 from pyredis_cluster.finders.judge.caches import Caches
@@ -32,17 +32,17 @@ from pyredis_cluster.finders.judge.races import Race
 from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role
 from pyredis_cluster.finders.race_search import NOT_SERIAL, find_races
-from pyredis_cluster.finders.record.gates import GATE, gated
+from pyredis_cluster.finders.record.gates import GATE, install_gates
 from pyredis_cluster.finders.record.runs import Call, Overlap
 from pyredis_cluster.finders.record.spans import Span
 from pyredis_cluster.finders.record.tracer import Tracer
 from pyredis_cluster.finders.senders import frames_from
-from pyredis_cluster.testing.finding.saved_data import saved_data
+from pyredis_cluster.testing.finding.saved_data import save_data
 from pyredis_cluster.testing.loops import current_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 _TIMEOUT_S: Final = 1.5
-OTHER_SURROUNDINGS: Final = Obstacle(
+OTHER_PATCHES: Final = Obstacle(
     "the test changes patches, settings or contexts between their calls",
     "Add a test that makes both calls under the same conditions.",
 )
@@ -60,7 +60,7 @@ class _Start(NamedTuple):
 
 
 class PairTracer(Tracer):
-    """Waits for a `pair` of calls from the normal run, the later one first. Then the test goes on as usual.
+    """Traces a test until it reaches a `pair` of calls, searches them for races, and lets the test go on.
 
     A blocking pair runs within the trace function. That cannot await, so an asynchronous pair runs in a task
     of its own, while this `Gate` holds the first request of the test's call.
@@ -74,10 +74,10 @@ class PairTracer(Tracer):
         self._keeps_stack = keeps_stack
         self._blocks_loop = any(call.blocks_loop for call in pair)
         self._guard = guard
-        self._packages = _packages_of(pair)
+        self._packages = _sending_packages(pair)
         self._test_frames: dict[Span, FrameType] = {}
         """The running functions of test files, in any thread or task."""
-        self._surroundings: PatchSnapshot | None = None
+        self._patch_snapshot: PatchSnapshot | None = None
         """The test's patches, settings and contexts at the end of the earlier call."""
         self._apply_thread_settings: Callable[[], None] = lambda: None
         self._starts: dict[Call, _Start] = {}
@@ -99,40 +99,40 @@ class PairTracer(Tracer):
         return tuple(race.overlap._replace(shares_state=self._shares_state) for race in self._races.values())
 
     @contextlib.contextmanager
-    def tracing(self) -> Iterator[None]:
-        with super().tracing(), self._cleanup:
+    def trace(self) -> Iterator[None]:
+        with super().trace(), self._cleanup:
             yield
 
     def _on_call(self, frame: FrameType, event: str = "", argument: object = None) -> Any:
-        """The trace function. A decorated call of the pair begins at its decorator's frame."""
-        if self.is_on and is_decorator(frame) and (call := self._call_within(frame)):
-            self._begin(call, frame)
+        """Return the trace function. A decorated call of the pair begins at its decorator's frame."""
+        if self.is_on and is_decorator(frame) and (call := self._find_decorated_call(frame)):
+            self._begin_call(call, frame)
         return super()._on_call(frame, event, argument)
 
-    def _call_within(self, decorator: FrameType) -> Call | None:
-        """The call of the pair that the frame of a decorator is about to make, if any."""
+    def _find_decorated_call(self, decorator: FrameType) -> Call | None:
+        """Return the call of the pair that the frame of a decorator is about to make, if any."""
         code = decorated_code(decorator)
         if code is None or self.running:
             return None
         for call in self._pair:
-            if call.place is None or call in self._starts:
+            if call.location is None or call in self._starts:
                 continue
-            is_next = call.occurrence == self._occurrences[call.place] + 1
-            has_name = call.place.function.endswith(f"::{code.co_qualname}")
-            if is_next and has_name and call.place.line.endswith(f":{code.co_firstlineno}"):
+            is_next = call.occurrence == self._occurrences[call.location] + 1
+            has_name = call.location.function.endswith(f"::{code.co_qualname}")
+            if is_next and has_name and call.location.line.endswith(f":{code.co_firstlineno}"):
                 return call
         return None
 
     def watch(self, span: Span, frame: FrameType) -> Any:
         """Note the start of a function, which may be a call of the pair. Returns its trace function."""
-        call = self._call_of(span)
+        call = self._find_paired_call(span)
         if call is not None and call not in self._starts:
             if frame.f_back is not None and is_decorator(frame.f_back):
                 # `_on_call` has missed the decorator, so a repetition would bypass it.
                 self.is_on = False
                 self.obstacle = _DECORATED
             else:
-                self._begin(call, frame)
+                self._begin_call(call, frame)
         if not self.is_on:
             return None
         if span.role <= Role.HELPER:
@@ -140,36 +140,36 @@ class PairTracer(Tracer):
         return super().watch(span, frame)
 
     def note_end(self, span: Span, frame: FrameType) -> None:
-        """Note the end of a function. If it is a call of the pair, record the test's surroundings."""
+        """Note the end of a function. If it is a call of the pair, snapshot the test's patches."""
         self._test_frames.pop(span, None)
-        if (call := self._call_of(span)) is not None:
-            arguments = arguments_of(self._starts[call].invocation)
-            self._surroundings = PatchSnapshot(self._frames_around(frame), arguments)
+        if (call := self._find_paired_call(span)) is not None:
+            arguments = all_arguments(self._starts[call].invocation)
+            self._patch_snapshot = PatchSnapshot(self._test_code_frames(frame), arguments)
 
-    def _call_of(self, span: Span) -> Call | None:
-        """The call of the pair that this running function is, if any."""
-        identity = span.place, span.facts["occurrence"]
-        return next((call for call in self._pair if (call.place, call.occurrence) == identity), None)
+    def _find_paired_call(self, span: Span) -> Call | None:
+        """Return the call of the pair that this span corresponds to, or None."""
+        identity = span.location, span.facts["occurrence"]
+        return next((call for call in self._pair if (call.location, call.occurrence) == identity), None)
 
-    def _frames_around(self, frame: FrameType) -> list[FrameType]:
-        """The frames of test code that have led to this frame, or that run in other threads and tasks."""
+    def _test_code_frames(self, frame: FrameType) -> list[FrameType]:
+        """Return the test code's frames above this frame, and those in other threads and tasks."""
         callers = frames_from(frame.f_back)
         in_tests = [caller for caller in callers if PROJECT.file_of(caller).role in (Role.TEST, Role.HELPER)]
         return [*in_tests, *self._test_frames.values()]
 
-    def _begin(self, call: Call, frame: FrameType) -> None:
+    def _begin_call(self, call: Call, frame: FrameType) -> None:
         """Note the start of one of the two calls. At the later one, begin the search."""
-        invocation = with_own_clients(invocation_of(frame), blocks_loop=self._blocks_loop)
-        restore = self._cleanup.enter_context(saved_data())
-        self._starts[call] = _Start(invocation, rewinder_of([invocation], self._packages), restore)
+        invocation = copy_test_clients(capture_invocation(frame), blocks_loop=self._blocks_loop)
+        restore = self._cleanup.enter_context(save_data())
+        self._starts[call] = _Start(invocation, snapshot_arguments([invocation], self._packages), restore)
         if any(paired not in self._starts for paired in self._pair):
             return
         self.is_on = False
-        self.obstacle = self._obstacle_at(frame)
+        self.obstacle = self._find_obstacle(frame)
         if self.obstacle is not None:
             return
         self.obstacle = NOT_SERIAL  # unless the search gets to its end
-        self._apply_thread_settings = thread_settings()
+        self._apply_thread_settings = capture_thread_settings()
         if self._blocks_loop or not self._later_call.is_async:
             sys.settrace(None)
             # Within a trace function, Python would not call the guard's profile function.
@@ -178,30 +178,30 @@ class PairTracer(Tracer):
             self._due.append((loop, contextvars.copy_context()))
             GATE.set(self)
 
-    def _obstacle_at(self, frame: FrameType) -> Obstacle | None:
-        """Why the pair must not run at the place of this frame; None if it may."""
-        is_moved = len(self._starts) > 1  # Otherwise, a call is paired with itself at its own place.
-        if is_moved and not self._has_same_surroundings(frame):
-            return OTHER_SURROUNDINGS
-        return self._guard.unwatched_connection()
+    def _find_obstacle(self, frame: FrameType) -> Obstacle | None:
+        """Return why the pair must not run at this frame, or None if it may."""
+        is_moved = len(self._starts) > 1  # Otherwise, a call is paired with itself where it stands.
+        if is_moved and not self._has_same_patches(frame):
+            return OTHER_PATCHES
+        return self._guard.find_unwatched_connection()
 
-    def _has_same_surroundings(self, frame: FrameType) -> bool:
-        """Whether the earlier call has ended, and the test has changed no patch, setting or context since."""
-        if self._surroundings is None:
+    def _has_same_patches(self, frame: FrameType) -> bool:
+        """Return whether the earlier call has ended, and no patch, setting or context changed since."""
+        if self._patch_snapshot is None:
             return False
-        return self._surroundings.are_unchanged(self._frames_around(frame))
+        return self._patch_snapshot.is_unchanged(self._test_code_frames(frame))
 
     def wait(self) -> None:
         """Hold a blocking request until the search is over, unless that would block an event loop."""
-        if current_loop() is None and (searching := self._search_to_wait_for()):
+        if current_loop() is None and (searching := self._start_search_if_due()):
             searching.result()
 
     async def wait_in_task(self) -> None:
         """Hold an asynchronous request until the search is over."""
-        if searching := self._search_to_wait_for():
+        if searching := self._start_search_if_due():
             await asyncio.wrap_future(searching)
 
-    def _search_to_wait_for(self) -> Future[None] | None:
+    def _start_search_if_due(self) -> Future[None] | None:
         """Start the search if it is due. Returns its future if the sender of this request must wait.
 
         Only the test's own call waits. Behind a socket, it is known only by being the first to send.
@@ -212,9 +212,9 @@ class PairTracer(Tracer):
             return self._searching
         return self._searching if GATE.get() is self else None
 
-    def _call(self, call: Call) -> Any:
+    def _repeat_call(self, call: Call) -> Any:
         """Repeat a call with its recorded arguments. Returns its result, which may be an awaitable."""
-        invocation = with_own_clients(self._starts[call].invocation, blocks_loop=self._blocks_loop)
+        invocation = copy_test_clients(self._starts[call].invocation, blocks_loop=self._blocks_loop)
         self._apply_thread_settings()
         if not (call.is_async and self._blocks_loop):
             return invocation()
@@ -231,25 +231,25 @@ class PairTracer(Tracer):
     async def _search(self, *, in_tasks: bool) -> None:
         """Search for races under the guard. Then restore the data and arguments, so the test can go on."""
         stage = Stage(
-            [partial(self._call, call) for call in self._pair],
+            [partial(self._repeat_call, call) for call in self._pair],
             _TIMEOUT_S,
             is_async=in_tasks,
             usual=self._pair,
         )
         with self._cleanup as cleanup:
             invocations = [start.invocation for start in self._starts.values()]
-            cleanup.callback(rewinder_of(invocations, self._packages))
+            cleanup.callback(snapshot_arguments(invocations, self._packages))
             cleanup.callback(self._apply_thread_settings)
             cleanup.callback(self._starts[self._later_call].restore)
-            cleanup.enter_context(gated(stage))
+            cleanup.enter_context(install_gates(stage))
             cleanup.enter_context(EVERYWHERE.intercept_with(stage))
-            cleanup.enter_context(self._guard.refusing())
+            cleanup.enter_context(self._guard.refuse_effects())
             try:
-                self.obstacle = await self._from_each_start(stage)
+                self.obstacle = await self._search_from_each_start(stage)
             except Exception as error:
                 self.own_error = error
 
-    async def _from_each_start(self, stage: Stage) -> Obstacle | None:
+    async def _search_from_each_start(self, stage: Stage) -> Obstacle | None:
         """Search from the data before the later call, and from the data before the earlier one."""
         obstacle = None
         starts = list(dict.fromkeys(self._pair))  # A call that is paired with itself has one start.
@@ -273,30 +273,30 @@ class PairTracer(Tracer):
     async def _keep_stack_of_worst_race(self, stage: Stage) -> None:
         """Set `stopped` for the debugger, preferring a harmful race."""
         worst = max(self._races.values(), key=lambda race: race.is_harmful)
-        stop = await _stop_in(stage, worst.overlap)
+        stop = await _replay_until_resume(stage, worst.overlap)
         if stop is not None:
             self.stopped = (worst, stop)
 
 
-def _packages_of(calls: Sequence[Call]) -> set[str]:
-    """The top-level packages whose code sends the requests of these calls."""
+def _sending_packages(calls: Sequence[Call]) -> set[str]:
+    """Return the top-level packages whose code sends the requests of these calls."""
     functions = {sent.caller.function for call in calls for sent in call.requests}
     return {re.split(r"[/.]", function)[0] for function in functions}
 
 
-async def _stop_in(stage: Stage, overlap: Overlap) -> BaseException | None:
-    """Repeat a race, and end the paused call with an exception when it is about to go on."""
+async def _replay_until_resume(stage: Stage, overlap: Overlap) -> BaseException | None:
+    """Repeat a race, abort the paused call when it is about to resume, and return its exception."""
     paused = overlap.paused
     other = 1 - paused
     plan = _order_of_turns(overlap)
     first_turn_of_other = plan.index(other)
     resuming_turn = plan.index(paused, first_turn_of_other)
-    async with stage.played(plan, stop_at=resuming_turn) as play:
-        return play.actors[paused].error
+    async with stage.run_schedule(plan, stop_at=resuming_turn) as scheduled:
+        return scheduled.actors[paused].error
 
 
 def _order_of_turns(overlap: Overlap) -> list[int]:
-    """For each operation of a race, in the order of their requests, the index of the call that made it."""
+    """Return the index of the call that made each operation of a race, in order."""
     racing_run = overlap.runs[0]
     turns = []
     for actor in (0, 1):

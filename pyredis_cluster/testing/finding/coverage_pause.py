@@ -15,12 +15,12 @@ _FOR_CHILD_PROCESSES: Final = ("COVERAGE_PROCESS_START", "COVERAGE_PROCESS_CONFI
 
 
 @contextlib.contextmanager
-def without_coverage() -> Iterator[None]:
-    """A context in which coverage.py records nothing, in any thread or new child process."""
+def pause_coverage() -> Iterator[None]:
+    """Keep coverage.py from recording during the block, in any thread or new child process."""
     coverage: Any = sys.modules.get("coverage")
     coverage_class = getattr(coverage, "Coverage", None)
     measurements = getattr(coverage_class, "_instances", ())
-    with pytest.MonkeyPatch.context() as patches, _without_monitoring(), contextlib.ExitStack() as stack:
+    with pytest.MonkeyPatch.context() as patches, _pause_monitoring(), contextlib.ExitStack() as stack:
         for name in _FOR_CHILD_PROCESSES:
             patches.delenv(name, raising=False)
         for measurement in measurements:
@@ -35,8 +35,8 @@ def without_coverage() -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def _without_monitoring() -> Iterator[None]:
-    """A context without coverage.py's `sys.monitoring` callbacks, which ask for each line only once."""
+def _pause_monitoring() -> Iterator[None]:
+    """Remove coverage.py's `sys.monitoring` callbacks during the block. They see each line only once."""
     monitoring: Any = getattr(sys, "monitoring", None)
     if monitoring is None:  # before Python 3.12
         yield

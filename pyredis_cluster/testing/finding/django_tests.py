@@ -8,7 +8,7 @@ import pytest
 
 
 def flushes_database(item: pytest.Item) -> bool:
-    """Whether this is a transactional test of Django or pytest-django, which commits its writes."""
+    """Return whether this is a transactional test of Django or pytest-django, which commits its writes."""
     testcases = sys.modules.get("django.test.testcases")
     if testcases is None:
         return False

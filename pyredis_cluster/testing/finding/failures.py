@@ -11,8 +11,8 @@ from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.pytest_internals import TestReport
 
 
-class Failures:
-    """Reports like those of tests, from the title and text of each failure of `tool`."""
+class FailureReports:
+    """Presents the failures of `tool` to pytest as failed tests. `texts` maps titles to texts."""
 
     def __init__(self, tool: str, texts: Mapping[str, str]) -> None:
         self._texts = {f"{tool}::{title}": text for title, text in texts.items()}
@@ -21,17 +21,17 @@ class Failures:
         """Add the failures to the JUnit XML, before it is written. Other plugins do not see them."""
         for writer in pytest_internals.junit_writers(config):
             for name, text in self._texts.items():
-                writer.pytest_runtest_logreport(_report(name, "setup", "failed", text))
-                writer.pytest_runtest_logreport(_report(name, "teardown", "passed"))
+                writer.pytest_runtest_logreport(_make_test_report(name, "setup", "failed", text))
+                writer.pytest_runtest_logreport(_make_test_report(name, "teardown", "passed"))
 
     def add_to_summary(self, terminal: Any) -> None:
         """Count the failures as errors in pytest's last line, after it has printed its own in full."""
         for name in self._texts:
-            terminal.stats.setdefault("error", []).append(_report(name, "teardown", "failed"))
+            terminal.stats.setdefault("error", []).append(_make_test_report(name, "teardown", "failed"))
         pytest_internals.update_summary_color(terminal)
 
 
-def _report(
+def _make_test_report(
     name: str,
     when: Literal["setup", "teardown"],
     outcome: Literal["passed", "failed"],

@@ -10,52 +10,54 @@ from typing import Any
 
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.engine import RunSpec
-from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, checked_kinds
+from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, resolve_strict_kinds
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.plan.choice import BUDGET, Choice
 from pyredis_cluster.finders.points import Point, parse_point
 from pyredis_cluster.finders.record.failures import AllowedErrors, TookTooLong
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.strict import Campaign
-from pyredis_cluster.testing.finding.time_limit import ended_after
+from pyredis_cluster.testing.finding.time_limit import raise_after
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 
 @contextlib.contextmanager
-def injecting(point: Point | None, limit_s: float | None, choice: Choice | None = None) -> Iterator[Injector]:
-    """A context in which the servers of this process have the fault at `point`, or only count requests.
+def inject_fault(
+    point: Point | None, limit_s: float | None, choice: Choice | None = None
+) -> Iterator[Injector]:
+    """Inject the fault at `point` during the block. With None, only record the requests.
 
     After `limit_s` seconds, the main thread gets the exception TookTooLong.
     """
     if choice is None:
         choice = Choice()
-    with injector_in_place(point, choice) as injector, ended_in_time(injector, limit_s):
+    with install_injector(point, choice) as injector, limit_run_time(injector, limit_s):
         yield injector
 
 
 @contextlib.contextmanager
-def injector_in_place(
-    point: Point | None, choice: Choice, *, finds_lines: bool = False, **options: Any
+def install_injector(
+    point: Point | None, choice: Choice, *, finds_callers: bool = False, **options: Any
 ) -> Iterator[Injector]:
-    """A context in which a new injector gets the requests of all servers of this process."""
+    """Route the requests of all servers in this process through a new injector, and yield it."""
     if point is None and choice.has_slow_kinds:
-        finds_lines = True  # Slow faults are planned once for each call site of the normal run.
+        finds_callers = True  # Slow faults are planned once for each call site of the normal run.
     injector = Injector(
         point,
         lambda: [group.deployment for group in list(EVERYWHERE.groups)],
         _hold_calls,
         outage_s=choice.outage_s,
-        finds_lines=finds_lines,
+        finds_callers=finds_callers,
         **options,
     )
-    SHARED.before_stop = injector.cut_short
+    SHARED.before_stop = injector.end_early
     try:
-        with connecting_for(point), EVERYWHERE.intercept_with(injector):
+        with use_tcp_if_needed(point), EVERYWHERE.intercept_with(injector):
             try:
                 yield injector
             finally:
-                injector.cut_short()
+                injector.end_early()
     finally:
         SHARED.before_stop = None
         if injector.loop is not None and SHARED.runs(injector.loop):
@@ -64,8 +66,8 @@ def injector_in_place(
 
 
 @contextlib.contextmanager
-def connecting_for(point: Point | None) -> Iterator[None]:
-    """A context in which clients connect over TCP if the fault at `point` needs that to be exact."""
+def use_tcp_if_needed(point: Point | None) -> Iterator[None]:
+    """Make clients connect over TCP during the block if the fault at `point` needs real packets."""
     before = SHARED.allows_direct
     if point is not None and point.fault.kind not in KINDS:  # Only the default kinds work without packets.
         SHARED.allows_direct = False
@@ -76,14 +78,14 @@ def connecting_for(point: Point | None) -> Iterator[None]:
 
 
 def _hold_calls(resumed: asyncio.Event) -> None:
-    """Let the test's calls of servers in the background thread wait, as its requests do."""
+    """Make the test's calls to background servers wait until `resumed` is set."""
     if SHARED.runs(asyncio.get_running_loop()):
         SHARED.reserved_until = resumed
 
 
-def ended_in_time(injector: Injector, limit_s: float | None) -> contextlib.AbstractContextManager[None]:
-    """A context that ends the test and its fault after `limit_s`, as a failure of the injector's run."""
-    return ended_after(limit_s, injector.time_out, excused_s=injector.own_time_s)
+def limit_run_time(injector: Injector, limit_s: float | None) -> contextlib.AbstractContextManager[None]:
+    """Return a context manager that fails the run and ends its fault after `limit_s`."""
+    return raise_after(limit_s, injector.time_out, excused_s=injector.injection_time_s)
 
 
 def try_faults(
@@ -110,20 +112,20 @@ def try_faults(
     choice = Choice(kinds, budget=budget, seed=seed, timeout_s=timeout_s, outage_s=outage_s)
     if at:
         return _replay(test, at, choice)
-    with injecting(None, limit_s=None, choice=choice) as normal:
+    with inject_fault(None, limit_s=None, choice=choice) as normal:
         test()
     campaign = Campaign(choice, normal.record())
 
     async def execute(spec: RunSpec) -> Run:
         errors = []
-        with injecting(spec.point, spec.limit_s, choice) as injector:
+        with inject_fault(spec.point, spec.limit_s, choice) as injector:
             try:
                 test()
             except (Exception, TookTooLong) as error:
                 errors.append(error)
         run = injector.record()
         if errors:
-            return run.failed_with(errors.pop(), allow_errors)
+            return run.with_failure(errors.pop(), allow_errors)
         return run
 
     try:
@@ -142,8 +144,8 @@ def try_faults(
 def _replay(test: Callable[[], object], point_name: str, choice: Choice) -> str:
     """Call the test once with one fault, and say whether it was reached. Raises ValueError."""
     point = parse_point(point_name)
-    checked_kinds([point.fault.kind])  # This refuses the kinds that only the bug search has.
-    with injecting(point, limit_s=None, choice=choice) as injector:
+    resolve_strict_kinds([point.fault.kind])  # This refuses the kinds that only the bug search has.
+    with inject_fault(point, limit_s=None, choice=choice) as injector:
         test()
     if injector.record().hit is None:
         return f"{point_name} was not reached"

@@ -12,18 +12,23 @@ from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.faults import Trait
-from pyredis_cluster.finders.from_options import choice_of, choice_overrides
+from pyredis_cluster.finders.from_options import build_choice, choice_overrides
 from pyredis_cluster.finders.options import FAULT_AT
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.failures import AllowedErrors
 from pyredis_cluster.finders.record.runs import Run
-from pyredis_cluster.finders.report.texts import NO_REQUESTS, condition_of, listener_text, notes_on
+from pyredis_cluster.finders.report.texts import (
+    NO_REQUESTS,
+    describe_fault,
+    listener_text,
+    untried_kinds_notes,
+)
 from pyredis_cluster.finders.strict import Campaign
 from pyredis_cluster.testing.finding import pytest_internals
-from pyredis_cluster.testing.finding.choices import allowed_errors_of, fakeredis_hint, option_values
+from pyredis_cluster.testing.finding.choices import fakeredis_hint, import_allowed_errors, read_option_values
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
-from pyredis_cluster.testing.finding.item_runner import ActiveRun, ItemRunner, without_pytest_timeout
+from pyredis_cluster.testing.finding.item_runner import ActiveRun, ItemRunner, cancel_pytest_timeout
 from pyredis_cluster.testing.finding.options import MARKER
 from pyredis_cluster.testing.finding.progress import Progress
 from pyredis_cluster.testing.finding.replay import replay_command
@@ -33,12 +38,12 @@ _POOL_FIXTURES: Final = frozenset({"_redis_pool", "_reset_application_servers"})
 _MARKER_OPTIONS: Final = ("allow_errors", "budget", "seed", "timeout_s", "outage_s")
 
 
-class _Tally(NamedTuple):
-    """What the summary says of one test. Its report has this as a dictionary, which xdist can send."""
+class _TestSummary(NamedTuple):
+    """The summary of one test's fault runs. Its report carries it as a dictionary, for xdist."""
 
     tried_count: int
     point_count: int
-    summary: str
+    text: str
     is_notable: bool
     chosen_kinds: Sequence[str] = ()
     possible_kinds: Sequence[str] = ()
@@ -51,8 +56,8 @@ class FaultHooks:
     """
 
     def __init__(self, config: pytest.Config, runner: ItemRunner, *, is_for_all: bool) -> None:
-        self._options = option_values(config)
-        self._default_choice = choice_of(self._options)
+        self._options = read_option_values(config)
+        self._default_choice = build_choice(self._options)
         self._runner = runner
         self._is_for_all = is_for_all
         self._tried_count = 0
@@ -87,7 +92,7 @@ class FaultHooks:
     def _run_all(self, item: pytest.Item, marker: pytest.Mark | None) -> list[pytest.TestReport]:
         """Run a test normally and then with each fault, or replay one fault. Returns the reports to show."""
         try:
-            choice, allowed = self._choice_of(marker)
+            choice, allowed = self._read_marker(marker)
         except ValueError as error:
             return self._run_with_wrong_marker(item, error)
         replayed = self._options.get(FAULT_AT)
@@ -98,9 +103,9 @@ class FaultHooks:
         if marker is None and not (has_servers or first.run.requests):
             return first.reports
         if first.point is not None:
-            vars(first.reports[-1])[MARKER] = _tally_of_replay(first)._asdict()
+            vars(first.reports[-1])[MARKER] = _summarize_replay(first)._asdict()
         elif first.error is None and first.was_called:
-            return self._try_all(item, first, allowed, is_marked=marker is not None)
+            return self._run_with_each_fault(item, first, allowed, is_marked=marker is not None)
         return first.reports
 
     def _run_with_wrong_marker(self, item: pytest.Item, error: ValueError) -> list[pytest.TestReport]:
@@ -110,23 +115,23 @@ class FaultHooks:
             return active.reports
         setup, call, teardown = active.reports
         if call.passed:
-            call = _failed(item, call, f"{MARKER}: {error}")
+            call = _make_failed_report(item, call, f"{MARKER}: {error}")
         return [setup, call, teardown]
 
-    def _try_all(
+    def _run_with_each_fault(
         self, item: pytest.Item, first: ActiveRun, allowed: AllowedErrors, *, is_marked: bool
     ) -> list[pytest.TestReport]:
         """Repeat a test with each fault. Returns the reports of its `first` run, with the outcome of all."""
         setup, call, teardown = first.reports
         choice = first.choice
         campaign = Campaign(choice, first.run)
-        without_pytest_timeout(item)
+        cancel_pytest_timeout(item)
 
         async def execute(spec: RunSpec) -> Run:
             active = self._runner.run(item, ActiveRun(spec.point, spec.limit_s, choice))
             call.duration += sum(report.duration for report in active.reports)
             if active.error is not None and not isinstance(active.error, pytest.skip.Exception):
-                return active.run.failed_with(active.error, allowed)
+                return active.run.with_failure(active.error, allowed)
             return active.run
 
         with Progress(item.config, len(campaign.plan)) as progress:
@@ -140,17 +145,17 @@ class FaultHooks:
             def replay(point: Point) -> str:
                 return replay_command(item.config, item.nodeid, str(point))
 
-            call = _failed(item, call, campaign.report(replay))
-        vars(teardown)[MARKER] = _tally_of_campaign(campaign, choice)._asdict()
+            call = _make_failed_report(item, call, campaign.report(replay))
+        vars(teardown)[MARKER] = _summarize_campaign(campaign, choice)._asdict()
         return [setup, call, teardown]
 
-    def _choice_of(self, marker: pytest.Mark | None) -> tuple[Choice, AllowedErrors]:
-        """The points to try, and the errors that are allowed. Raises ValueError."""
+    def _read_marker(self, marker: pytest.Mark | None) -> tuple[Choice, AllowedErrors]:
+        """Return the faults and allowed errors that a marker and the options select. Raises ValueError."""
         options = dict(marker.kwargs) if marker is not None else {}
         for name in options:
             if name not in _MARKER_OPTIONS:
                 raise ValueError(f"there is no option {name!r}; choose from {', '.join(_MARKER_OPTIONS)}")
-        allowed = options.pop("allow_errors", allowed_errors_of(self._options))
+        allowed = options.pop("allow_errors", import_allowed_errors(self._options))
         _check_allowed_errors(allowed)
         if options.get("budget") != 0:  # A test that has opted out stays out.
             options |= choice_overrides(self._options)
@@ -162,7 +167,7 @@ class FaultHooks:
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Count the tried points. With xdist, only the reports tell of them."""
         if hasattr(report, MARKER):
-            self._tried_count += _tally_in(report).tried_count
+            self._tried_count += _read_summary(report).tried_count
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         """Let the run fail if an option has asked for faults, and none was tried."""
@@ -176,7 +181,10 @@ class FaultHooks:
 
 
 def _needs_fork(item: pytest.Item) -> bool:
-    """Whether the test has the marker of pytest-forked. In this process, it could break other tests."""
+    """Return whether the test has the marker of pytest-forked.
+
+    In this process, it could break other tests.
+    """
     return item.get_closest_marker("forked") is not None and hasattr(item.config.option, "forked")
 
 
@@ -189,35 +197,35 @@ def _check_allowed_errors(allowed: object) -> None:
     raise ValueError(f"allow_errors {allowed!r}: must be True, a class of exceptions, or a tuple of them")
 
 
-def _tally_in(report: pytest.TestReport) -> _Tally:
-    return _Tally(**getattr(report, MARKER))
+def _read_summary(report: pytest.TestReport) -> _TestSummary:
+    return _TestSummary(**getattr(report, MARKER))
 
 
-def _tally_of_campaign(campaign: Campaign, choice: Choice) -> _Tally:
-    return _Tally(
+def _summarize_campaign(campaign: Campaign, choice: Choice) -> _TestSummary:
+    return _TestSummary(
         tried_count=campaign.tally.tried,
         point_count=campaign.point_count,
-        summary=campaign.summary(),
+        text=campaign.summary(),
         is_notable=campaign.tally.tried < campaign.point_count,
         chosen_kinds=choice.kinds,
         possible_kinds=campaign.possible_kinds,
     )
 
 
-def _tally_of_replay(active: ActiveRun) -> _Tally:
+def _summarize_replay(active: ActiveRun) -> _TestSummary:
     run = active.run
     outcome = "passes" if active.error is None else "fails"
     listeners = map(listener_text, run.injection.listeners)
-    return _Tally(
+    return _TestSummary(
         tried_count=0 if run.hit is None else 1,
         point_count=1,
-        summary="; ".join([f"{outcome} {condition_of(run)}", *listeners]),
+        text="; ".join([f"{outcome} {describe_fault(run)}", *listeners]),
         is_notable=True,
     )
 
 
-def _failed(item: pytest.Item, passed: pytest.TestReport, text: str) -> pytest.TestReport:
-    """A report that replaces `passed`. It is made by the usual hooks, so that `xfail` applies."""
+def _make_failed_report(item: pytest.Item, passed: pytest.TestReport, text: str) -> pytest.TestReport:
+    """Return a failed report in place of `passed`. It uses pytest's hooks, so that `xfail` applies."""
     pytest_internals.allow_late_report(item)
 
     def fail() -> None:
@@ -233,20 +241,20 @@ def _failed(item: pytest.Item, passed: pytest.TestReport, text: str) -> pytest.T
 def write_summary(terminal: Any, reports: list[pytest.TestReport]) -> None:
     """Show how many points were tried. A test gets a line if it has untried points, or with `-v`."""
     terminal.section("Redis faults")
-    tallies = [_tally_in(report) for report in reports]
-    for report, tally in zip(reports, tallies, strict=True):
-        if tally.is_notable or terminal.verbosity > 0:
-            terminal.line(f"{report.nodeid}: {tally.summary}")
-    chosen = {kind for tally in tallies for kind in tally.chosen_kinds}
-    possible = {kind for tally in tallies for kind in tally.possible_kinds}
+    summaries = [_read_summary(report) for report in reports]
+    for report, summary in zip(reports, summaries, strict=True):
+        if summary.is_notable or terminal.verbosity > 0:
+            terminal.line(f"{report.nodeid}: {summary.text}")
+    chosen = {kind for summary in summaries for kind in summary.chosen_kinds}
+    possible = {kind for summary in summaries for kind in summary.possible_kinds}
     if reports:
-        notes = notes_on(chosen, possible, for_run=False)
+        notes = untried_kinds_notes(chosen, possible, for_run=False)
     else:
         notes = [NO_REQUESTS, *fakeredis_hint(terminal.config)]
     for note in notes:
         terminal.line(note)
-    tried_count = sum(tally.tried_count for tally in tallies)
-    point_count = sum(tally.point_count for tally in tallies)
+    tried_count = sum(summary.tried_count for summary in summaries)
+    point_count = sum(summary.point_count for summary in summaries)
     terminal.line(
         f"{tried_count} of {counted(point_count, 'point')} tried in {counted(len(reports), 'test')}."
     )

@@ -13,10 +13,10 @@ from pyredis_cluster.testing.finding import pytest_internals
 
 def repair_fixtures(item: pytest.Item, fixtures: list[Any]) -> None:
     """Finish the teardown of a failed run, and let pytest forget the failed setups among its `fixtures`."""
-    with _ignoring_errors():
+    with _suppress_teardown_errors():
         pytest_internals.tear_down_except(item.session, item.parent)
     for node in pytest_internals.nodes_with_failed_setup(item.session):
-        with _ignoring_errors():
+        with _suppress_teardown_errors():
             pytest_internals.tear_down_except(item.session, node.parent)
     for fixture in fixtures:
         if pytest_internals.is_broken_fixture(fixture):
@@ -25,11 +25,11 @@ def repair_fixtures(item: pytest.Item, fixtures: list[Any]) -> None:
 
 def _reset_fixture(fixture: Any) -> None:
     for finalizer in pytest_internals.pop_finalizers(fixture):
-        with _ignoring_errors():
+        with _suppress_teardown_errors():
             finalizer()
     pytest_internals.forget_fixture_result(fixture)
 
 
-def _ignoring_errors() -> contextlib.suppress:
-    """A context for one step of a teardown, whose failure must not prevent the later steps."""
+def _suppress_teardown_errors() -> contextlib.suppress:
+    """Return a context manager that keeps one failed teardown step from skipping the others."""
     return contextlib.suppress(Exception, TookTooLong, pytest.fail.Exception, pytest.skip.Exception)

@@ -30,7 +30,7 @@ class _Database:
 
 
 class FlushedRows:
-    """Transactional tests run last, because their flush removes the rows of migrations and session fixtures.
+    """Saves a Django database's rows before the suite flushes them, and restores them for repeated tests.
 
     Only databases that the suite itself flushes are written. No model is saved, so no signal is sent.
     """
@@ -71,7 +71,7 @@ class FlushedRows:
             self._databases[alias].has_first_rows = False
             return
         try:
-            self._databases[alias] = _Database(_read(alias), frozenset(self._begun))
+            self._databases[alias] = _Database(_read_rows(alias), frozenset(self._begun))
         except Exception:  # The user's run must not fail because of the search.
             self._databases[alias] = _Database({}, frozenset())
 
@@ -83,14 +83,14 @@ class FlushedRows:
                 continue
             database.has_first_rows = is_early
             # A failure is rolled back. The tests that need the rows are then listed as not repeatable.
-            with self._unblocked(), contextlib.suppress(Exception):
+            with self._allow_queries(), contextlib.suppress(Exception):
                 if database.last_rows is None:
-                    database.last_rows = _read(alias)
-                _write(alias, database.first_rows if is_early else database.last_rows)
+                    database.last_rows = _read_rows(alias)
+                _write_rows(alias, database.first_rows if is_early else database.last_rows)
 
     @contextlib.contextmanager
-    def _unblocked(self) -> Iterator[None]:
-        """A context that allows SQL queries, which pytest-django forbids between tests."""
+    def _allow_queries(self) -> Iterator[None]:
+        """Allow SQL queries during the block. pytest-django forbids them between tests."""
         plugin = sys.modules.get("pytest_django.plugin")
         blocker = getattr(plugin, "_blocking_manager", None)  # in older releases
         if key := getattr(plugin, "blocking_manager_key", None):
@@ -103,7 +103,7 @@ def _stored_fields(model: Any) -> list[Any]:
     return [field for field in model._meta.local_concrete_fields if not getattr(field, "generated", False)]
 
 
-def _read(alias: str) -> Rows:
+def _read_rows(alias: str) -> Rows:
     """Read the tables that Django flushes."""
     db = sys.modules["django.db"]
     tables = db.connections[alias].introspection.django_table_names(only_existing=True, include_views=False)
@@ -115,7 +115,7 @@ def _read(alias: str) -> Rows:
     return rows
 
 
-def _write(alias: str, rows: Rows) -> None:
+def _write_rows(alias: str, rows: Rows) -> None:
     """Replace the content of the tables in one transaction."""
     db = sys.modules["django.db"]
     connection = db.connections[alias]
@@ -126,14 +126,14 @@ def _write(alias: str, rows: Rows) -> None:
             cursor.execute(statement)
         with connection.constraint_checks_disabled():
             for model, its_rows in rows.items():
-                _insert(cursor, model, its_rows)
+                _insert_rows(cursor, model, its_rows)
         for statement in connection.ops.sequence_reset_sql(style, list(rows)):
             cursor.execute(statement)
     if content_types := sys.modules.get("django.contrib.contenttypes.models"):
         content_types.ContentType.objects.clear_cache()  # A flush gives them new ids.
 
 
-def _insert(cursor: Any, model: Any, rows: list[tuple[Any, ...]]) -> None:
+def _insert_rows(cursor: Any, model: Any, rows: list[tuple[Any, ...]]) -> None:
     quote = cursor.db.ops.quote_name
     fields = _stored_fields(model)
     columns = ", ".join(quote(field.column) for field in fields)

@@ -8,14 +8,14 @@ from typing import Any, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.inject.stage import Play, Stage
+from pyredis_cluster.finders.inject.stage import ScheduledRun, Stage
 from pyredis_cluster.finders.plan.interleavings import Exploration
 from pyredis_cluster.finders.points import NotReachedError
 from pyredis_cluster.finders.record.failures import Failure
-from pyredis_cluster.finders.record.gates import gated
-from pyredis_cluster.finders.report.interleavings import columns_of, outcomes_of
+from pyredis_cluster.finders.record.gates import install_gates
+from pyredis_cluster.finders.report.interleavings import format_columns, format_outcomes
 from pyredis_cluster.printable import printable
-from pyredis_cluster.testing.finding.saved_data import saved_data
+from pyredis_cluster.testing.finding.saved_data import save_data
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 Errors = type[Exception] | tuple[type[Exception], ...]
@@ -44,7 +44,9 @@ def try_interleavings(
     a wrong argument.
     """
     __tracebackhide__ = True
-    return at_once(_explore(calls, _Claim(check, allow_errors), interruptions, timeout_s, is_async=False))
+    return at_once(
+        _explore(calls, _Expectation(check, allow_errors), interruptions, timeout_s, is_async=False)
+    )
 
 
 async def async_try_interleavings(
@@ -56,32 +58,35 @@ async def async_try_interleavings(
 ) -> str:
     """Like `try_interleavings`, for functions that return awaitables. `check` may be asynchronous, too."""
     __tracebackhide__ = True
-    return await _explore(calls, _Claim(check, allow_errors), interruptions, timeout_s, is_async=True)
+    return await _explore(calls, _Expectation(check, allow_errors), interruptions, timeout_s, is_async=True)
 
 
 class _FailingOrder(NamedTuple):
     interruptions: int
-    play: Play
+    scheduled: ScheduledRun
     error: BaseException
 
 
-class _Claim(NamedTuple):
+class _Expectation(NamedTuple):
     """The user's condition for each order: `check` passes, and the calls raise only `allowed` errors."""
 
     check: Callable[[list[Any]], object]
     allowed: Errors
 
-    async def error_of(self, play: Play, *, is_async: bool) -> BaseException | None:
-        """The error with which one order fails; None if it passes. Raises ValueError for unusable calls."""
-        if play.is_stuck:
+    async def find_error(self, scheduled: ScheduledRun, *, is_async: bool) -> BaseException | None:
+        """Return the error with which one order fails, or None if it passes.
+
+        Raises ValueError for unusable calls.
+        """
+        if scheduled.is_stuck:
             return TimeoutError("the calls wait without making progress")
-        results = [actor.value if actor.error is None else actor.error for actor in play.actors]
+        results = [actor.value if actor.error is None else actor.error for actor in scheduled.actors]
         if not is_async:
             _refuse_coroutines(results)
-        for actor in play.actors:
+        for actor in scheduled.actors:
             if actor.error is not None and not isinstance(actor.error, self.allowed):
                 return actor.error
-        if not any(turn.caller and turn.requests for turn in play.schedule.turns):
+        if not any(turn.caller and turn.requests for turn in scheduled.schedule.turns):
             raise ValueError(
                 "the calls sent no request with redis-py or valkey-py to a server of this process"
             )
@@ -106,7 +111,7 @@ def _refuse_coroutines(results: list[Any]) -> None:
 
 
 def _accepts(function: Any, *arguments: object) -> bool:
-    """Whether the function can be called with these arguments, as far as its signature shows."""
+    """Return whether the function can be called with these arguments, as far as its signature shows."""
     try:
         inspect.signature(function).bind(*arguments)
     except TypeError:
@@ -117,13 +122,18 @@ def _accepts(function: Any, *arguments: object) -> bool:
 
 
 async def _explore(
-    calls: Sequence[Callable[[], Any]], claim: _Claim, bound: int, timeout_s: float, *, is_async: bool
+    calls: Sequence[Callable[[], Any]],
+    expectation: _Expectation,
+    bound: int,
+    timeout_s: float,
+    *,
+    is_async: bool,
 ) -> str:
     """Try all orders with up to `bound` interruptions. Returns and raises as `try_interleavings` does."""
     __tracebackhide__ = True
     if len(calls) < 2 or not all(map(_accepts, calls)):
         raise ValueError("pass two or more functions without arguments, such as `lambda: buy(client)`")
-    if not _accepts(claim.check, []):
+    if not _accepts(expectation.check, []):
         raise ValueError("check must be a function with one parameter, the list of results")
     if bound < 0 or timeout_s <= 0:
         raise ValueError("interruptions must be at least 0, and timeout_s above 0")
@@ -131,15 +141,15 @@ async def _explore(
     count = 0
     failures: list[_FailingOrder] = []
     stage = Stage(calls, timeout_s, is_async=is_async)
-    with saved_data() as stage.reset, gated(stage), EVERYWHERE.intercept_with(stage):
+    with save_data() as stage.reset, install_gates(stage), EVERYWHERE.intercept_with(stage):
         try:
             for plan in exploration:
                 if _has_enough_failures(failures, exploration.interruptions):
                     break
-                async with stage.played(plan) as play:
-                    if error := await claim.error_of(play, is_async=is_async):
-                        failures.append(_FailingOrder(exploration.interruptions, play, error))
-                exploration.add(plan, [(turn.actor, turn.ready) for turn in play.schedule.turns])
+                async with stage.run_schedule(plan) as scheduled:
+                    if error := await expectation.find_error(scheduled, is_async=is_async):
+                        failures.append(_FailingOrder(exploration.interruptions, scheduled, error))
+                exploration.add(plan, [(turn.actor, turn.ready) for turn in scheduled.schedule.turns])
                 count += 1
         except NotReachedError as refusal:
             raise ValueError(
@@ -149,33 +159,33 @@ async def _explore(
             stage.reset()
     if not failures:
         return f"{counted(count, 'order')} passed, with up to {counted(bound, 'interruption')}"
-    shortest = min(failures, key=lambda failure: len(failure.play.schedule.turns))
-    raise AssertionError(_report_of(shortest, calls)) from shortest.error
+    shortest = min(failures, key=lambda failure: len(failure.scheduled.schedule.turns))
+    raise AssertionError(_format_failure(shortest, calls)) from shortest.error
 
 
 def _has_enough_failures(failures: list[_FailingOrder], next_interruptions: int) -> bool:
-    """Whether to stop: the remaining orders have more interruptions than a failure, or may all hang."""
+    """Return whether to stop, because no simpler failure can follow or the calls hang."""
     if not failures:
         return False
-    return failures[0].interruptions < next_interruptions or failures[-1].play.is_stuck
+    return failures[0].interruptions < next_interruptions or failures[-1].scheduled.is_stuck
 
 
-def _report_of(failure: _FailingOrder, calls: Sequence[Callable[[], Any]]) -> str:
-    """The requests in one column for each call, followed by the results, the changed keys and the error."""
-    run = failure.play.run
+def _format_failure(failure: _FailingOrder, calls: Sequence[Callable[[], Any]]) -> str:
+    """Format a failing order: a column of requests for each call, the outcome and the error."""
+    run = failure.scheduled.run
     order = range(len(calls))
-    names = [_name_of(call) for call in calls]
+    names = [_call_name(call) for call in calls]
     changed_keys = [key for key, state in run.whole.after.items() if state != run.whole.before[key]]
     lines = [
         f"this order fails, with {counted(failure.interruptions, 'interruption')}:",
-        *columns_of(run, order, names, run.requests),
+        *format_columns(run, order, names, run.requests),
         "",
-        *outcomes_of([run], order, changed_keys),
+        *format_outcomes([run], order, changed_keys),
         Failure.of(failure.error).text,
     ]
     return printable("\n".join(lines))
 
 
-def _name_of(call: Callable[[], Any]) -> str:
+def _call_name(call: Callable[[], Any]) -> str:
     function = getattr(call, "func", call)  # A `partial` has no name of its own.
     return getattr(function, "__name__", "call")

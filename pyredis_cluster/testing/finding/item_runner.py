@@ -18,9 +18,9 @@ from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.child_processes import ChildProcessHooks
-from pyredis_cluster.testing.finding.fault_block import connecting_for, ended_in_time, injector_in_place
+from pyredis_cluster.testing.finding.fault_block import install_injector, limit_run_time, use_tcp_if_needed
 from pyredis_cluster.testing.finding.fixture_repair import repair_fixtures
-from pyredis_cluster.testing.finding.time_limit import FixtureTookTooLongError, ended_after
+from pyredis_cluster.testing.finding.time_limit import FixtureTookTooLongError, raise_after
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 Watch = Callable[[Injector, Callable[[], BaseException | None]], contextlib.AbstractContextManager[None]]
@@ -67,7 +67,7 @@ class ActiveRun:
         return any(report.when == "call" for report in self.reports)
 
     def has_failed(self) -> bool:
-        """Whether the test has raised an exception, or the injector has recorded a failure such as a hang."""
+        """Return whether the test raised an exception, or the injector recorded a failure."""
         return self.error is not None or self.run.failure is not None
 
     def note_error(self, error: BaseException) -> None:
@@ -91,43 +91,43 @@ class ItemRunner(ChildProcessHooks):
         pytest_internals.forget_previous_run(item)
         with contextlib.ExitStack() as stack:
             if active.point is not None or active.is_repeated:
-                stack.enter_context(self.ending_processes(item.config, active.has_failed))
+                stack.enter_context(self.kill_leftover_processes(item.config, active.has_failed))
             patches = stack.enter_context(pytest.MonkeyPatch.context())
             patches.setattr(self, "current", active)
-            stack.enter_context(connecting_for(active.point))
+            stack.enter_context(use_tcp_if_needed(active.point))
             if active.is_repeated:
-                stack.enter_context(self._repeating(item, active))
+                stack.enter_context(self._isolate_repetition(item, active))
             active.reports = pytest_internals.run_without_logging(item)
         return active
 
     @contextlib.contextmanager
-    def _repeating(self, item: pytest.Item, active: ActiveRun) -> Iterator[None]:
-        """A context for a run that leaves no trace in reports, in the cluster check or in later runs."""
-        unreported = partial(_Unreported, active=active, hides_reports=self.hides_reports)
+    def _isolate_repetition(self, item: pytest.Item, active: ActiveRun) -> Iterator[None]:
+        """Hide the run in the block from reports and the cluster check, and repair its fixtures."""
+        unreported = partial(_SilentHooks, active=active, hides_reports=self.hides_reports)
         with (
             pytest.MonkeyPatch.context() as patches,
-            pytest_internals.wrapping_hooks(item.session, unreported),
-            without_checks(),
+            pytest_internals.wrap_hooks(item.session, unreported),
+            pause_cluster_checks(),
         ):
             # The traceback is not shown, and in other styles it takes longer than the run.
             patches.setattr(item.config.option, "tbstyle", "native")
             patches.setattr(item, "user_properties", list(item.user_properties))
             yield
             if active.error is not None:
-                with self.limiting_fixtures(item, active):
+                with self.limit_fixture_time(item, active):
                     repair_fixtures(item, active.fixtures)
 
-    def limiting_fixtures(
+    def limit_fixture_time(
         self, item: pytest.Item, active: ActiveRun | None
     ) -> contextlib.AbstractContextManager[None]:
-        """A context with the time limit for a setup or a teardown. Raises FixtureTookTooLongError."""
+        """Return a context manager that raises FixtureTookTooLongError in a slow setup or teardown."""
         if active is None or active.limit_s is None:
             return contextlib.nullcontext()
         limit_s = active.choice.timeout_s
         if limit_s is None:
             least_s = _LEAST_FIXTURE_S + 2 * self._fixtures_s.get(item.path, 0)
             limit_s = max(active.limit_s, least_s)
-        return ended_after(limit_s, lambda text: None, FixtureTookTooLongError)
+        return raise_after(limit_s, lambda text: None, FixtureTookTooLongError)
 
     @pytest.hookimpl(optionalhook=True, tryfirst=True)
     def pytest_timeout_set_timer(self) -> bool | None:
@@ -139,14 +139,14 @@ class ItemRunner(ChildProcessHooks):
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, Any, None]:
         """End fixtures that hang."""
-        with self.limiting_fixtures(item, self.current):
+        with self.limit_fixture_time(item, self.current):
             yield
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_teardown(self, item: pytest.Item) -> Generator[None, Any, None]:
         """End fixtures that hang, for example because they wait for a worker."""
         watch = contextlib.nullcontext if self.current is None else self.current.watch_teardown
-        with self.limiting_fixtures(item, self.current), watch():
+        with self.limit_fixture_time(item, self.current), watch():
             yield
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
@@ -156,10 +156,10 @@ class ItemRunner(ChildProcessHooks):
         if active is None:
             yield
             return
-        with injector_in_place(active.point, active.choice, **active.options) as injector:
+        with install_injector(active.point, active.choice, **active.options) as injector:
             active.injector = injector
-            with injector.noting_own_errors(), active.watch(injector, lambda: active.error):
-                with ended_in_time(injector, active.limit_s):
+            with injector.record_own_errors(), active.watch(injector, lambda: active.error):
+                with limit_run_time(injector, active.limit_s):
                     outcome = yield
                 if outcome.excinfo is not None:
                     active.error = _exception_of(outcome)
@@ -185,8 +185,8 @@ class ItemRunner(ChildProcessHooks):
             self.current.note_error(call.excinfo.value)
 
 
-class _Unreported:
-    """The hooks of a test, without those by which its subtests report themselves or start the debugger."""
+class _SilentHooks:
+    """A proxy for a test's hooks that keeps subtests from reporting or starting the debugger."""
 
     def __init__(self, hooks: Any, active: ActiveRun, *, hides_reports: bool) -> None:
         self._hooks = hooks
@@ -213,22 +213,22 @@ class _Unreported:
 
 
 def _exception_of(outcome: Any) -> BaseException:
-    """The exception of a failed hook call. Old releases of pluggy have no attribute for it."""
+    """Return the exception of a failed hook call. Old releases of pluggy have no attribute for it."""
     error: BaseException
     _, error, _ = outcome.excinfo
     return error
 
 
 def _report_hook_without_observers(config: pytest.Config) -> Any:
-    """The hook `pytest_runtest_makereport`, limited to the plugins that decide the outcome of a test."""
+    """Return `pytest_runtest_makereport` with only the plugins that decide a test's outcome."""
     hooks = config.hook.pytest_runtest_makereport.get_hookimpls()
     observers = [hook.plugin for hook in hooks if not hook.function.__module__.startswith(_DECIDING_PLUGINS)]
     return config.pluginmanager.subset_hook_caller("pytest_runtest_makereport", observers)
 
 
 @contextlib.contextmanager
-def without_checks() -> Iterator[None]:
-    """A context whose requests the running cluster checks ignore. A check that begins in it is not paused."""
+def pause_cluster_checks() -> Iterator[None]:
+    """Make the running cluster checks ignore the block's requests. New checks are not paused."""
     with pytest.MonkeyPatch.context() as patches:
         for interceptor in EVERYWHERE.interceptors:
             if isinstance(interceptor, Checker):
@@ -244,7 +244,7 @@ def call_again(item: pytest.Item) -> None:
             raise error
 
 
-def without_pytest_timeout(item: pytest.Item) -> None:
+def cancel_pytest_timeout(item: pytest.Item) -> None:
     """Stop the timer of pytest-timeout, which would count all runs of a test together."""
     if cancel := getattr(item.config.hook, "pytest_timeout_cancel_timer", None):
         cancel(item=item)

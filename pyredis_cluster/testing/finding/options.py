@@ -58,7 +58,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def command_line_values(config: pytest.Config) -> OptionValues:
-    """The bug finders' options on the command line and in `addopts`. Raises UsageError."""
+    """Return the bug finders' options on the command line and in `addopts`. Raises UsageError."""
     try:
         return OptionValues(FrontEnd.PYTEST, vars(config.option), partial(option_path, config))
     except ValueError as error:
@@ -69,7 +69,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Declare the markers, and start the tools that the options ask for. Raises UsageError."""
     _declare_markers(config)
     _start_tools(config, command_line_values(config))
-    _answer_questions_of_run(config)
+    _serve_callers_to_run(config)
 
 
 def _declare_markers(config: pytest.Config) -> None:
@@ -89,7 +89,10 @@ def _declare_markers(config: pytest.Config) -> None:
 
 
 def _asks_for_faults(values: OptionValues) -> bool:
-    """Whether all tests get faults. Other fault options alone only configure the tests with the marker."""
+    """Return whether all tests get faults.
+
+    Other fault options alone only configure the tests with the marker.
+    """
     return values.is_search or values.is_set(FAULTS) or values.is_set(FAULT_AT)
 
 
@@ -103,11 +106,11 @@ def _start_tools(config: pytest.Config, values: OptionValues) -> None:
             raise pytest.UsageError("faults cannot be injected into forked tests: leave out --forked")
         _require_known_versions()
     _refuse_shared_port(config)
-    _enter_project(config)
+    _register_project_hooks(config)
     if values.is_search:
         from pyredis_cluster.testing.finding.search_hooks import SearchHooks
 
-        config.pluginmanager.register(SearchHooks(config, _runner_of(config)))
+        config.pluginmanager.register(SearchHooks(config, _get_or_register_runner(config)))
     elif injects_faults:
         _start_faults(config, is_for_all=True)
     if values.is_check:
@@ -116,26 +119,26 @@ def _start_tools(config: pytest.Config, values: OptionValues) -> None:
         config.pluginmanager.register(CheckHooks(config))
 
 
-def _answer_questions_of_run(config: pytest.Config) -> None:
+def _serve_callers_to_run(config: pytest.Config) -> None:
     """If a bug finder of `pyredis-cluster run` has started pytest, tell it the call site of each request."""
     port = os.environ.get("PYREDIS_CLUSTER_CALLERS", "")
     if not port.isdecimal():
         return
-    from pyredis_cluster.finders.remote_callers import answer_questions
+    from pyredis_cluster.finders.remote_callers import serve_caller_queries
 
-    _enter_project(config)
-    answer_questions(int(port))
+    _register_project_hooks(config)
+    serve_caller_queries(int(port))
 
 
 def _require_known_versions() -> None:
     """Raise UsageError if tests cannot be repeated with these versions of Python, pytest and its plugins."""
-    from pyredis_cluster.finders.private_names import Part, lack_of
+    from pyredis_cluster.finders.private_names import Part, describe_missing_names
 
     if not hasattr(pytest, "version_tuple"):
         raise pytest.UsageError(
             f"the bug search and fault runs need pytest 7 or later, not {pytest.__version__}"
         )
-    if lack := lack_of(Part.RUNS):
+    if lack := describe_missing_names(Part.RUNS):
         raise pytest.UsageError(f"the bug search and fault runs cannot run, because {lack}")
 
 
@@ -148,7 +151,7 @@ def _refuse_shared_port(config: pytest.Config) -> None:
         )
 
 
-def _enter_project(config: pytest.Config) -> None:
+def _register_project_hooks(config: pytest.Config) -> None:
     """Register the plugin that tells the finders the root directory and the test files, at most once."""
     from pyredis_cluster.testing.finding.project_hooks import ProjectHooks
 
@@ -159,7 +162,7 @@ def _enter_project(config: pytest.Config) -> None:
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Start the runs with faults if a test has their marker."""
     if any(item.get_closest_marker(MARKER) for item in session.items):
-        _enter_project(session.config)
+        _register_project_hooks(session.config)
         _start_faults(session.config)
 
 
@@ -168,12 +171,14 @@ def _start_faults(config: pytest.Config, *, is_for_all: bool = False) -> None:
     from pyredis_cluster.testing.finding.fault_hooks import FaultHooks
 
     if not config.pluginmanager.has_plugin(MARKER):
-        config.pluginmanager.register(FaultHooks(config, _runner_of(config), is_for_all=is_for_all), MARKER)
+        config.pluginmanager.register(
+            FaultHooks(config, _get_or_register_runner(config), is_for_all=is_for_all), MARKER
+        )
 
 
-def _runner_of(config: pytest.Config) -> ItemRunner:
-    """The session's plugin that repeats tests. The first call registers it. Raises UsageError."""
-    from pyredis_cluster.testing.finding.first_data import FirstData
+def _get_or_register_runner(config: pytest.Config) -> ItemRunner:
+    """Return the plugin that repeats tests, and register it on first use. Raises UsageError."""
+    from pyredis_cluster.testing.finding.first_run_data import FirstRunData
     from pyredis_cluster.testing.finding.item_runner import ItemRunner
 
     runner: ItemRunner | None = config.pluginmanager.get_plugin(_RUNNER)
@@ -183,7 +188,7 @@ def _runner_of(config: pytest.Config) -> ItemRunner:
     config.pluginmanager.register(runner, _RUNNER)
     try:
         if keeps_data(config) or config.option.redis_replace_fakeredis:
-            config.pluginmanager.register(FirstData(config, runner))
+            config.pluginmanager.register(FirstRunData(config, runner))
     except ValueError as error:
         raise pytest.UsageError(str(error)) from None
     return runner

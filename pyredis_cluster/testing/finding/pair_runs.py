@@ -21,8 +21,8 @@ from pyredis_cluster.finders.plan.steps import Test
 from pyredis_cluster.finders.points import DIFFERING, Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role
 from pyredis_cluster.finders.record.runs import Injection, Run
-from pyredis_cluster.finders.report.interleavings import race_text
-from pyredis_cluster.finders.report.texts import quoted
+from pyredis_cluster.finders.report.interleavings import format_race
+from pyredis_cluster.finders.report.texts import sanitize_for_report
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.concurrent_calls import PairTracer
@@ -70,7 +70,7 @@ class PairRuns:
             self._permissions[spec.test] = self._rehearse(item, spec)
         permissions = self._permissions[spec.test]
         for call in spec.calls:
-            if obstacle := permissions.obstacles.get((call.place, call.occurrence), DIFFERING):
+            if obstacle := permissions.obstacles.get((call.location, call.occurrence), DIFFERING):
                 return Run(injection=Injection(spec.point, obstacle=obstacle))
 
         refusals: list[Obstacle] = []
@@ -83,10 +83,10 @@ class PairRuns:
             harmless_packages=self._harmless_packages,
             allows_sql_writes=permissions.allows_sql_writes,
         )
-        with guard.installed():
+        with guard.install():
             pair = self._search(item, spec, guard)
         if refusals:  # A call that was ended by force proves nothing.
-            return Run(injection=Injection(spec.point, obstacle=_as_refusal(refusals[0])))
+            return Run(injection=Injection(spec.point, obstacle=_reword_as_refusal(refusals[0])))
         was_searched = pair.obstacle is None or bool(pair.overlaps)
         later_call = spec.calls[0]
         hit = later_call.requests[0] if was_searched else None
@@ -99,12 +99,12 @@ class PairRuns:
         guard = Guard(boundary, is_flushed=flushes_database(item), harmless_packages=self._harmless_packages)
 
         @contextlib.contextmanager
-        def watching(*_: object) -> Iterator[None]:
-            with rehearsal.tracing(), guard.observing():
+        def watch(*_: object) -> Iterator[None]:
+            with rehearsal.trace(), guard.observe_test():
                 yield
 
-        with guard.rehearsing():
-            active = self._run_test(item, _guarded_run(spec, watching, guard))
+        with guard.install_for_rehearsal():
+            active = self._run_test(item, _build_guarded_run(spec, watch, guard))
         obstacles = dict(rehearsal.obstacles())
         if active.error is not None:  # The rest of the test was not seen.
             for call, obstacle in obstacles.items():
@@ -118,29 +118,29 @@ class PairRuns:
         pair = PairTracer(spec.calls, self._caches, guard, keeps_stack=keeps_stack)
 
         @contextlib.contextmanager
-        def watching(*_: object) -> Iterator[None]:
-            with guard.awaiting_extra_calls(), pair.tracing():
+        def watch(*_: object) -> Iterator[None]:
+            with guard.guard_test(), pair.trace():
                 yield
             if pair.stopped:
                 race, stop = pair.stopped
                 self._has_debugged = True
-                _debug(item.config, quoted(spec.test.run, race_text(race)), stop)
+                _debug(item.config, sanitize_for_report(spec.test.run, format_race(race)), stop)
 
-        self._run_test(item, _guarded_run(spec, watching, guard))
+        self._run_test(item, _build_guarded_run(spec, watch, guard))
         if pair.own_error is not None:
             raise pair.own_error
         return pair
 
 
-def _as_refusal(effect: Obstacle) -> Obstacle:
+def _reword_as_refusal(effect: Obstacle) -> Obstacle:
     """Reword an effect that only an extra call was about to have. The user would not find it in the test."""
     return effect._replace(reason=re.sub("^their tests ", "an extra call would ", effect.reason))
 
 
-def _guarded_run(spec: RunSpec, watch: Watch, guard: Guard) -> ActiveRun:
-    """A run without a fault, whose teardown the guard watches."""
+def _build_guarded_run(spec: RunSpec, watch: Watch, guard: Guard) -> ActiveRun:
+    """Return a run without a fault, whose teardown the guard watches."""
     return ActiveRun(
-        point=None, limit_s=spec.limit_s, choice=Choice(), watch=watch, watch_teardown=guard.tearing_down
+        point=None, limit_s=spec.limit_s, choice=Choice(), watch=watch, watch_teardown=guard.watch_teardown
     )
 
 

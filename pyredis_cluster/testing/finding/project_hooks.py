@@ -14,7 +14,7 @@ class ProjectHooks:
 
     def __init__(self, config: pytest.Config) -> None:
         session = contextlib.ExitStack()
-        session.enter_context(PROJECT.at(config.rootpath))
+        session.enter_context(PROJECT.use_root(config.rootpath))
         config.add_cleanup(session.close)
 
     def pytest_collectstart(self, collector: pytest.Collector) -> None:

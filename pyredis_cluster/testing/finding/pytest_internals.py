@@ -43,8 +43,8 @@ def allow_late_report(item: pytest.Item) -> None:
 
 
 @contextlib.contextmanager
-def wrapping_hooks(session: pytest.Session, wrap: Callable[[Any], object]) -> Iterator[None]:
-    """A context in which each test calls its hooks on `wrap(hooks)`."""
+def wrap_hooks(session: pytest.Session, wrap: Callable[[Any], object]) -> Iterator[None]:
+    """Make each test call its hooks on `wrap(hooks)` during the block."""
     hooks_for = session.gethookproxy
     with pytest.MonkeyPatch.context() as patches:
         patches.setitem(vars(session), "gethookproxy", lambda path: wrap(hooks_for(path)))
@@ -57,8 +57,8 @@ def tear_down_except(session: pytest.Session, kept: Node | None) -> None:
 
 
 @contextlib.contextmanager
-def keeping_session_fixtures(session: pytest.Session) -> Iterator[None]:
-    """A context in which the teardown of the last test spares the session-scoped fixtures."""
+def keep_session_fixtures(session: pytest.Session) -> Iterator[None]:
+    """Keep the last test's teardown from ending the session-scoped fixtures."""
     state: Any = session._setupstate
     tear_down = state.teardown_exact
     with pytest.MonkeyPatch.context() as patches:
@@ -67,12 +67,12 @@ def keeping_session_fixtures(session: pytest.Session) -> Iterator[None]:
 
 
 def nodes_with_failed_setup(session: pytest.Session) -> list[Node]:
-    """The active nodes, such as modules and classes, whose setup error pytest would raise again."""
+    """Return the active nodes, such as modules and classes, whose setup error pytest would raise again."""
     return [node for node, (_, error) in session._setupstate.stack.items() if error is not None]
 
 
 def is_broken_fixture(fixture: Any) -> bool:
-    """Whether pytest would refuse to set the fixture up again."""
+    """Return whether pytest would refuse to set the fixture up again."""
     if fixture.cached_result is None:
         return bool(fixture._finalizers)  # An exception in a hook has ended its setup halfway.
     _, _, error = fixture.cached_result
@@ -91,7 +91,7 @@ def forget_fixture_result(fixture: Any) -> None:
 
 
 def unittest_error(item: pytest.Item) -> BaseException | None:
-    """The first exception of a unittest test, which pytest stores instead of raising it."""
+    """Return the first exception of a unittest test, which pytest stores instead of raising it."""
     stored: list[pytest.ExceptionInfo[BaseException]] | None = getattr(item, "_excinfo", None)
     return stored[0].value if stored else None
 
@@ -103,7 +103,7 @@ def forget_unittest_errors(item: pytest.Item) -> None:
 
 @contextlib.contextmanager
 def separate_unittest_errors(item: pytest.Item) -> Iterator[None]:
-    """A context that begins without the stored exceptions of a unittest test, and then restores them."""
+    """Set aside the stored exceptions of a unittest test, and restore them when the block exits."""
     earlier = vars(item).pop("_excinfo", None)
     try:
         yield
@@ -114,18 +114,18 @@ def separate_unittest_errors(item: pytest.Item) -> Iterator[None]:
 
 
 def base_temp_directory(config: pytest.Config) -> Path | None:
-    """The directory that holds `tmp_path`; None if that plugin is off."""
+    """Return the directory that holds `tmp_path`, or None if that plugin is off."""
     factory = getattr(config, "_tmp_path_factory", None)
     return factory.getbasetemp() if factory is not None else None
 
 
 def junit_writers(config: pytest.Config) -> list[Any]:
-    """The plugins that write JUnit XML. There is none without `--junitxml`."""
+    """Return the plugins that write JUnit XML. There is none without `--junitxml`."""
     return [plugin for plugin in config.pluginmanager.get_plugins() if type(plugin).__name__ == "LogXML"]
 
 
 def can_display() -> bool:
-    """Whether pytest has all private names for its terminal and its debugger."""
+    """Return whether pytest has all private names for its terminal and its debugger."""
     return not missing_names(Part.DISPLAY)
 
 
@@ -144,10 +144,13 @@ def update_summary_color(terminal: Any) -> None:
 
 
 def output_file(terminal: Any) -> Any:
-    """The file behind the terminal reporter. Text written to it does not count for the width of the line."""
+    """Return the file behind the terminal reporter.
+
+    Text written to it does not count for the width of the line.
+    """
     return terminal._tw._file if can_display() else None
 
 
 def has_unfinished_line(terminal: Any) -> bool:
-    """Whether the terminal reporter has written text since its last line break, or may have."""
+    """Return whether the terminal reporter has written text since its last line break, or may have."""
     return not can_display() or bool(terminal._tw.width_of_current_line)

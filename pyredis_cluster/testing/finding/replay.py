@@ -20,8 +20,8 @@ _DROPPED_PYTEST_OPTIONS: Final = frozenset({"-k", "--basetemp", "--junitxml", "-
 
 
 def replay_command(config: pytest.Config, test: str, point: str, *, with_search: bool = False) -> str:
-    """A command that can be pasted into the shell where pytest was started."""
-    words = [*_program(config), _test_argument(config, test)]
+    """Return a command that can be pasted into the shell where pytest was started."""
+    words = [*_pytest_invocation(config), _test_argument(config, test)]
     if with_search:
         words.append(FIND_BUGS.name_in(FrontEnd.PYTEST))
     words.extend(_kept_arguments(config))
@@ -29,8 +29,11 @@ def replay_command(config: pytest.Config, test: str, point: str, *, with_search:
     return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
 
 
-def _program(config: pytest.Config) -> list[str]:
-    """The words that have started pytest. Only `python -m pytest` can import from the working directory."""
+def _pytest_invocation(config: pytest.Config) -> list[str]:
+    """Return the words that have started pytest.
+
+    Only `python -m pytest` can import from the working directory.
+    """
     script, *arguments = sys.argv
     if script.endswith("__main__.py") and arguments == list(config.invocation_params.args):
         return ["python", "-m", "pytest"]
@@ -38,7 +41,7 @@ def _program(config: pytest.Config) -> list[str]:
 
 
 def _test_argument(config: pytest.Config, test: str) -> str:
-    """The id of a test, with a path that is valid in the directory where pytest was started."""
+    """Return the id of a test, with a path that is valid in the directory where pytest was started."""
     path, separator, name = test.partition("::")
     start_directory = os.path.join(config.invocation_params.dir, "")
     path = str(config.rootpath / path).removeprefix(start_directory)
@@ -46,7 +49,7 @@ def _test_argument(config: pytest.Config, test: str) -> str:
 
 
 def _kept_arguments(config: pytest.Config) -> Iterator[str]:
-    """The user's arguments that also apply to a replay."""
+    """Yield the user's arguments that also apply to a replay."""
     dropped = [option for option in options_in(FrontEnd.PYTEST) if not option.is_replayed]
     dropped_flags = {option.name_in(FrontEnd.PYTEST) for option in dropped if option.is_flag}
     dropped_with_value = {option.name_in(FrontEnd.PYTEST) for option in dropped if not option.is_flag}
@@ -71,7 +74,7 @@ def _arguments_without_test_paths(config: pytest.Config) -> list[str]:
 
 
 def _index_of_test_path(words: list[str], path: str) -> int:
-    """Prefer a place that follows no option: the same word may be a value, as in `--cov app app`."""
+    """Return the index of a test path, preferring one that is not an option's value (`--cov app app`)."""
     previous = ""
     for index, word in enumerate(words):
         if word == path and not previous.startswith("-"):

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 
 
 @contextlib.contextmanager
-def saved_data() -> Iterator[Callable[[], None]]:
-    """A context with a function that restores the present data, as often as it is called."""
+def save_data() -> Iterator[Callable[[], None]]:
+    """Save the data of all servers, and yield a function that restores it any number of times."""
     saver = _Saver()
     with EVERYWHERE.intercept_with(saver):
         yield saver.restore
@@ -35,13 +35,13 @@ class _Saver:
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
         if is_application(session):
-            self._save_group_of(session)
+            self._save_group(session)
             entry = session.server.table.find(argv)
             if entry is not None and entry.takes(len(argv)):
                 _note_keys(session, entry, argv)
         proceed(session, argv)
 
-    def _save_group_of(self, session: Session) -> None:
+    def _save_group(self, session: Session) -> None:
         """Take a checkpoint of the group that has the session's server, unless it already has one."""
         for group in list(EVERYWHERE.groups):
             if group in self._checkpoints:

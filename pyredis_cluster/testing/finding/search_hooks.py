@@ -14,24 +14,24 @@ from typing import Any, Final
 import pytest
 
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.from_options import search_request_of
+from pyredis_cluster.finders.from_options import build_search_request
 from pyredis_cluster.finders.options import FIND_BUGS_JSON
 from pyredis_cluster.finders.plan.steps import Test
 from pyredis_cluster.finders.plan.time_budget import TimeBudget
-from pyredis_cluster.finders.private_names import Part, lack_of
+from pyredis_cluster.finders.private_names import Part, describe_missing_names
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.report.results import MatchedRun, Results
-from pyredis_cluster.finders.report.search_report import Report
+from pyredis_cluster.finders.report.search_report import SearchReport
 from pyredis_cluster.finders.search import Search
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding import pytest_internals
-from pyredis_cluster.testing.finding.choices import allowed_errors_of, fakeredis_hint, option_values
-from pyredis_cluster.testing.finding.coverage_pause import without_coverage
-from pyredis_cluster.testing.finding.failures import Failures
-from pyredis_cluster.testing.finding.fault_block import injector_in_place
+from pyredis_cluster.testing.finding.choices import fakeredis_hint, import_allowed_errors, read_option_values
+from pyredis_cluster.testing.finding.coverage_pause import pause_coverage
+from pyredis_cluster.testing.finding.failures import FailureReports
+from pyredis_cluster.testing.finding.fault_block import install_injector
 from pyredis_cluster.testing.finding.flushed_rows import FlushedRows
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
-from pyredis_cluster.testing.finding.item_runner import ItemRunner, without_checks
+from pyredis_cluster.testing.finding.item_runner import ItemRunner, pause_cluster_checks
 from pyredis_cluster.testing.finding.options import NO_PAIRS, NO_SEARCH
 from pyredis_cluster.testing.finding.progress import Progress
 from pyredis_cluster.testing.finding.replay import replay_command
@@ -56,9 +56,9 @@ class SearchHooks:
     def __init__(self, config: pytest.Config, runner: ItemRunner) -> None:
         self._config = config
         self._runner = runner
-        self._options = option_values(config)
+        self._options = read_option_values(config)
         try:
-            self._request = search_request_of(self._options, default_budget=_BUDGET)
+            self._request = build_search_request(self._options, default_budget=_BUDGET)
         except ValueError as error:
             raise pytest.UsageError(str(error)) from None
         self._json_path = self._options.get(FIND_BUGS_JSON)
@@ -66,7 +66,7 @@ class SearchHooks:
         self._tests: dict[str, Test] = {}
         self._results = Results()
         self._excluded = 0
-        self._report: Report | None = None
+        self._report: SearchReport | None = None
         self._rows = FlushedRows(config)
         self._forked = ForkedTests(config, "Not searched for bugs, because they ran in a forked process:")
         # Clients of wider fixtures stay connected, and some faults need packets.
@@ -88,7 +88,7 @@ class SearchHooks:
         if is_excluded or has_injector or self._forked.is_in_child:
             yield
             return
-        with injector_in_place(None, self._request.choice, finds_lines=True) as injector:
+        with install_injector(None, self._request.choice, finds_callers=True) as injector:
             yield
         run = injector.record()
         if run.requests:
@@ -107,7 +107,7 @@ class SearchHooks:
         if nextitem is not None or self._forked.is_in_child:
             yield
             return
-        with pytest_internals.keeping_session_fixtures(item.session):
+        with pytest_internals.keep_session_fixtures(item.session):
             yield
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
@@ -119,7 +119,9 @@ class SearchHooks:
             self._results.errors.append(
                 "The search has not run, because pytest stopped before the last test."
             )
-        elif lack := lack_of(Part.RUNS):  # The tests have imported more packages since pytest started.
+        elif lack := describe_missing_names(
+            Part.RUNS
+        ):  # The tests have imported more packages since pytest started.
             self._results.errors.append(f"The search has not run, because {lack}.")
         elif self._tests:
             self._search(real_time.monotonic() - began_s)
@@ -130,7 +132,7 @@ class SearchHooks:
             self._results.errors.append(f"The teardown of a fixture fails at {failure.line}:\n{failure.text}")
 
     def _time_budget(self, suite_s: float) -> TimeBudget:
-        """The time for the search, after a suite that took `suite_s`."""
+        """Return the time for the search, after a suite that took `suite_s`."""
         request = self._request
         total_s = max(_LEAST_LIMIT_S, _LIMIT_IN_SUITES * suite_s)
         return TimeBudget(
@@ -144,14 +146,14 @@ class SearchHooks:
             self._runner,
             self._items,
             self._request,
-            allowed=allowed_errors_of(self._options),
+            allowed=import_allowed_errors(self._options),
             rows=self._rows,
         )
         self._runner.hides_reports = True
         self._results = search.results
         if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):
             terminal.write("\nSearching for bugs ...", flush=True)
-        with _without_warnings(), without_coverage(), without_checks(), contextlib.closing(runs):
+        with _suppress_warnings(), pause_coverage(), pause_cluster_checks(), contextlib.closing(runs):
             try:
                 at_once(search.complete_plan(runs.execute))
                 with Progress(self._config, len(search.plan)) as progress:
@@ -184,7 +186,7 @@ class SearchHooks:
         if not has_finished or config.option.collectonly:
             return
         is_verbose = getattr(config.option, "verbose", 0) > 0
-        self._report = Report(
+        self._report = SearchReport(
             self._results,
             self._replay,
             for_run=False,
@@ -192,7 +194,7 @@ class SearchHooks:
             is_verbose=is_verbose,
         )
         self._report.save(self._json_path, self._request.baseline)
-        Failures(_TOOL, self._report.failures).add_to_junit(config)
+        FailureReports(_TOOL, self._report.failures).add_to_junit(config)
         if self._results.is_interrupted:
             session.exitstatus = pytest.ExitCode.INTERRUPTED
         elif self._report.failures:
@@ -208,15 +210,15 @@ class SearchHooks:
         if self._report is not None:
             terminalreporter.section("Redis bugs", red=bool(self._report.failures))
             hint = [] if self._results.requests else fakeredis_hint(self._config)
-            if lack := lack_of(Part.DISPLAY):
+            if lack := describe_missing_names(Part.DISPLAY):
                 hint.append(f"Left out: {Part.DISPLAY.value}, because {lack}.")
             terminalreporter.line("\n".join([*hint, str(self._report)]))
-            Failures(_TOOL, self._report.failures).add_to_summary(terminalreporter)
+            FailureReports(_TOOL, self._report.failures).add_to_summary(terminalreporter)
 
 
 @contextlib.contextmanager
-def _without_warnings() -> Iterator[None]:
-    """A context that hides warnings, and the uncaught exceptions of threads and finalizers.
+def _suppress_warnings() -> Iterator[None]:
+    """Hide warnings, and uncaught exceptions of threads and finalizers, during the block.
 
     Faults leave sockets, tasks and dead threads behind, whose warnings a project may treat as errors.
     """

@@ -18,20 +18,20 @@ from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.points import Obstacle
-from pyredis_cluster.finders.private_names import Part, lack_of
+from pyredis_cluster.finders.private_names import Part, describe_missing_names
 from pyredis_cluster.finders.project import PROJECT, package_of
 from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, TookTooLong
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.record.tracer import Tracer
-from pyredis_cluster.finders.report.texts import quoted
-from pyredis_cluster.finders.search import Request
+from pyredis_cluster.finders.report.texts import sanitize_for_report
+from pyredis_cluster.finders.search import SearchRequest
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding import pytest_internals
-from pyredis_cluster.testing.finding.backoff import without_backoff
+from pyredis_cluster.testing.finding.backoff import skip_backoff
 from pyredis_cluster.testing.finding.flushed_rows import FlushedRows
 from pyredis_cluster.testing.finding.item_runner import ActiveRun, ItemRunner, call_again
 from pyredis_cluster.testing.finding.pair_runs import PairRuns
-from pyredis_cluster.testing.finding.time_limit import ended_after
+from pyredis_cluster.testing.finding.time_limit import raise_after
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
@@ -41,13 +41,13 @@ _SLOW_FIXTURE: Final = Obstacle("the time limit ended the setup of their test", 
 
 
 class SearchRuns:
-    """Repeats `items`, which are found by their ids."""
+    """Executes the runs of a search with pytest. `items` maps test ids to their items."""
 
     def __init__(
         self,
         runner: ItemRunner,
         items: Mapping[str, pytest.Item],
-        request: Request,
+        request: SearchRequest,
         allowed: AllowedErrors,
         rows: FlushedRows,
     ) -> None:
@@ -63,11 +63,11 @@ class SearchRuns:
 
     async def execute(self, spec: RunSpec) -> Run:
         """Make one run. An exception of our own code is propagated."""
-        if spec.calls and (lack := lack_of(Part.RACES)):
+        if spec.calls and (lack := describe_missing_names(Part.RACES)):
             obstacle = Obstacle(lack, "Upgrade pyredis-cluster, or use earlier versions of those packages.")
             return Run(injection=Injection(spec.point, obstacle=obstacle))
         item = self._items[spec.test.name]
-        self._tear_down_for(item)
+        self._tear_down_unshared(item)
         self._latest = item
         if spec.calls:
             return self._pairs.run(item, spec)
@@ -79,34 +79,34 @@ class SearchRuns:
     def close(self) -> None:
         """Leave the fixtures and the rows as they were after the suite."""
         if self._latest is not None:
-            self._tear_down_for(self._latest.session)
+            self._tear_down_unshared(self._latest.session)
         self._rows.restore(None)
 
-    def _tear_down_for(self, node: pytest.Item | pytest.Session) -> None:
+    def _tear_down_unshared(self, node: pytest.Item | pytest.Session) -> None:
         """End the latest test's fixtures that `node` does not share. The suite has reported their errors."""
         if self._latest is None:
             return
         # With a limit of 0 for the run, the fixtures get their minimum limit.
         teardown = ActiveRun(point=None, limit_s=0, choice=self._choice)
-        limited = self._runner.limiting_fixtures(self._latest, teardown)
+        limited = self._runner.limit_fixture_time(self._latest, teardown)
         with contextlib.suppress(Exception, pytest.fail.Exception, pytest.skip.Exception), limited:
             pytest_internals.tear_down_except(node.session, node)
 
     def _run(self, item: pytest.Item, spec: RunSpec) -> Run:
         """Run the test under the tracer, with the fault of `spec` if it has one. Returns the record."""
-        options = {"finds_lines": True, "is_detailed": True, "is_follow_up": spec.is_follow_up}
+        options = {"finds_callers": True, "is_detailed": True, "is_follow_up": spec.is_follow_up}
         runs: list[Run] = []
-        watch = partial(self._watching, item, spec, runs)
+        watch = partial(self._trace_and_check_recovery, item, spec, runs)
         active = self._run_with_retry(
             item, ActiveRun(spec.point, spec.limit_s, self._choice, watch=watch, options=options)
         )
         run = active.run
         if not active.was_called and active.error is not None:
-            run = _of_failed_setup(spec, active.error)
+            run = _build_failed_setup_run(spec, active.error)
         elif runs:
-            # `_watching` has added the test's failure, but the fault has ended only since then.
+            # The last record has the test's failure, but the fault has ended only since then.
             run = replace(runs[-1], injection=run.injection)
-        if run.has_large_values or (run.failure is not None and run.failure.is_endless):
+        if run.has_large_values or (run.failure is not None and run.failure.is_timeout):
             del active
             # Free large values, and run the `finally` blocks of abandoned tasks, which may undo patches.
             gc.collect()
@@ -124,14 +124,14 @@ class SearchRuns:
         """Restore the SQL rows, run the test, and clean up. Raises any internal error of the injector."""
         self._rows.restore(item)
         injector = self._runner.run(item, active).injector
-        for framework in frameworks.in_use():
+        for framework in frameworks.imported_frameworks():
             framework.clean_up()
         if injector and injector.own_error:  # pytest has taken it for a failure of the test.
             raise injector.own_error
         return active
 
     @contextlib.contextmanager
-    def _watching(
+    def _trace_and_check_recovery(
         self,
         item: pytest.Item,
         spec: RunSpec,
@@ -139,7 +139,7 @@ class SearchRuns:
         injector: Injector,
         error_of: Callable[[], BaseException | None],
     ) -> Iterator[None]:
-        """A context that traces the call of a test, and then checks whether its clients have recovered.
+        """Trace the test in the block, and then check whether its clients have recovered.
 
         The record is appended to `runs` while the fixtures and the fault last. If the test is called a
         second time, a fuller record follows.
@@ -147,27 +147,27 @@ class SearchRuns:
         may_call_again = spec.point is not None or spec.is_follow_up
         checkpoints = _take_checkpoints() if may_call_again else []
         injector.tracer = Tracer(partial(_end_outage, injector))
-        with without_backoff(injector):
-            with injector.tracer.tracing():
+        with skip_backoff(injector):
+            with injector.tracer.trace():
                 yield
             run = injector.record()
             error = error_of()
             if isinstance(error, KeyboardInterrupt | pytest.exit.Exception):
                 return
             if error is not None and not isinstance(error, pytest.skip.Exception):
-                run = run.failed_with(error, self._allowed)
+                run = run.with_failure(error, self._allowed)
             runs.append(run)
             if not _can_restore_servers(injector, checkpoints):
                 return
             subject = _fault_and_function(spec, run)
             calls_again = _needs_second_call(spec, run) and subject not in self._recovered
             if calls_again or spec.is_follow_up:
-                injector.cut_short(only_passing=True)
-                SHARED.run(injector.subside())
+                injector.end_early(only_temporary=True)
+                SHARED.run(injector.wait_until_recovered())
             if calls_again:
-                relapse = _relapse_of(item, checkpoints, spec)
-                runs.append(replace(run, second_call=injector.second_call(relapse)))
-                if subject is not None and relapse is None:
+                second_failure = _call_test_again(item, checkpoints, spec)
+                runs.append(replace(run, second_call=injector.second_call(second_failure)))
+                if subject is not None and second_failure is None:
                     self._recovered.add(subject)
 
 
@@ -178,7 +178,10 @@ def _take_checkpoints() -> list[Checkpoint]:
 
 
 def _can_restore_servers(injector: Injector, checkpoints: list[Checkpoint]) -> bool:
-    """Whether the run's servers have a checkpoint. Servers that the test itself started have stopped."""
+    """Return whether the run's servers have a checkpoint.
+
+    Servers that the test itself started have stopped.
+    """
     if not checkpoints:
         return False
     if injector.deployment is None:
@@ -187,7 +190,7 @@ def _can_restore_servers(injector: Injector, checkpoints: list[Checkpoint]) -> b
 
 
 def _fault_and_function(spec: RunSpec, run: Run) -> tuple[Fault, object] | None:
-    """The fault and the function that it hit, or else the shape of that request. None without a hit."""
+    """Return the fault and the function or request shape that it hit, or None without a hit."""
     if spec.point is None or run.hit is None:
         return None
     if run.hit.caller.function:
@@ -195,15 +198,20 @@ def _fault_and_function(spec: RunSpec, run: Run) -> tuple[Fault, object] | None:
     return spec.point.fault, run.hit.shape
 
 
-def _of_failed_setup(spec: RunSpec, error: BaseException) -> Run:
-    """The record of a run whose test was never called. Raises RuntimeError if our own fixture has failed."""
+def _build_failed_setup_run(spec: RunSpec, error: BaseException) -> Run:
+    """Return the record of a run whose test was never called.
+
+    Raises RuntimeError if our own fixture has failed.
+    """
     failure = Failure.of(error)
     if isinstance(error, TookTooLong):
         obstacle = _SLOW_FIXTURE
-    elif _is_ours(error):
+    elif _is_from_our_fixture(error):
         raise RuntimeError(f"the servers could not be prepared for {spec.test.name}") from error
     else:
-        reason = f"a fixture fails after an earlier fault ({quoted(spec.test.run, failure.headline)})"
+        reason = (
+            f"a fixture fails after an earlier fault ({sanitize_for_report(spec.test.run, failure.headline)})"
+        )
         obstacle = Obstacle(reason, "Let the fixture clean up after a failed test.")
     return Run(injection=Injection(spec.point, obstacle=obstacle), failure=failure)
 
@@ -211,22 +219,22 @@ def _of_failed_setup(spec: RunSpec, error: BaseException) -> Run:
 def _end_outage(injector: Injector) -> None:
     """Bring the servers back, so that the test can see what a call has done without them."""
     if injector.point is not None and injector.point.fault is Fault.OUTAGE:
-        injector.cut_short(only_passing=True)
+        injector.end_early(only_temporary=True)
         if injector.loop is not None and SHARED.runs(injector.loop):
             SHARED.call(lambda: None)  # Calls wait until the servers are back.
 
 
 def _needs_second_call(spec: RunSpec, run: Run) -> bool:
-    """Whether the test is called again, to see whether its clients work after a connection error."""
+    """Return whether the test is called again, to see whether its clients work after a connection error."""
     if spec.is_follow_up:
         # A control run shows whether the test can pass twice at all.
         return spec.point is None and run.failure is None
-    if run.hit is None or run.failure is None or run.failure.is_endless:
+    if run.hit is None or run.failure is None or run.failure.is_timeout:
         return False
-    return bool(run.breaks) or run.failure.is_of_connection
+    return bool(run.breaks) or run.failure.is_connection_error
 
 
-def _relapse_of(item: pytest.Item, checkpoints: list[Checkpoint], spec: RunSpec) -> Failure | None:
+def _call_test_again(item: pytest.Item, checkpoints: list[Checkpoint], spec: RunSpec) -> Failure | None:
     """Call the test with the data and the client objects of its first call.
 
     A connection error gets one more try. Returns the last failure, or None if the test passes.
@@ -236,20 +244,20 @@ def _relapse_of(item: pytest.Item, checkpoints: list[Checkpoint], spec: RunSpec)
             SHARED.call(checkpoint.restore)
         left_s = max(spec.end_s - real_time.monotonic(), 0)
         try:
-            with ended_after(min(spec.limit_s, left_s), lambda text: None):
+            with raise_after(min(spec.limit_s, left_s), lambda text: None):
                 call_again(item)
         except (Exception, TookTooLong, pytest.fail.Exception, pytest.skip.Exception) as error:
             failure = Failure.of(error)
-            if not failure.is_of_connection:
+            if not failure.is_connection_error:
                 break
         else:
             return None
     return failure
 
 
-def _is_ours(error: BaseException) -> bool:
-    """Whether one of our own fixtures has failed."""
+def _is_from_our_fixture(error: BaseException) -> bool:
+    """Return whether one of our own fixtures has failed."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
-    if any(PROJECT.file_of(frame).is_users for frame in frames):
+    if any(PROJECT.file_of(frame).is_project_code for frame in frames):
         return False
     return any(package_of(frame) == "pyredis_cluster" for frame in frames)

@@ -29,7 +29,7 @@ _PLUMBING: Final = (__name__, "contextlib", "pluggy", "_pytest.fixtures", "_pyte
 
 
 class FixtureTookTooLongError(TookTooLong, Exception):
-    """After any other BaseException, pytest would not tear down the remaining fixtures."""
+    """A fixture's timeout. It is an Exception, so that pytest still tears down the other fixtures."""
 
 
 def _wait_for_limit(has_run_ended: threading.Event, limit_s: float, excused_s: Callable[[], float]) -> None:
@@ -42,24 +42,24 @@ def _wait_for_limit(has_run_ended: threading.Event, limit_s: float, excused_s: C
 
 
 @contextlib.contextmanager
-def ended_after(
+def raise_after(
     limit_s: float | None,
-    late: Callable[[str], object],
+    on_timeout: Callable[[str], object],
     error: type[TookTooLong] = TookTooLong,
     *,
     excused_s: Callable[[], float] = lambda: 0,
 ) -> Iterator[None]:
-    """A context in which the main thread gets `error` after `limit_s`, and then again until it has left.
+    """Raise `error` in the main thread after `limit_s` seconds, and repeat until the block exits.
 
-    `late` is called once, in another thread, with the text of the error. There is no limit in other threads.
-    The time that `excused_s` returns does not count, up to twice the limit.
+    `on_timeout` is called once, in another thread, with the text of the error. There is no limit in other
+    threads. The time that `excused_s` returns does not count, up to twice the limit.
     """
     if limit_s is None or not _can_handle_signal():
         yield
         return
     alarm = _Alarm(limit_s, error)
     watcher = threading.Thread(
-        target=alarm.watch, args=(late, excused_s), name="pyredis-cluster time limit", daemon=True
+        target=alarm.watch, args=(on_timeout, excused_s), name="pyredis-cluster time limit", daemon=True
     )
     previous_tracer = sys.gettrace()
     previous_handler = signal.signal(_SIGNAL, alarm.handle_signal)
@@ -75,7 +75,10 @@ def ended_after(
 
 
 def _can_handle_signal() -> bool:
-    """Whether this thread may set the signal's handler. One that C code has set could not be restored."""
+    """Return whether this thread may set the signal's handler.
+
+    One that C code has set could not be restored.
+    """
     return threading.current_thread() is threading.main_thread() and signal.getsignal(_SIGNAL) is not None
 
 
@@ -110,14 +113,14 @@ class _Alarm:
         self.has_run_ended = threading.Event()
         self.signal_count = 0
 
-    def watch(self, late: Callable[[str], object], excused_s: Callable[[], float]) -> None:
-        """In another thread, wait for the limit, and then send signals. `late` is called after the first."""
+    def watch(self, on_timeout: Callable[[str], object], excused_s: Callable[[], float]) -> None:
+        """In another thread, wait for the limit, then send signals and call `on_timeout` once."""
         _wait_for_limit(self.has_run_ended, self._limit_s, excused_s)
         while not self.has_run_ended.is_set():
             self.signal_count += 1
             _signal_main_thread()
             if self.signal_count == 1:
-                late(self._text)
+                on_timeout(self._text)
             self.has_run_ended.wait(_AGAIN_S)
 
     def handle_signal(self, number: int, frame: FrameType | None) -> None:
@@ -135,12 +138,12 @@ class _Alarm:
         """Set `_raise_after_except` as the trace function of the user's code on this stack."""
         sys.settrace(lambda *_: None)  # Without a global trace function, Python calls none of a frame.
         while frame is not None:
-            if PROJECT.file_of(frame).is_users:
+            if PROJECT.file_of(frame).is_project_code:
                 frame.f_trace = self._raise_after_except
             frame = frame.f_back
 
     def _raise_after_except(self, frame: FrameType, event: str, argument: object) -> Any:
-        """A trace function that raises the error again, once the clause that caught it has ended."""
+        """Trace a frame, and raise the error again once the `except` clause that caught it has ended."""
         # An exception at the start of an `except` clause would stay the context of all later ones.
         follows_line = event == "line" and self._last_event == "line"
         is_in_except_clause = isinstance(sys.exception(), TookTooLong)

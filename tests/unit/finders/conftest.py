@@ -38,5 +38,5 @@ def search(pytester, monkeypatch):
         return report | lists | {"result": result}
 
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    monkeypatch.setattr(search_hooks, "without_coverage", contextlib.nullcontext)  # Ours must include it.
+    monkeypatch.setattr(search_hooks, "pause_coverage", contextlib.nullcontext)  # Ours must include it.
     return run

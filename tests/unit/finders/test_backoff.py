@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from pyredis_cluster.testing.finding.backoff import without_backoff
+from pyredis_cluster.testing.finding.backoff import skip_backoff
 
 pytestmark = pytest.mark.slow
 
@@ -21,13 +21,13 @@ async def done(result):
 
 async def pauses_in(call):
     pauses = []
-    with without_backoff(SimpleNamespace(pauses_for=lambda seconds: pauses.append(seconds) or ())):
+    with skip_backoff(SimpleNamespace(backoff_pauses=lambda seconds: pauses.append(seconds) or ())):
         await done(call())
     return pauses
 
 
 @pytest.mark.parametrize(("package", "is_pipeline"), OF_CLUSTERS)
-async def test_cluster_clients(redis_cluster, package, is_pipeline):
+async def test_backoff_of_cluster_clients_is_intercepted(redis_cluster, package, is_pipeline):
     module, node = importlib.import_module(package), redis_cluster.node_for("key")
     client = await done(getattr(module, package.split(".")[0].title() + "Cluster")(node.host, node.port))
     node.faults.error("CLUSTERDOWN The cluster is down", commands=["SET"], times=2)
@@ -40,7 +40,7 @@ async def test_cluster_clients(redis_cluster, package, is_pipeline):
 
 
 @pytest.mark.parametrize("package", PACKAGES)
-async def test_sentinel_clients(redis_sentinel, package):
+async def test_backoff_of_sentinel_clients_is_intercepted(redis_sentinel, package):
     module, library = importlib.import_module(package), importlib.import_module(package.split(".")[0])
     retry = module.retry.Retry(library.backoff.ConstantBackoff(4), 1)
     sentinel = module.Sentinel(redis_sentinel.sentinel_addresses)

@@ -37,17 +37,17 @@ def baseline_with(tmp_path, monkeypatch):
         "cross_slot /srv/shop/app/x.py::Cart.pay",
     ],
 )
-def test_the_forms_of_a_line(baseline_with, line, encoding):
+def test_baseline_line_is_recognized_in_each_spelling(baseline_with, line, encoding):
     baseline = baseline_with(line, encoding)
     assert (baseline.has(ENTRY), baseline.has(f"{ENTRY}_more"), baseline.problems) == (True, False, [])
 
 
-def test_a_file_with_the_same_name_is_not_covered(baseline_with):
+def test_entry_does_not_match_another_file_with_the_same_name(baseline_with):
     Path("x.py").touch()
     assert not baseline_with("cross_slot x.py::Cart.pay").has(ENTRY)
 
 
-def test_a_key_may_look_like_a_comment(baseline_with):
+def test_entry_whose_key_looks_like_a_comment_is_recognized(baseline_with):
     assert baseline_with("cross_slot SUNION #tag:*").has("cross_slot SUNION #tag:*")
 
 
@@ -72,7 +72,7 @@ def test_an_update_on_a_full_disk_changes_nothing(baseline_with, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("setting", ['redis_baseline = "known" # ours', "addopts = --redis-baseline=known"])
-def test_the_working_directory_does_not_matter(pytester, monkeypatch, setting):
+def test_baseline_matches_from_any_working_directory(pytester, monkeypatch, setting):
     pytester.makeini(f"[pytest]\npythonpath = .\n{setting}")
     test = """
     import shop

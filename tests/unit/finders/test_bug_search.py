@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyredis_cluster.finders.inject.kinds import LateReply
-from pyredis_cluster.finders.record.last_error import classes_in, last_error
+from pyredis_cluster.finders.record.last_error import exception_class_names, last_error
 from tests.support.ports import free_port
 
 pytest_plugins = "pytester"
@@ -33,7 +33,7 @@ def test_pay(retrying):
     except redis.ConnectionError: logging.exception("request failed"); assert 500 == 200""",
     ],
 )
-def test_a_connection_error_that_reaches_the_caller_is_no_finding(search, body):
+def test_connection_error_that_reaches_the_caller_is_not_reported(search, body):
     report = search(f"def test_it(plain):\n    {body}")
     assert (report["result"].ret, report["tried"], report["findings"]) == (0, 2, [])
     report["result"].stdout.fnmatch_lines(["The client does not retry: it sent 0 of 1 lost request again*"])
@@ -49,7 +49,7 @@ def test_a_connection_error_that_reaches_the_caller_is_no_finding(search, body):
         ("Traceback:\n  File x\nAssertionError", ""),
     ],
 )
-def test_the_error_that_ends_an_output(output, error):
+def test_last_error_returns_the_error_that_ends_the_output(output, error):
     assert last_error(output.splitlines()) == error
 
 
@@ -62,8 +62,8 @@ def test_the_error_that_ends_an_output(output, error):
         ("Error: the TASK is lost", set()),
     ],
 )
-def test_the_classes_of_an_error_in_an_output(error, classes):
-    assert classes_in(error) == classes
+def test_exception_classes_are_read_from_an_error_line(error, classes):
+    assert exception_class_names(error) == classes
 
 
 def test_failed_tests_are_not_taken_for_tests_without_requests(search):
@@ -72,7 +72,7 @@ def test_failed_tests_are_not_taken_for_tests_without_requests(search):
 
 
 @pytest.mark.smoke
-def test_the_report(search):
+def test_report_describes_a_finding_and_fails_the_run(search):
     report = search(PAY + PAY.replace("def test_pay", "def test_again").partition("\n\n")[2])
     assert report["result"].ret == 1
     report["result"].assert_outcomes(passed=2, errors=1)
@@ -99,7 +99,7 @@ def test_the_report(search):
         ("retrying", 'client.set("lock", 1, nx=True, ex=60) and client.delete("lock")', ["error"]),
     ],
 )
-def test_what_the_server_sees(search, client, work, outcomes):
+def test_bugs_visible_on_the_server_are_found_and_replayed(search, client, work, outcomes):
     suite = f"def work(client):\n    {work}\ndef test_it({client}):\n    work({client})"
     report = search(suite)
     assert report["outcomes"] == outcomes
@@ -107,7 +107,7 @@ def test_what_the_server_sees(search, client, work, outcomes):
         assert search(suite, *finding["replay"].split()[1:])["outcomes"] == outcomes
 
 
-def test_the_effects_of_a_retry_are_one_warning(search):
+def test_effects_of_a_client_retry_are_grouped_into_one_warning(search):
     result = search("".join(PAY.replace("pay", f"pay{number}") for number in range(5)))["result"]
     result.stdout.fnmatch_lines([f"  at: {','.join(['* test_shop.py:??'] * 5)}", "0 errors and 1 warning. *"])
 
@@ -161,7 +161,7 @@ def test_the_advice_after_a_restart_names_scripts_only_if_there_are_some(search,
 @pytest.mark.parametrize(
     ("call", "advice"), [('incrby("a")', "Make the write"), ('lpop("jobs")', "A popped")]
 )
-def test_the_advice_after_a_lost_reply(search, call, advice):
+def test_advice_after_a_lost_reply_fits_the_command(search, call, advice):
     suite = f"""
     def work(client):
         for _ in range(2):
@@ -176,7 +176,7 @@ def test_the_advice_after_a_lost_reply(search, call, advice):
     assert (finding["rule"], finding["advice"].startswith(advice)) == ("applied_twice", True)
 
 
-def test_a_request_after_a_late_reply_is_no_repetition(search):
+def test_request_after_a_late_reply_does_not_count_as_a_retry(search):
     suite = """
     RUNS = itertools.count()
 
@@ -192,7 +192,7 @@ def test_a_request_after_a_late_reply_is_no_repetition(search):
     assert (report["tried"], report["findings"]) == (1, [])
 
 
-def test_steps_of_the_test_are_not_one_operation(search):
+def test_separate_steps_of_a_test_are_not_expected_to_be_atomic(search):
     suite = """
     def test_it(plain):
         plain.set("a", 1)
@@ -202,7 +202,7 @@ def test_steps_of_the_test_are_not_one_operation(search):
 
 
 @pytest.mark.parametrize(("read", "outcomes"), [("== b'1'", []), (".decode()", ["wrong_result"])])
-def test_a_cached_value_may_expire_but_code_must_expect_that(search, read, outcomes):
+def test_expired_cache_value_is_reported_only_if_the_code_crashes(search, read, outcomes):
     suite = f"""
     def test_it(plain):
         plain.set("a", 1, ex=60)
@@ -212,7 +212,7 @@ def test_a_cached_value_may_expire_but_code_must_expect_that(search, read, outco
 
 
 @pytest.mark.long
-def test_a_key_may_expire_during_a_failover_that_follows_its_write(search):
+def test_key_that_expires_during_a_failover_is_not_blamed_on_the_application(search):
     suite = """
     def test_it(redis_cluster):
         client = redis_cluster.client()
@@ -224,7 +224,7 @@ def test_a_key_may_expire_during_a_failover_that_follows_its_write(search):
 
 
 @pytest.mark.parametrize(("mends", "outcomes"), [(False, ["no_recovery"]), (True, [])])
-def test_the_same_client_must_work_again(search, mends, outcomes):
+def test_client_that_stays_broken_after_the_fault_is_reported(search, mends, outcomes):
     suite = f"""
     class Store:
         is_broken = False
@@ -248,7 +248,7 @@ def test_the_same_client_must_work_again(search, mends, outcomes):
     assert search(suite)["outcomes"] == outcomes
 
 
-def test_a_test_that_cannot_be_called_twice_shows_no_relapse(search):
+def test_a_test_that_cannot_be_called_twice_is_not_reported_as_no_recovery(search):
     suite = """
     @pytest.fixture
     def once():
@@ -265,7 +265,7 @@ def test_a_test_that_cannot_be_called_twice_shows_no_relapse(search):
 @pytest.mark.parametrize(
     ("address", "outcomes"), [("primary.client(**RETRY)", ["no_recovery"]), ("client()", [])]
 )
-def test_a_dead_primary_stays_away_for_the_second_call(search, address, outcomes):
+def test_dead_primary_stays_down_during_the_second_call(search, address, outcomes):
     suite = f"""
     @pytest.fixture
     def client(redis_sentinel):
@@ -278,7 +278,7 @@ def test_a_dead_primary_stays_away_for_the_second_call(search, address, outcomes
 
 
 @pytest.mark.long
-def test_a_consumer_must_come_back(search):
+def test_consumer_that_does_not_reconnect_is_reported(search):
     suite = """
     def consume(client, jobs):
         with contextlib.suppress(redis.ConnectionError):
@@ -297,7 +297,7 @@ def test_a_consumer_must_come_back(search):
     assert search(suite, point)["outcomes"] == ["not_back"]
 
 
-def test_a_finding_that_does_not_come_back_is_flaky(search):
+def test_finding_that_cannot_be_reproduced_is_flaky(search):
     suite = """
     RUNS = itertools.count()
 
@@ -309,7 +309,7 @@ def test_a_finding_that_does_not_come_back_is_flaky(search):
     assert (report["result"].ret, report["findings"], len(report["flaky"])) == (0, [], 1)
 
 
-def test_a_test_that_cannot_be_repeated_shows_nothing(search):
+def test_unrepeatable_test_produces_no_finding(search):
     report = search(
         "RUNS = itertools.count()\ndef test_it(retrying):\n    retrying.get('a')\n    assert not next(RUNS)"
     )
@@ -318,7 +318,7 @@ def test_a_test_that_cannot_be_repeated_shows_nothing(search):
     report["result"].stdout.no_fnmatch_line("*Gradle*")
 
 
-def test_each_line_comes_once_before_any_twice_and_a_transaction_is_one_request(search):
+def test_plan_covers_each_line_before_repeating_and_counts_a_transaction_once(search):
     suite = """
     def count(client):
         client.incr("a")
@@ -357,7 +357,7 @@ def test_with_a_baseline_only_a_new_bug_fails(search, pytester):
     assert (report["result"].ret, [each["function"] for each in report["findings"]]) == (1, ["refund"])
 
 
-def test_an_update_leaves_a_file_that_is_no_baseline(pytester):
+def test_baseline_update_refuses_to_overwrite_an_unrelated_file(pytester):
     path = pytester.makepyfile(app="import os")
     result = pytester.runpytest_inprocess(
         "--redis-find-bugs", "--redis-baseline=app.py", "--redis-baseline-update"
@@ -380,7 +380,7 @@ def test_ctrl_c_prints_what_was_found(search):
 
 
 @pytest.mark.parametrize("options", [(), ("--redis-baseline=known.txt", "--redis-baseline-update")])
-def test_a_bug_of_ours_fails_the_search_and_keeps_what_was_found(search, monkeypatch, options):
+def test_internal_error_fails_the_search_and_keeps_earlier_findings(search, monkeypatch, options):
     async def late_reply(self, active):
         raise KeyError("bug")
 
@@ -412,12 +412,12 @@ def test_a_fixture_that_hangs_after_the_fault_is_ended(search):
 
 
 @pytest.mark.long
-def test_one_report_for_all_workers(search):
+def test_results_of_xdist_workers_are_merged_into_one_report(search):
     report = search(PAY + PAY.replace("pay", "refund"), "-p", "xdist.plugin", "-n", "2")
     assert (len(report["findings"][0]["runs"]), report["tried"], report["tests"]) == (2, 4, 2)
 
 
-def test_a_suite_with_a_fixed_port(search):
+def test_replay_command_keeps_the_fixed_port_of_the_suite(search):
     port = free_port()
     suite = f"""
     def test_it(redis_server):

@@ -30,7 +30,7 @@ def verdicts(report):
     ],
 )
 @pytest.mark.parametrize("is_async", [False, True])
-def test_handlers(search, handler, rule, is_async):
+def test_each_kind_of_error_handler_gets_its_verdict(search, handler, rule, is_async):
     app = f"""
     {"async " * is_async}def enqueue(client):
         try: {"await " * is_async}client.rpush("jobs", 1)
@@ -48,13 +48,13 @@ def test_handlers(search, handler, rule, is_async):
     assert verdicts(search(suite, LOST, app=app)) == [rule]
 
 
-def test_an_error_that_is_swallowed_after_the_retries_of_the_client(search):
+def test_error_swallowed_after_the_clients_retries_is_reported(search):
     app = 'def enqueue(client):\n    with contextlib.suppress(Exception): client.rpush("jobs", 1)'
     suite = 'def test_it(plain, retrying): app.enqueue(retrying); assert plain.llen("jobs")'
     assert search(suite, "--redis-fault-at=outage:rpush:1", app=app)["rules"] == ["swallowed_error"]
 
 
-def test_a_crash_over_an_expired_key(search):
+def test_crash_on_an_expired_key_is_reported_as_expiry_race(search):
     suite = 'def test_it(plain): plain.set("a", 1, ex=60); app.read(plain)'
     app = 'def read(client): return client.exists("a") and int(client.get("a"))'
     assert search(suite, "--redis-fault-kinds=expiry", app=app)["rules"] == ["expiry_race"]
@@ -78,7 +78,7 @@ def test_a_framework_turns_an_exception_into_a_result(search, handler, rule):
     assert verdicts(search(suite, LOST, app=app)) == [rule]
 
 
-def test_a_thread_that_polls_and_dies(search):
+def test_polling_thread_that_dies_is_reported_as_swallowed_error(search):
     suite = """
     def test_it(plain):
         plain.rpush("jobs", 1)
@@ -90,7 +90,7 @@ def test_a_thread_that_polls_and_dies(search):
     assert search(suite, LOST, app=app)["rules"] == ["swallowed_error"]
 
 
-def test_one_handler_is_one_finding(search):
+def test_call_sites_with_the_same_handler_are_one_finding(search):
     app = """
     def take(client): return client.lpop("jobs")
     def finish(client, job): client.sadd("done", job)
@@ -113,7 +113,7 @@ def test_one_handler_is_one_finding(search):
         ("stop.wait(60)", "dead_listener", ["warning"]),
     ],
 )
-def test_subscribers(search, handler, rule, levels):
+def test_each_kind_of_subscriber_gets_its_verdict(search, handler, rule, levels):
     app = f"""
     def listen(client, ready, heard, stop):
         while not stop.is_set():
@@ -148,7 +148,7 @@ def test_subscribers(search, handler, rule, levels):
 
 
 @pytest.mark.long
-def test_an_error_after_the_time_limit_is_not_the_fault_of_the_listener(search):
+def test_error_after_the_time_limit_is_not_blamed_on_the_listener(search):
     app = 'def work(client, done): client.blpop("jobs", 0.1); done.set()'
     suite = """
     def test_it(plain):
@@ -187,7 +187,7 @@ def test_a_thread_of_the_client_dies_when_its_subscription_is_lost(search):
         ('news.subscribe("news"); next(news.listen()); client.get("a")', "restart:get:1"),
     ],
 )
-def test_a_handler_that_the_time_limit_ends_may_have_been_about_to_raise(search, work, point):
+def test_handler_stopped_by_the_time_limit_is_not_a_proven_bug(search, work, point):
     app = f"""
     def work(client):
         with client.pubsub() as news:
@@ -215,7 +215,7 @@ def test_a_ttl_in_the_same_pipeline_is_only_a_warning(search):
     assert (finding["rule"], finding["level"]) == ("lost_ttl", "warning")
 
 
-def test_a_ttl_is_lost_after_a_long_transaction_and_before_a_tear_down(search):
+def test_lost_ttl_is_found_after_a_long_transaction_and_before_a_teardown(search):
     suite = """
     class TestIt(unittest.TestCase):
         @pytest.fixture(autouse=True)
@@ -233,7 +233,7 @@ def test_a_ttl_is_lost_after_a_long_transaction_and_before_a_tear_down(search):
 
 
 @pytest.mark.skipif(not hasattr(socket, "AF_UNIX"), reason="needs Unix sockets")
-def test_the_call_site_behind_a_wrapper_and_a_unix_socket(search):
+def test_call_site_is_found_behind_a_wrapper_and_a_unix_socket(search):
     app = f"""
     {COUNT}
 
@@ -251,7 +251,7 @@ def test_the_call_site_behind_a_wrapper_and_a_unix_socket(search):
         assert [each["site"] for each in search(suite, LOST, app=app)["findings"]] == ["app.py:4"]
 
 
-def test_the_call_site_in_an_asynchronous_generator(search):
+def test_call_site_is_found_in_an_asynchronous_generator(search):
     suite = """
     def test_it(redis_server):
         async def main():
@@ -286,7 +286,7 @@ def test_an_outage_does_not_wait_for_the_backoff(search):
 
 
 @pytest.mark.long
-def test_a_client_without_timeout_is_waited_for_once(search):
+def test_search_waits_only_once_for_a_client_without_timeout(search):
     suite = "def test_it(redis_server):\n    app.count(redis_server.client(**dict.fromkeys(OFF)))"
     suite += "\nOFF = 'socket_timeout', 'socket_keepalive'"
     report = search(suite, "--redis-fault-kinds=black_hole", "--redis-fail-on=error", app=COUNT)

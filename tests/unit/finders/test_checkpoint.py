@@ -96,7 +96,7 @@ async def test_untouched_keys_are_never_copied(servers, node, monkeypatch):
     assert node.server.state.keyspace.databases[0].values == {b"untouched": value}
 
 
-async def test_a_dropped_checkpoint_leaves_no_hook(servers, node):
+async def test_dropped_checkpoint_removes_its_hooks(servers, node):
     Checkpoint(servers.deployment)
     node.run("SET", "key", 1)
     keyspace = node.server.state.keyspace
@@ -117,7 +117,7 @@ async def test_a_background_save_and_a_checkpoint_both_keep_the_old_value(server
 
 
 @pytest.mark.parametrize("loses_data", [False, True])
-async def test_functions_scripts_indexes_and_rules_come_back(servers, node, loses_data):
+async def test_restore_brings_back_functions_scripts_indexes_and_rules(servers, node, loses_data):
     node.run("FUNCTION", "LOAD", LIBRARY)
     sha = node.run("SCRIPT", "LOAD", "return 2")
     for line in ("FT.CREATE i SCHEMA f TAG", "HSET h f x", "TS.CREATE a", "TS.CREATE b"):
@@ -152,7 +152,7 @@ async def test_a_restart_drops_expired_keys_and_a_reset_drops_all(servers, node)
 
 
 @pytest.mark.slow
-async def test_keys_return_to_their_present_owner():
+async def test_keys_are_restored_on_their_current_owner():
     async with Cluster(primaries=3, replicas_per_primary=1) as cluster:
         for key in "abc":
             cluster.node_for(key).run("SET", key, "old")

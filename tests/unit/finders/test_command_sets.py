@@ -10,12 +10,12 @@ def newest_commands():
     return {entry.command.name.lower().replace("|", "-"): entry.command for entry in entries}
 
 
-def test_each_name_is_a_command():
+def test_command_sets_contain_only_real_commands():
     sets = [value for value in vars(command_sets).values() if isinstance(value, frozenset)]
     assert frozenset().union(*sets) - set(newest_commands()) <= {"json.arrpop"}
 
 
-def test_no_command_that_waits_for_an_element_is_missing():
+def test_waiting_set_contains_every_command_that_waits_for_an_element():
     commands = newest_commands()
     blocking = {name for name, command in commands.items() if command.flags & BLOCKING}
     assert {name for name in blocking if commands[name].group != "generic"} == command_sets.WAITING

@@ -183,14 +183,14 @@ def search_through(pytester, monkeypatch):
 
 
 @pytest.mark.parametrize("way", WAYS)
-def test_the_four_bugs(search_through, way):
+def test_search_finds_the_four_planted_bugs_through_each_framework(search_through, way):
     report = search_through(*WAYS[way])
     assert {(each["rule"], each["function"]) for each in report["findings"]} == BUGS
     assert (report["unchecked"], report["not_reached"]) == ([], {})
     assert re.search(r"A returns (\d+ )?\W?ann\W?, B returns", report["findings"][1]["seen"][-3])
 
 
-def test_a_row_lock_that_a_test_transaction_disables_is_no_race(search_through):
+def test_row_lock_disabled_by_a_test_transaction_is_not_reported_as_a_race(search_through):
     report = search_through(DJANGO.replace(".all()", ".select_for_update()"), DJANGO_TEST)
     assert {each["rule"] for each in report["findings"]} == {"lost_ttl", "lost_data"}
     assert {each["reason"] for each in report["unchecked"]} == {"their row locks have no effect in this test"}

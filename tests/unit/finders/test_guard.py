@@ -12,7 +12,7 @@ import pytest
 from pyredis_cluster.finders.guard.boundary import Boundary, Phase, Refused
 from pyredis_cluster.finders.guard.files import FileWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
-from pyredis_cluster.finders.guard.sql import Statement, check_driver_call, is_of_driver
+from pyredis_cluster.finders.guard.sql import Statement, check_driver_call, is_driver_class
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
 from pyredis_cluster.finders.project import PROJECT
 
@@ -27,7 +27,7 @@ def boundary(tmp_path, effects, monkeypatch):
     """Observes a project in the working directory, whose folder `scratch` is temporary."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "scratch").mkdir()
-    with PROJECT.at(tmp_path):
+    with PROJECT.use_root(tmp_path):
         made = Boundary(effects.append, tmp_path / "scratch")
     made.phase = Phase.TEST
     return made
@@ -51,7 +51,7 @@ def boundary(tmp_path, effects, monkeypatch):
         ("os.kill", (1, 0), False),
     ],
 )
-def test_audit_events(boundary, effects, event, arguments, is_effect):
+def test_audit_events_are_classified_as_effects_or_harmless(boundary, effects, event, arguments, is_effect):
     FileWatch(boundary).handlers[event](*arguments)
     assert bool(effects) == is_effect
 
@@ -66,7 +66,7 @@ def test_only_names_from_tempfile_are_temporary(boundary):
     assert not boundary.is_temporary("in-the-project")
 
 
-def test_files_that_are_open_already(boundary):
+def test_writes_to_already_open_files_are_checked(boundary):
     boundary.phase = Phase.EXTRA_CALLS
     watch = FileWatch(boundary)
     reading, writing = os.pipe()
@@ -77,10 +77,10 @@ def test_files_that_are_open_already(boundary):
         open(writing, "w") as pipe,
     ):
         for harmless in (temporary, io.StringIO(), object()):
-            watch.writes_to(harmless)
+            watch.check_write(harmless)
         for outside in (kept, pipe, os.write.__self__):
             with pytest.raises(Refused):
-                watch.writes_to(outside)
+                watch.check_write(outside)
 
 
 def test_only_servers_of_this_process_may_be_used(boundary, effects):
@@ -104,15 +104,15 @@ def test_only_servers_of_this_process_may_be_used(boundary, effects):
         ("DROP TABLE a", Statement.OTHER),
     ],
 )
-def test_statements(text, kind):
-    assert Statement.of(text) is kind
+def test_sql_statements_are_classified_by_what_they_can_change(text, kind):
+    assert Statement.classify(text) is kind
 
 
 @pytest.mark.parametrize(("name", "count"), [(":memory:", 0), ("scratch/a.db", 0), ("a.db", 2)])
-def test_sqlite_without_an_orm(boundary, effects, name, count):
+def test_sqlite_without_an_orm_is_an_effect_unless_it_is_temporary(boundary, effects, name, count):
     with contextlib.closing(sqlite3.connect(name)) as connection:
         for receiver in (connection, connection.cursor()):
-            assert is_of_driver(type(receiver))
+            assert is_driver_class(type(receiver))
             check_driver_call(receiver, boundary)
     assert len(effects) == count
 
@@ -134,17 +134,19 @@ class TestSqlAlchemy:
     @pytest.mark.parametrize(
         ("end", "is_effect"), [("commit", True), ("rollback", False), ("in_transaction", True)]
     )
-    def test_the_teardown_decides_about_writes(self, boundary, effects, connection, end, is_effect):
+    def test_writes_are_effects_unless_the_teardown_rolls_them_back(
+        self, boundary, effects, connection, end, is_effect
+    ):
         watch = SqlAlchemyWatch(boundary, allows_writes=False)
-        with watch.installed():
+        with watch.install():
             connection.exec_driver_sql(self.INSERT)
             boundary.phase = Phase.TEARDOWN
             getattr(connection, end)()
         assert (bool(effects), watch.has_seen_rollback) == (is_effect, not is_effect)
 
-    def test_a_fixture_may_clean_up(self, boundary, effects, connection):
+    def test_cleanup_by_a_fixture_is_allowed(self, boundary, effects, connection):
         boundary.phase = Phase.TEARDOWN
-        with SqlAlchemyWatch(boundary, allows_writes=False).installed():
+        with SqlAlchemyWatch(boundary, allows_writes=False).install():
             connection.exec_driver_sql("DELETE FROM orders")
             connection.commit()
         assert effects == []
@@ -152,14 +154,14 @@ class TestSqlAlchemy:
     @pytest.mark.parametrize("sql", [INSERT, "DROP TABLE orders", "SELECT * FROM orders FOR UPDATE"])
     def test_an_extra_call_may_only_read_by_default(self, boundary, connection, sql):
         boundary.phase = Phase.EXTRA_CALLS
-        with SqlAlchemyWatch(boundary, allows_writes=False).installed():
+        with SqlAlchemyWatch(boundary, allows_writes=False).install():
             assert connection.exec_driver_sql("SELECT * FROM orders").all() == []
             with pytest.raises(Refused):
                 connection.exec_driver_sql(sql)
 
     def test_an_extra_call_never_commits(self, boundary, connection):
         boundary.phase = Phase.EXTRA_CALLS
-        with SqlAlchemyWatch(boundary, allows_writes=True).installed():
+        with SqlAlchemyWatch(boundary, allows_writes=True).install():
             connection.exec_driver_sql(self.INSERT)
             with pytest.raises(Refused):
                 connection.commit()

@@ -51,7 +51,7 @@ def test_a_comment_ignores_a_rule_for_one_statement(search, where):
         ("ignore[hang]", "To accept a finding, add `# pyredis-cluster: ignore?lost_ttl?` *"),
     ],
 )
-def test_another_comment_ignores_nothing(search, text, line):
+def test_unrelated_comment_does_not_ignore_a_finding(search, text, line):
     report = search(WORK, CRASH, app=commented("ABOVE", f"# pyredis-cluster: {text}"))
     assert report["rules"] == ["lost_ttl"]
     report["result"].stdout.fnmatch_lines([line])
@@ -67,7 +67,7 @@ def test_an_accepted_race_does_not_hide_another_in_the_same_call(search):
     assert (finding["level"], finding["function"]) == ("error", "pay")
 
 
-def test_a_marker_leaves_a_test_out(search):
+def test_no_bug_search_marker_excludes_a_test(search):
     suite = f"@pytest.mark.redis_no_bug_search\n{WORK}\ndef test_other(plain): plain.get('a')"
     report = search(suite, app=commented("ABOVE", ""))
     assert (report["result"].ret, report["tests"]) == (0, 1)
@@ -82,7 +82,7 @@ def test_a_marker_leaves_a_test_out(search):
         ("-oredis_cache_keys=page:*", []),
     ],
 )
-def test_declared_caches(search, option, rules):
+def test_keys_declared_as_caches_are_not_reported(search, option, rules):
     app = 'def work(r): old = r.get("page:1") or b""; r.delete("page:1"); r.set("page:1", old + b"x")'
     suite = 'def test_it(plain): plain.set("page:1", "html"); app.work(plain)'
     assert search(suite, CRASH + ",concurrent_call", option, app=app)["rules"] == rules
@@ -109,7 +109,7 @@ def test_the_replay_keeps_the_configuration(search):
     )
 
 
-def test_the_replay_of_a_crash_leaves_a_strict_test_alone(search):
+def test_replaying_app_crash_does_not_affect_a_strict_test(search):
     suite = f"{WORK}\n@pytest.mark.redis_faults(budget=0)\ndef test_strict(plain): plain.expire('a', 1)"
     report = search(suite, "--redis-fault-at=app_crash:expire:1", app=commented("ABOVE", ""))
     assert report["rules"] == ["lost_ttl"]

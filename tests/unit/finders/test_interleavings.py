@@ -18,7 +18,7 @@ def client(redis_server):
 
 
 @pytest.mark.parametrize(("calls", "interruptions", "count"), [(2, 0, 2), (2, 1, 4), (2, 2, 6), (3, 0, 6)])
-def test_each_order_comes_once(client, calls, interruptions, count):
+def test_each_interleaving_is_tried_once(client, calls, interruptions, count):
     def push(number):
         client.rpush("log", number)
         client.rpush("log", number)
@@ -58,14 +58,14 @@ def test_an_allowed_error_is_a_result(client):
 
 
 @pytest.mark.slow
-def test_calls_that_wait_for_each_other(client):
+def test_calls_that_wait_for_each_other_can_be_interleaved(client):
     take = partial(client.blpop, "jobs")
     assert try_interleavings(take, partial(client.rpush, "jobs", 1), check=all).startswith("2 orders")
     with pytest.raises(AssertionError, match="without making progress"):
         try_interleavings(take, take, check=all, timeout_s=0.2)
 
 
-async def test_coroutines_and_servers_in_the_loop_of_the_test():
+async def test_coroutines_are_interleaved_with_servers_in_the_tests_loop():
     async def claim():
         return not await client.exists("a") and await client.set("a", 1)
 
@@ -93,7 +93,7 @@ def add_one(client):
     client.set("n", int(client.get("n") or 0) + 1)
 
 
-def test_a_race_in_an_executor_with_a_pool_of_one_connection(redis_server):
+def test_race_is_found_in_an_executor_with_a_single_pooled_connection(redis_server):
     def call():
         threads.submit(add_one, client).result()
 
@@ -103,7 +103,7 @@ def test_a_race_in_an_executor_with_a_pool_of_one_connection(redis_server):
             try_interleavings(call, call, check=lambda _: client.get("n") == b"2")
 
 
-def test_a_spin_lock_with_a_new_token_for_each_attempt(client):
+def test_spin_lock_with_a_new_token_for_each_attempt_passes(client):
     def call():
         while not client.set("lock", uuid.uuid4().hex, nx=True):
             pass

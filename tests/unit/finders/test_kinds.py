@@ -4,14 +4,14 @@ import pytest
 
 from pyredis_cluster.finders.faults import Fault, Trait
 from pyredis_cluster.finders.inject.declaration import TaskDeclaration
-from pyredis_cluster.finders.inject.kinds import DECLARATIONS, Kill, declares
+from pyredis_cluster.finders.inject.kinds import DECLARATIONS, Kill, declare
 
 
 def test_each_fault_on_the_servers_is_declared():
     assert set(DECLARATIONS) == {fault for fault in Fault if not fault.has(Trait.OF_CALL)}
 
 
-def test_the_order_on_which_seeded_samples_depend():
+def test_declaration_order_stays_stable_for_seeded_samples():
     released = [
         "lost_request", "lost_reply", "stale_read", "lost_write", "kill", "dead", "frozen", "failover",
         "reshard_half", "reshard_moved", "restart", "outage", "black_hole", "reordered", "readonly",
@@ -26,4 +26,4 @@ def test_the_order_on_which_seeded_samples_depend():
 )
 def test_a_bad_declaration_is_refused(declaration, error):
     with pytest.raises(TypeError, match=error):
-        declares(Fault.KILL)(declaration)
+        declare(Fault.KILL)(declaration)

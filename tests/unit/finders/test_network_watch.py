@@ -6,7 +6,7 @@ from pyredis_cluster.finders.guard import network
 
 
 @pytest.mark.parametrize("is_closed_meanwhile", [False, True])
-def test_a_socket_that_another_thread_closes_is_not_taken_for_one(monkeypatch, is_closed_meanwhile):
+def test_socket_closed_by_another_thread_is_not_reported_as_unwatched(monkeypatch, is_closed_meanwhile):
     sockets = [network._OpenSocket(9, ("127.0.0.1", 7000), ("127.0.0.1", 36576))]
 
     def watched_descriptors():
@@ -16,5 +16,5 @@ def test_a_socket_that_another_thread_closes_is_not_taken_for_one(monkeypatch, i
 
     monkeypatch.setattr(network, "_open_sockets", sockets.copy)
     monkeypatch.setattr(network, "_watched_descriptors", watched_descriptors)
-    obstacle = network.NetworkWatch(boundary=None).unwatched_connection()
+    obstacle = network.NetworkWatch(boundary=None).find_unwatched_connection()
     assert (obstacle is None) == is_closed_meanwhile

@@ -11,7 +11,7 @@ from pyredis_cluster.cli import commands
 from pyredis_cluster.cli.run.tool_options import choose_tool, tool_options
 from pyredis_cluster.finders import options
 from pyredis_cluster.finders.options import FrontEnd, Group, Option, OptionValues
-from pyredis_cluster.testing.finding.choices import option_values
+from pyredis_cluster.testing.finding.choices import read_option_values
 from pyredis_cluster.testing.finding.replay import replay_command
 
 pytest_plugins = "pytester"
@@ -62,11 +62,11 @@ def parse_run(line):
 
 
 @pytest.mark.parametrize("line", ACCEPTED)
-def test_both_front_ends_accept(configure_pytest, line):
+def test_pytest_and_run_accept_the_same_valid_options(configure_pytest, line):
     arguments = parse_run(line).params
     choose_tool(arguments)
     in_run = OptionValues(FrontEnd.RUN, arguments)
-    in_pytest = option_values(configure_pytest(line))
+    in_pytest = read_option_values(configure_pytest(line))
     for option in options.OPTIONS:
         expected = in_run.get_all(option)
         if option.is_path:
@@ -75,7 +75,7 @@ def test_both_front_ends_accept(configure_pytest, line):
 
 
 @pytest.mark.parametrize("line", REFUSED)
-def test_both_front_ends_refuse(configure_pytest, line):
+def test_pytest_and_run_refuse_the_same_invalid_options(configure_pytest, line):
     with pytest.raises(click.UsageError, match=REFUSED[line]):
         choose_tool(parse_run(line).params)
     with pytest.raises(pytest.UsageError, match=for_pytest(REFUSED[line])):
@@ -84,7 +84,7 @@ def test_both_front_ends_refuse(configure_pytest, line):
 
 @pytest.mark.parametrize("option", [options.FAULT_AT, options.BASELINE, options.CLUSTER_CHECK_JSON])
 def test_an_empty_value_overrides_addopts_but_never_turns_run_off(configure_pytest, option):
-    assert not option_values(configure_pytest(f"--{option.name}=")).is_set(option)
+    assert not read_option_values(configure_pytest(f"--{option.name}=")).is_set(option)
     with pytest.raises(click.UsageError, match="must not be empty"):
         choose_tool(parse_run(f"--{option.name}=").params)
 
@@ -102,11 +102,11 @@ def test_a_new_option_needs_one_declaration(configure_pytest, depth):
     arguments = run.make_context("run", ["--find-bugs", "--depth=3"]).params
     assert OptionValues(FrontEnd.RUN, arguments).get(depth) == 3
 
-    assert option_values(configure_pytest("-oredis_depth=2")).get(depth) == 2
+    assert read_option_values(configure_pytest("-oredis_depth=2")).get(depth) == 2
     with pytest.raises(pytest.UsageError, match="--redis-depth needs --redis-find-bugs"):
         configure_pytest("--depth=3")
     config = configure_pytest("-oredis_depth=2 --find-bugs --depth 3")
-    assert option_values(config).get(depth) == 3
+    assert read_option_values(config).get(depth) == 3
 
     kept = ["--redis-depth", "3"] if depth.is_replayed else []
     replay = shlex.split(replay_command(config, "a.py::test", "kill:get:1"))
@@ -126,7 +126,7 @@ def test_a_new_option_needs_one_declaration(configure_pytest, depth):
         ("--cache-keys -v", False, ""),
     ],
 )
-def test_verbose_takes_nothing_from_the_command_or_from_values(line, is_verbose, directives):
+def test_verbose_flag_is_not_read_from_the_command_or_from_option_values(line, is_verbose, directives):
     context = parse_run(f"--find-bugs {line}")
     assert choose_tool(context.params).__self__.is_verbose is is_verbose
     assert context.args == directives.split()

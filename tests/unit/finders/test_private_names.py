@@ -22,11 +22,11 @@ RACES = "--redis-fault-kinds=concurrent_call"
 
 
 @pytest.mark.slow
-def test_the_installed_packages_have_all_names():
+def test_installed_packages_have_all_private_names():
     program = f"""
 import {", ".join(name.module for name in INSTALLED)}
-from pyredis_cluster.finders.private_names import Part, lack_of
-print(*map(lack_of, Part))
+from pyredis_cluster.finders.private_names import Part, describe_missing_names
+print(*map(describe_missing_names, Part))
 """
     assert subprocess.check_output([sys.executable, "-c", program], text=True).strip() == ""
 
@@ -44,14 +44,14 @@ print(*map(lack_of, Part))
     ],
     ids=str,
 )
-def test_a_name_is_missing_only_where_it_is_needed(monkeypatch, name, is_missing):
+def test_private_name_counts_as_missing_only_where_it_is_needed(monkeypatch, name, is_missing):
     monkeypatch.setattr(private_names, "PRIVATE_NAMES", [name])
     assert bool(missing_names(Part.RUNS)) is is_missing
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("part", "tried", "code"), [(Part.RUNS, 0, 1), (Part.RACES, 2, 0)])
-def test_a_package_that_the_tests_import_is_checked_too(search, monkeypatch, part, tried, code):
+def test_private_names_are_checked_in_packages_that_tests_import(search, monkeypatch, part, tried, code):
     monkeypatch.setattr(private_names, "PRIVATE_NAMES", [PrivateName(part, "app", "_gone")])
     options = [f"{RACES},lost_request", "--redis-fail-on=error"]
     report = search("def test_it(plain): app.work(plain)", *options, app=APP)
@@ -61,7 +61,7 @@ def test_a_package_that_the_tests_import_is_checked_too(search, monkeypatch, par
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", INSTALLED, ids=str)
-def test_the_search_leaves_out_the_part_whose_name_was_renamed(name, tmp_path):
+def test_search_skips_the_part_whose_private_name_is_missing(name, tmp_path):
     for file, text in {"app.py": APP, "test_app.py": SUITE, "pytest.ini": ""}.items():
         (tmp_path / file).write_text(text)
     options = ["-p", "pyredis_cluster.testing.plugin", "--redis-find-bugs-json=bugs.json", RACES]

@@ -26,7 +26,7 @@ def _linked_folder(tmp_path):
 
 
 @BOTH_WAYS
-def test_a_linked_standard_library(tmp_path, monkeypatch, configured, imported):
+def test_symlinked_standard_library_is_classified_as_machinery(tmp_path, monkeypatch, configured, imported):
     paths = sysconfig.get_paths() | {"stdlib": str(tmp_path / configured)}
     monkeypatch.setattr(sysconfig, "get_paths", lambda: paths)
     monkeypatch.setattr(project, "_library_folders", project._library_folders.__wrapped__)
@@ -34,7 +34,7 @@ def test_a_linked_standard_library(tmp_path, monkeypatch, configured, imported):
 
 
 @BOTH_WAYS
-def test_a_linked_project(tmp_path, configured, imported):
+def test_files_of_a_symlinked_project_are_classified_as_project_code(tmp_path, configured, imported):
     linked = Project(str(tmp_path / configured))
     frame = frame_in(tmp_path / imported / "checks.py")
     assert linked.file_of(frame) == ("checks.py", Role.APPLICATION, True)

@@ -71,7 +71,7 @@ def blocking(code):
     ("servers", "client"),
     [("redis_server", "Redis"), pytest.param("redis_cluster", "RedisCluster", marks=pytest.mark.long)],
 )
-def test_the_bugs_are_errors_and_their_fixes_are_not(search, form, servers, client):
+def test_races_are_reported_as_errors_and_their_fixes_pass(search, form, servers, client):
     report = search(form(SUITE.replace("SERVERS", servers).replace("CLIENT", client)), KINDS, app=form(APP))
     assert {
         (each["rule"], each["function"], each["advice"][:29], len(each["runs"]))
@@ -121,7 +121,7 @@ def test_the_debugger_opens_in_the_paused_call(pytester):
         ('return r.get("a") or [r.setnx("a", r.incr("ids")), r.get("a")][1]', False),
     ],
 )
-def test_random_values_on_a_single_connection(search, work, is_race):
+def test_race_is_detected_despite_random_values_on_a_single_connection(search, work, is_race):
     app = f"import json, random\nfrom secrets import token_urlsafe as tag\ndef work(r): {work}"
     suite = """
     RUNS = itertools.count()
@@ -135,13 +135,13 @@ def test_random_values_on_a_single_connection(search, work, is_race):
     assert (report["rules"], report["tried"]) == (["race_condition"] * is_race, 1)
 
 
-def test_a_job_that_is_edited_on_its_way(search):
+def test_job_edited_between_pop_and_push_is_reported_as_lost_data(search):
     suite = """def test_it(plain): plain.rpush("a", '{"job": "mail", "tries": 1}'); app.retry(plain)"""
     app = 'def retry(r): r.rpush("b", r.lpop("a").replace(b"1", b"2"))'
     assert search(suite, KINDS, app=app)["rules"] == ["lost_data"]
 
 
-def test_a_race_with_an_earlier_call(search):
+def test_race_with_an_earlier_call_is_found(search):
     app = """
     def forget(r): r.delete("a")
     def show(r): return r.exists("a") and r.get("a").upper()
@@ -190,7 +190,7 @@ def test_a_pair_that_hangs_when_it_overlaps_does_not_count_as_checked(search):
     assert [each["reason"] for each in report["unchecked"]] == ["their two calls hang when they overlap"]
 
 
-def test_a_pair_that_needs_one_thread_is_counted_and_a_marker_exempts(search):
+def test_pair_bound_to_one_thread_is_counted_and_the_marker_exempts_it(search):
     app = COUNT + "def audited(r, db): db.execute('SELECT 1'); count(r)"
     suite = """
     def test_it(plain):
@@ -222,9 +222,9 @@ def test_a_long_race_shows_its_pause_and_the_field_that_is_wrong(search):
     """
     suite = "def test_it(plain): app.add(plain); app.work(plain)"
     (finding,) = search(suite, "--redis-fault-at=concurrent_call:hset:1:hincrby:1", app=app)["findings"]
-    *_, hidden, _, overlapping, serial, _ = finding["seen"]
+    *_, hidden, _, allow_overlap, serial, _ = finding["seen"]
     assert hidden == "(and 23 other requests)"
-    assert "[jobs 6 " in overlapping
+    assert "[jobs 6 " in allow_overlap
     assert "[jobs 11 " in serial
 
 
@@ -274,7 +274,7 @@ def remove(r):
         ("remove(r)", ["remove?"]),
     ],
 )
-def test_which_pairs_are_races(search, calls, blamed):
+def test_only_conflicting_pairs_are_reported_as_races(search, calls, blamed):
     suite = f"def test_it(plain): (r := plain).sadd('todo', 1); app.{calls}"
     report = search(suite, "--redis-fault-kinds=concurrent_call", app=PAIRS)
     found = [each["function"] + "?" * (each["level"] == "warning") for each in report["findings"]]
@@ -291,7 +291,7 @@ def test_which_pairs_are_races(search, calls, blamed):
         ('r.decr("one"); r.incr("other")', []),
     ],
 )
-def test_crashes(search, work, rules):
+def test_app_crash_is_reported_only_where_it_does_damage(search, work, rules):
     suite = (
         'def test_it(plain):\n    plain.set("page", "html", ex=60); plain.set("one", 1)\n    app.work(plain)'
     )
@@ -299,7 +299,7 @@ def test_crashes(search, work, rules):
     assert (report["rules"], report["tried"]) == (rules, 1)
 
 
-def test_a_pair_is_listed_if_its_earlier_call_has_used_up_other_state(search):
+def test_pair_is_unchecked_if_its_earlier_call_used_up_outside_state(search):
     app = """
     def pay(r, is_due):
         credit = int(r.get("credit") or 9)
@@ -318,7 +318,7 @@ def test_a_pair_is_listed_if_its_earlier_call_has_used_up_other_state(search):
     ]
 
 
-def test_an_unfinished_generator_is_no_background_work(search):
+def test_unfinished_generator_does_not_count_as_background_work(search):
     app = """
     async def attempts():
         while True:

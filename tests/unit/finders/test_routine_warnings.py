@@ -6,7 +6,7 @@ import pytest
 
 from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.finders.report.results import MatchedRun, Results
-from pyredis_cluster.finders.report.search_report import Report
+from pyredis_cluster.finders.report.search_report import SearchReport
 
 HEADING = "Routine warnings (-v shows each in full, with a fix and a replay command):"
 RETRY = "warning client_retry: the client's own retry repeats a write or changes its reply"
@@ -17,18 +17,19 @@ def warning(rule, *, site="app.py:3", cause="", exception="", text=""):
         group=f"{rule} {cause}", rule=rule, level="warning", fails=False, is_known=False, is_ignored=False,
         outcome="error", site=site, call_site=site, exception=exception, function="pay", entries=[rule],
         superseded="", test="test_pay", point="lost_reply:incr:1", condition="when a reply is lost",
-        text=text or exception, line="", seen=[], story=[], advice="Fix it.", effort=[], shows_in_test=False,
+        text=text or exception, line="", seen=[], timeline=[], advice="Fix it.", effort=[],
+        shows_in_test=False,
     )  # fmt: skip
 
 
 def report_of(*runs, for_run=False, strict_option="", is_verbose=False):
     results = Results(tests=1, requests=1, points=1, tried=1, matched_runs=list(runs))
-    return Report(
+    return SearchReport(
         results, lambda run: run.point, for_run=for_run, strict_option=strict_option, is_verbose=is_verbose
     )
 
 
-def test_they_come_last_in_one_line_each():
+def test_routine_warnings_come_last_with_one_line_each():
     report = report_of(warning("client_retry"), warning("script_reload"), warning("wrong_result"))
     other, routine, ending = str(report).split("\n\n")
     assert other.startswith("warning wrong_result: wrong result at app.py:3, in pay\n  when: ")
@@ -41,12 +42,12 @@ def test_they_come_last_in_one_line_each():
     assert "0 errors and 3 warnings." in ending
 
 
-def test_there_is_no_heading_without_them():
+def test_heading_is_omitted_without_routine_warnings():
     assert HEADING not in str(report_of(warning("wrong_result")))
 
 
 @pytest.mark.parametrize("options", [{"is_verbose": True}, {"strict_option": "--redis-fail-on=warning"}])
-def test_the_full_form(options):
+def test_routine_warnings_are_shown_in_full_on_request(options):
     report = report_of(warning("client_retry"), warning("wrong_result"), **options)
     _, routine, _ = str(report).split("\n\n")
     assert routine.splitlines() == [
@@ -58,7 +59,7 @@ def test_the_full_form(options):
     ]
 
 
-def test_an_example_that_passes_hides_no_failure():
+def test_passing_example_does_not_hide_the_failure_of_another_run():
     report = report_of(
         warning("client_retry"),
         warning("client_retry", site="app.py:4", exception="KeyError: 'a'"),

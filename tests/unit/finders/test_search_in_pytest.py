@@ -54,14 +54,14 @@ def test_skipped_points_do_not_use_the_budget(search):
         "cluster.partition(cluster.replicas, cluster.primaries); get('key')",
     ],
 )
-def test_the_nodes_of_a_test_with_its_own_fault_are_left_alone(search, steps):
+def test_node_faults_are_skipped_in_a_test_that_injects_its_own(search, steps):
     suite = f"def test_it(redis_cluster): cluster = redis_cluster; get = cluster.client().get; {steps}"
     report = search(suite, "--redis-fault-kinds=dead,frozen,kill,restart,reshard,lost_request")
     assert (report["rules"], report["tried"]) == ([], 1)
     assert list(report["left_out"]) == ["because their test injects its own faults"]
 
 
-def test_the_end_of_a_with_block_is_not_a_fault(search):
+def test_stopping_servers_in_a_with_block_does_not_count_as_the_tests_fault(search):
     suite = """
     def test_it():
         from pyredis_cluster import Server
@@ -102,7 +102,7 @@ def test_a_baseline_does_not_hide_another_bug_in_the_same_function(search):
     assert search(WORK, "--redis-baseline=known", app=SWALLOWED)["rules"] == ["swallowed_error"]
 
 
-def test_an_old_baseline_makes_warnings_of_new_rules_until_it_is_updated(search, pytester):
+def test_old_baseline_downgrades_new_rules_to_warnings_until_it_is_updated(search, pytester):
     path = pytester.makefile("", known="lost_reply app.py::work # ticket 1\nlost_reply app.py::other")
     report = search(WORK, "--redis-baseline=known", app=SWALLOWED)
     assert (report["result"].ret, [each["level"] for each in report["findings"]]) == (0, ["warning"])
@@ -123,7 +123,7 @@ def test_plugins_run_the_last_test_and_see_no_failure_of_a_faulted_run(search, p
     search(WORK, app=READ)["result"].stdout.fnmatch_lines(["seen: protocol"])
 
 
-def test_the_report_follows_an_error_in_the_teardown_of_the_session(search):
+def test_report_is_printed_despite_an_error_in_the_session_teardown(search):
     suite = f"@pytest.fixture(scope='session', autouse=True)\ndef broken(): yield; 1 / 0\n{WORK}"
     result = search(suite, app=READ)["result"]
     result.stdout.fnmatch_lines(
@@ -140,7 +140,7 @@ def test_subtests_count_once(search):
     report["result"].stdout.fnmatch_lines(["1 passed, 1 error, 1 subtests passed *"])
 
 
-def test_a_report_has_no_password_and_no_escapes(search):
+def test_report_contains_no_passwords_or_terminal_escapes(search):
     suite = r"""
     @pytest.mark.redis_server(config={"requirepass": "s3cret/word"})
     def test_it(plain, redis_server):
@@ -187,7 +187,7 @@ def test_a_search_fails_if_most_tests_cannot_be_repeated(search):
     assert (report["result"].ret, report["tried"], len(report["unrepeatable"])) == (1, 2, 3)
 
 
-def test_a_race_in_a_value_that_varies_entirely_is_not_checked(search):
+def test_overwrite_of_an_entirely_random_value_counts_as_unchecked(search):
     app = """
     import uuid
 

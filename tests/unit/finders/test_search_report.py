@@ -14,7 +14,7 @@ from pyredis_cluster.finders.project import PROJECT
 from pyredis_cluster.finders.report import progress_lines
 from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
 from pyredis_cluster.finders.report.results import Results
-from pyredis_cluster.finders.report.search_report import Report
+from pyredis_cluster.finders.report.search_report import SearchReport
 
 pytest_plugins = "pytester"
 
@@ -31,7 +31,7 @@ def is_ignored(folder, source):
     (folder / "app.py").write_text(source)
     number = source[: source.index("send()")].count("\n") + 1
     results = Results()
-    with PROJECT.at(folder):
+    with PROJECT.use_root(folder):
         answer = IgnoreComments(results).ignore("lost_ttl", [f"app.py:{number}"])
     assert results.comments
     assert not results.wrong_comments
@@ -52,7 +52,7 @@ def is_ignored(folder, source):
         "send()  # pyredis-cluster ignore[lost_ttl]",
     ],
 )
-def test_forms_of_comments(tmp_path, source):
+def test_ignore_comment_is_recognized_in_each_spelling(tmp_path, source):
     assert is_ignored(tmp_path, source)
 
 
@@ -81,10 +81,12 @@ def results():
 
 
 def lines_of(results, *, is_verbose=False):
-    return str(Report(results, str, for_run=False, strict_option="", is_verbose=is_verbose)).splitlines()
+    return str(
+        SearchReport(results, str, for_run=False, strict_option="", is_verbose=is_verbose)
+    ).splitlines()
 
 
-def test_a_pair_is_not_a_function(results):
+def test_report_does_not_count_a_pair_as_a_function(results):
     results.skip(["a.py::f with a.py::view"], "concurrent_call", Obstacle("they hang", "Fix it."))
     assert lines_of(results)[-3:] == [
         "  they hang: concurrent_call in a.py::f with a.py::view",
@@ -106,7 +108,7 @@ def test_an_unchecked_function_is_named_even_without_a_reason(results):
     assert lines_of(results)[-2] == "  beyond the time limit: restart in a.py::h"
 
 
-def test_the_time_can_run_out_before_the_points_are_known(results):
+def test_report_says_that_time_ran_out_even_before_points_are_planned(results):
     results.skip(["a.py::h"], "concurrent_call", OUT_OF_TIME)
     assert lines_of(results)[-1].endswith("2 of 3 functions checked. The time ran out.")
 
@@ -127,7 +129,7 @@ def test_similar_reasons_do_not_hide_a_rare_one(results):
     assert {"  b.py::f49", "  Use ours."} <= set(lines_of(results, is_verbose=True))
 
 
-def test_run_prints_progress_now_and_then(monkeypatch, capsys):
+def test_run_prints_progress_periodically(monkeypatch, capsys):
     with runner._show_progress(5) as advance:
         advance()
         monkeypatch.setattr(progress_lines, "_INTERVAL_S", 0)
@@ -137,7 +139,7 @@ def test_run_prints_progress_now_and_then(monkeypatch, capsys):
 
 @pytest.mark.long
 @pytest.mark.parametrize("workers", ["-n0", "-n2"])
-def test_a_search_in_pytest(pytester, workers):
+def test_search_in_pytest_reports_progress_unused_declarations_and_unchecked_functions(pytester, workers):
     pytester.makeconftest(f"import {progress_lines.__name__} as lines\nlines._INTERVAL_S = 0")
     pytester.makepyfile(
         app=APP,
@@ -154,7 +156,7 @@ def test_a_search_in_pytest(pytester, workers):
 
 
 @pytest.mark.long
-def test_a_search_under_run(pytester):
+def test_search_under_run_prints_its_report(pytester):
     suite = """
     import app, os, redis
     def test_it():

@@ -7,7 +7,7 @@ import pytest
 
 from pyredis_cluster import Server, try_interleavings
 from pyredis_cluster.finders import race_search, time_share
-from pyredis_cluster.finders.inject import patience
+from pyredis_cluster.finders.inject import load_timeout
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME, TimeBudget
 from pyredis_cluster.finders.points import NotReachedError
 
@@ -48,7 +48,7 @@ def work(client, state):
     [(SLOW_HANDLER, "lost_request"), (SLOW_SECOND_CALL, "lost_request"), (SLOW_PAIR, "concurrent_call")],
     ids=["run", "second call", "pair"],
 )
-def test_a_point_that_is_cut_short_is_not_checked(search, monkeypatch, app, kind):
+def test_point_that_exceeds_its_time_share_counts_as_unchecked(search, monkeypatch, app, kind):
     monkeypatch.setattr(TimeBudget, "share_s", lambda self, step: 1.0)
     report = search(SUITE, f"--redis-fault-kinds={kind}", app=app)
     assert report["findings"] == report["flaky"] == report["unrepeatable"] == []
@@ -56,16 +56,16 @@ def test_a_point_that_is_cut_short_is_not_checked(search, monkeypatch, app, kind
 
 
 @pytest.mark.slow
-def test_a_pair_that_is_cut_short_keeps_its_race(search, monkeypatch):
+def test_pair_that_exceeds_its_time_share_still_reports_its_race(search, monkeypatch):
     clock = SimpleNamespace(monotonic=lambda: 0)
 
-    def pauses_of(*runs):
+    def choose_pauses(*runs):
         yield 1
         clock.monotonic = lambda: 1000
         raise NotReachedError(race_search.NOT_SERIAL)
 
     monkeypatch.setattr(time_share, "real_time", clock)
-    monkeypatch.setattr(race_search, "pauses_of", pauses_of)
+    monkeypatch.setattr(race_search, "choose_pauses", choose_pauses)
     app = SLOW_PAIR.replace("time.sleep(60)", "pass")
     report = search(SUITE, "--redis-fault-kinds=concurrent_call", app=app)
     assert [each["rule"] for each in report["findings"]] == ["race_condition"]
@@ -73,7 +73,7 @@ def test_a_pair_that_is_cut_short_keeps_its_race(search, monkeypatch):
 
 
 @pytest.mark.slow
-def test_a_loop_of_blocking_pops_is_no_progress():
+def test_loop_of_blocking_pops_does_not_count_as_progress():
     with Server() as server:
         client = server.client()
 
@@ -88,11 +88,11 @@ def test_a_loop_of_blocking_pops_is_no_progress():
 
 
 @pytest.mark.parametrize(("used_s", "limit_s"), [(2, 1), (1, 1), (0.5, 2), (0, 10)])
-def test_limits_grow_with_the_load(monkeypatch, used_s, limit_s):
-    monkeypatch.setattr(patience, "monotonic", itertools.count().__next__)
-    monkeypatch.setattr(patience, "process_time", itertools.count(step=used_s).__next__)
-    assert not patience.Patience().is_over(limit_s - 0.1, 1)
-    assert patience.Patience().is_over(limit_s + 0.1, 1)
+def test_time_limits_grow_with_the_machine_load(monkeypatch, used_s, limit_s):
+    monkeypatch.setattr(load_timeout, "monotonic", itertools.count().__next__)
+    monkeypatch.setattr(load_timeout, "process_time", itertools.count(step=used_s).__next__)
+    assert not load_timeout.LoadAwareTimeout().is_exceeded(limit_s - 0.1, 1)
+    assert load_timeout.LoadAwareTimeout().is_exceeded(limit_s + 0.1, 1)
 
 
 @pytest.mark.slow
@@ -105,7 +105,7 @@ def test_limits_grow_with_the_load(monkeypatch, used_s, limit_s):
     ],
     ids=["option", "ini and budget", "xdist"],
 )
-def test_the_time_of_the_search_ends_a_run_and_leaves_out_the_rest(search, options):
+def test_search_time_limit_stops_the_current_run_and_skips_the_rest(search, options):
     report = search(SUITE, *options, app=SLOW_HANDLER)
     assert (report["findings"], report["out_of_time"]) == ([], True)
     assert report["left_out"] == {OUT_OF_TIME.reason: 2}

@@ -22,7 +22,7 @@ library = SimpleNamespace(version=ctypes.pythonapi.Py_IsInitialized)
 def rehearse(function, packages=()):
     effects = []
     guard = Guard(Boundary(effects.append, None), is_flushed=False, harmless_packages=packages)
-    with guard.rehearsing(), guard.observing():
+    with guard.install_for_rehearsal(), guard.observe_test():
         function()
     return "; ".join(effect.reason for effect in effects)
 
@@ -47,7 +47,7 @@ def hash_with_extension():
         (hash_with_extension, "crcmod"),
     ],
 )
-def test_an_unseen_effect_is_named(function, reason):
+def test_effect_that_cannot_be_watched_is_named_in_the_report(function, reason):
     assert reason in rehearse(function)
 
 
@@ -57,12 +57,12 @@ def test_a_write_to_a_descriptor_names_the_package_that_makes_it():
     assert reason.endswith(f"os.write, in {__name__.partition('.')[0]}")
 
 
-def test_a_queue_that_is_older_than_the_test_is_an_effect():
+def test_use_of_a_queue_older_than_the_test_counts_as_an_effect():
     jobs = queue.Queue()
     assert "outlives the test" in rehearse(lambda: jobs.put("mail"))
 
 
-def test_a_log_handler_that_does_nothing_is_no_effect():
+def test_log_handler_that_discards_records_is_allowed():
     class Silent(logging.Handler):
         def emit(self, record):
             pass
@@ -70,11 +70,11 @@ def test_a_log_handler_that_does_nothing_is_no_effect():
     assert rehearse(lambda: Silent().handle(logging.makeLogRecord({}))) == ""
 
 
-def test_computing_is_no_effect():
+def test_pure_computation_is_allowed():
     assert rehearse(lambda: json.dumps([os.getcwd(), os.stat(".").st_size])) == ""
 
 
-def test_the_submodules_of_a_harmless_extension_are_no_effect():
+def test_submodules_of_a_harmless_extension_are_allowed():
     fernet = pytest.importorskip("cryptography.fernet")
     cipher = fernet.Fernet(fernet.Fernet.generate_key())
     cipher.encrypt(b"imports its modules")
@@ -86,19 +86,19 @@ def test_a_compiled_class_that_omits_its_package_belongs_to_that_package():
     assert rehearse(lambda: zope.Interface.providedBy(zope.providedBy(library))) == ""
 
 
-def test_a_declared_package_is_no_effect():
+def test_package_declared_harmless_is_allowed():
     assert rehearse(hash_with_extension, ["crcmod"]) == ""
 
 
-def test_the_rest_of_the_run_is_guarded():
+def test_a_test_stays_guarded_after_the_extra_calls():
     guard = Guard(Boundary([].append, None), is_flushed=False, harmless_packages=())
-    with guard.installed():
-        with guard.awaiting_extra_calls():
-            with guard.refusing():
+    with guard.install():
+        with guard.guard_test():
+            with guard.refuse_effects():
                 pass
             with pytest.raises(Refused):
                 sys.audit("shop.charge")
-        with guard.tearing_down(), pytest.raises(PermissionError):
+        with guard.watch_teardown(), pytest.raises(PermissionError):
             sys.audit("shop.charge")
 
 
@@ -138,7 +138,7 @@ def test_an_effect_of_an_extra_call_is_not_blamed_on_the_test(search, pytester):
 
 
 @pytest.mark.slow
-def test_a_declared_package_that_does_not_exist_is_named(search):
+def test_missing_harmless_package_is_named_in_the_report(search):
     options = [f"--redis-harmless-packages={name}" for name in ("click", "clikc", "this")]
     suite = "def test_it(plain): app.sign_up(plain)"
     report = search(suite, "--redis-fault-kinds=concurrent_call", *options, app=SIGN_UP)

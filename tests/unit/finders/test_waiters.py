@@ -25,22 +25,22 @@ def arrival_of(command, channels):
         ("publish return publish leave", False),
     ],
 )
-def test_the_orders_of_a_return(events, is_absent):
+def test_subscriber_counts_as_absent_depending_on_the_order_of_events(events, is_absent):
     waiter = waiters.Waiter([b"SUBSCRIBE", b"news"], {b"news"})
     subscribe = arrival_of(b"subscribe", [b"news"])
     for event in events.split():
         if event == "publish":
-            waiter.check_before(arrival_of(b"publish", []))
+            waiter.check_still_subscribed(arrival_of(b"publish", []))
         elif event == "return":
-            waiter.hear(subscribe)
+            waiter.note_request(subscribe)
         else:
             subscribe.session.is_closing = True
     assert waiter.record().is_absent == is_absent
 
 
 @pytest.mark.parametrize(("later_s", "must_wait"), [(0.1, True), (1, False)])
-def test_a_message_waits_until_the_return_has_lasted(monkeypatch, later_s, must_wait):
+def test_publish_is_postponed_until_a_resubscription_has_settled(monkeypatch, later_s, must_wait):
     monkeypatch.setattr(waiters, "real_time", SimpleNamespace(monotonic=iter([0, later_s]).__next__))
     waiter = waiters.Waiter([b"SUBSCRIBE", b"news"], {b"news"})
-    waiter.hear(arrival_of(b"subscribe", [b"news"]))
-    assert waiter.is_undecided_at(arrival_of(b"publish", [])) == must_wait
+    waiter.note_request(arrival_of(b"subscribe", [b"news"]))
+    assert waiter.has_just_resubscribed(arrival_of(b"publish", [])) == must_wait

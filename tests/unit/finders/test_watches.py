@@ -21,7 +21,7 @@ from pyredis_cluster.finders.guard.boundary import Boundary, Phase, Refused
 from pyredis_cluster.finders.guard.handovers import HandoverWatch
 from pyredis_cluster.finders.guard.loops import LoopWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
-from pyredis_cluster.finders.guard.origins import origins_of
+from pyredis_cluster.finders.guard.origins import compiled_modules_behind
 from pyredis_cluster.finders.guard.references import reachable_from
 from pyredis_cluster.finders.guard.unseen import UnseenWatch
 
@@ -61,24 +61,24 @@ class Reader(hiredis.Reader):
     ],
     ids=lambda value: type(value).__name__,
 )
-def test_a_value_names_the_compiled_code_behind_it(value, packages):
-    assert {origin.partition(".")[0] for origin in origins_of(value)} == packages
+def test_compiled_modules_behind_a_value_are_identified(value, packages):
+    assert {origin.partition(".")[0] for origin in compiled_modules_behind(value)} == packages
 
 
-def test_a_view_has_the_origin_of_its_memory_until_it_is_released():
+def test_memoryview_is_attributed_to_its_buffer_until_released():
     with mmap.mmap(-1, 1) as memory:
         with memoryview(memory) as view:
-            assert origins_of(view) == ("mmap",)
-        assert origins_of(view) == ()
+            assert compiled_modules_behind(view) == ("mmap",)
+        assert compiled_modules_behind(view) == ()
 
 
-def test_a_submodule_of_pyo3_has_the_origin_of_its_extension():
+def test_pyo3_submodule_is_attributed_to_its_extension():
     openssl = pytest.importorskip("cryptography.hazmat.bindings._rust").openssl
-    assert origins_of(openssl.hashes.hash_supported) == ("cryptography.hazmat.bindings._rust",)
+    assert compiled_modules_behind(openssl.hashes.hash_supported) == ("cryptography.hazmat.bindings._rust",)
 
 
 @pytest.mark.parametrize("with_items", [False, True])
-def test_a_function_reaches_the_attributes_that_it_names(with_items):
+def test_attributes_that_a_function_names_count_as_reachable(with_items):
     slot, stored, unnamed, item, element = (object() for _ in range(5))
 
     class Holder:
@@ -102,10 +102,10 @@ def test_a_function_reaches_the_attributes_that_it_names(with_items):
 def test_only_unlisted_built_in_functions_are_effects(boundary, effects):
     watch = UnseenWatch(boundary, ())
     for function in 2 * (len, "".join, dict.fromkeys, os.getpid, Reader().gets):
-        watch.calls(function, sys._getframe())
+        watch.check_built_in_call(function, sys._getframe())
     assert effects == []
     for _ in range(2):
-        watch.calls(os.abort, sys._getframe())
+        watch.check_built_in_call(os.abort, sys._getframe())
     assert effects == 2 * [f"their tests use {os.name}.abort, whose compiled code cannot be watched"]
 
 
@@ -114,10 +114,10 @@ def test_a_function_that_holds_or_gets_compiled_code_is_an_effect(boundary, effe
 
     def enter(value):
         frame = sys._getframe()
-        watch.enters(frame, frame.f_code)
+        watch.check_python_call(frame, frame.f_code)
 
     def give(value):
-        watch.returns(value, sys._getframe())
+        watch.check_return_value(value, sys._getframe())
 
     for use in (enter, give):
         use(os.getpid)
@@ -139,7 +139,7 @@ def test_a_function_that_holds_or_gets_compiled_code_is_an_effect(boundary, effe
     ],
 )
 def test_unknown_audit_events_and_new_extensions_are_effects(boundary, effects, event, arguments, reason):
-    UnseenWatch(boundary, ["declared"]).audits(event, arguments)
+    UnseenWatch(boundary, ["declared"]).check_audit_event(event, arguments)
     assert [reason in effect for effect in effects] == ([True] if reason else [])
 
 
@@ -157,15 +157,15 @@ def test_an_extra_call_hands_work_over_only_where_the_rehearsal_did(boundary, ef
         watch.check(sys._getframe())
 
 
-def test_an_old_queue_and_a_buffering_log_handler_outlive_the_test(boundary, effects):
+def test_old_queue_and_buffering_log_handler_count_as_effects(boundary, effects):
     jobs = queue.Queue()
     watch = HandoverWatch(boundary)
-    watch.note_receivers()
+    watch.note_existing_workers()
     watch.check(sys._getframe(), queue.Queue())
-    watch.logs(logging.NullHandler())
+    watch.check_log_handler(logging.NullHandler())
     assert effects == []
     watch.check(sys._getframe(), jobs)
-    watch.logs(logging.handlers.BufferingHandler(1))
+    watch.check_log_handler(logging.handlers.BufferingHandler(1))
     assert ["outlives the test" in effects[0], "BufferingHandler" in effects[1]] == [True, True]
 
 
@@ -174,7 +174,7 @@ def test_a_thread_or_job_that_has_not_ended_is_an_effect(boundary, effects):
     thread = threading.Thread(target=release.wait)
     watch = HandoverWatch(boundary)
     watch.check(sys._getframe(), thread)
-    watch.submits(job, sys._getframe())
+    watch.note_future(job, sys._getframe())
     thread.start()
     try:
         watch.check_leftovers()
@@ -187,17 +187,17 @@ def test_a_thread_or_job_that_has_not_ended_is_an_effect(boundary, effects):
     assert len(effects) == 2
 
 
-def test_the_rest_of_a_run_may_only_repeat_the_effects_of_the_rehearsal(boundary):
+def test_only_rehearsed_effects_are_allowed_after_extra_calls(boundary):
     watch = UnseenWatch(boundary, ())
 
     def charge():
-        watch.audits("shop.charge", ())
+        watch.check_audit_event("shop.charge", ())
 
     charge()
     for boundary.phase, error in ((Phase.REST, Refused), (Phase.LAST_TEARDOWN, PermissionError)):
         charge()
         with pytest.raises(error):
-            watch.audits("shop.charge", ())
+            watch.check_audit_event("shop.charge", ())
 
 
 @pytest.fixture
@@ -223,17 +223,17 @@ def loop():
         (lambda loop: loop.call_later(1, print), "background"),
     ],
 )
-def test_an_extra_call_cannot_get_out_through_uvloop(boundary, loops, loop, use, reason):
+def test_extra_call_cannot_reach_the_outside_through_uvloop(boundary, loops, loop, use, reason):
     boundary.phase = Phase.EXTRA_CALLS
-    with loops.installed(), pytest.raises(Refused, match=reason):
+    with loops.install(), pytest.raises(Refused, match=reason):
         use(loop)
 
 
 def test_uvloop_may_use_a_connection_within_the_process(boundary, effects, loops, loop):
-    with socket.create_server(("127.0.0.1", 0)) as server, loops.installed():
+    with socket.create_server(("127.0.0.1", 0)) as server, loops.install():
         link = socket.create_connection(server.getsockname())
         transport, _ = loop.run_until_complete(loop.create_connection(asyncio.Protocol, sock=link))
-        obstacle = loops.unwatched_transport()
+        obstacle = loops.find_unwatched_transport()
         transport.close()
         loop.run_until_complete(asyncio.sleep(0))
     assert (obstacle, effects) == (None, [])

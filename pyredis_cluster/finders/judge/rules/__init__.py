@@ -20,18 +20,18 @@ from pyredis_cluster.finders.judge.rules import (
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Match, Rule
 
 
-def _declared_in(*modules: ModuleType) -> list[Rule]:
+def _collect_rules(*modules: ModuleType) -> list[Rule]:
     return [each for module in modules for each in vars(module).values() if isinstance(each, Rule)]
 
 
-_DEFECTS: Final = _declared_in(atomicity, ttls, handlers, refusals, recovery, scans)
-_EXPLANATIONS: Final = _declared_in(risks, dismissals, failures)
+_DEFECTS: Final = _collect_rules(atomicity, ttls, handlers, refusals, recovery, scans)
+_EXPLANATIONS: Final = _collect_rules(risks, dismissals, failures)
 RULES: Final = {rule.name: rule for rule in (*_DEFECTS, *_EXPLANATIONS)}
 """All rules by name, in the order in which they are tried."""
 
 
-def follow_up_for(evidence: Evidence) -> FollowUp | None:
-    """The further run that a rule needs before `judge`. No two rules ask about the same failure."""
+def find_follow_up(evidence: Evidence) -> FollowUp | None:
+    """Return the extra run that a rule needs before `judge`, or None."""
     for rule in RULES.values():
         if rule.follow_up is not None and (follow_up := rule.follow_up(evidence)):
             return follow_up
@@ -39,7 +39,7 @@ def follow_up_for(evidence: Evidence) -> FollowUp | None:
 
 
 def judge(evidence: Evidence) -> list[tuple[Rule, Match]]:
-    """All defects that match, or else the first other rule. Only a passed test can match none."""
+    """Return all matching defects, or else the first matching warning or dismissal."""
     if defects := [(rule, match) for rule in _DEFECTS for match in rule.matches(evidence)]:
         return defects
     for rule in _EXPLANATIONS:

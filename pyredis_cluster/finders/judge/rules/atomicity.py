@@ -8,8 +8,8 @@ from pyredis_cluster.finders.command_sets import LIST_POPS, PUSHES
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.lost_data import Crash
-from pyredis_cluster.finders.judge.race_advice import fix_for
-from pyredis_cluster.finders.judge.races import race_in
+from pyredis_cluster.finders.judge.race_advice import choose_race_advice
+from pyredis_cluster.finders.judge.races import find_race
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 
 
@@ -25,10 +25,10 @@ def race_condition(evidence: Evidence) -> Iterator[Match]:
     It is a warning if no write is lost and nothing is handed out twice.
     """
     for overlap in evidence.run.overlaps:
-        if race := race_in(overlap, evidence.caches):
+        if race := find_race(overlap, evidence.caches):
             is_proven = race.is_harmful and not overlap.shares_state
-            match = Match("{}", (race,), advice=fix_for(race), is_proven=is_proven)
-            yield match.between(race.first, race.second)
+            match = Match("{}", (race,), advice=choose_race_advice(race), is_proven=is_proven)
+            yield match.blame_requests(race.first, race.second)
 
 
 @rule(
@@ -47,4 +47,4 @@ def lost_data(evidence: Evidence) -> Iterator[Match]:
             advice="Move the element with LMOVE." if is_move else "",
             is_proven=evidence.knows_calls,
         )
-        yield match.between(remover, storer)
+        yield match.blame_requests(remover, storer)

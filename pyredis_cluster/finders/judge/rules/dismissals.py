@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyredis_cluster.finders.faults import Fault, Trait
-from pyredis_cluster.finders.judge.connection_errors import is_test_told, swallowed_errors
+from pyredis_cluster.finders.judge.connection_errors import has_error_reached_test, swallowed_errors
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.lasting_writes import lasting_writes
 from pyredis_cluster.finders.judge.rules.rule import Level, rule
@@ -21,7 +21,7 @@ def allowed(evidence: Evidence) -> bool:
 @rule(Level.DISMISSED, "the caller was told of the connection error")
 def error_reported(evidence: Evidence) -> bool:
     """The call raises an exception, or returns something else than usual, such as False or an HTTP error."""
-    return evidence.failure is not None and is_test_told(evidence)
+    return evidence.failure is not None and has_error_reached_test(evidence)
 
 
 @rule(Level.DISMISSED, "a listener missed a message while it reconnected")
@@ -63,7 +63,7 @@ def key_expired(evidence: Evidence) -> bool:
 
 
 def _would_see(sent: Sent, key: bytes) -> bool:
-    """Whether a request uses a key, or lists or counts all keys."""
+    """Return whether a request uses a key, or lists or counts all keys."""
     return key in sent.before or sent.command in ("keys", "scan", "dbsize")
 
 
@@ -85,11 +85,13 @@ def delay(evidence: Evidence) -> bool:
 
 
 def _has_application_crashed(evidence: Evidence) -> bool:
-    """Whether an error such as TypeError in the application has failed the test. Its own do not count."""
+    """Return whether the test failed because of an error such as TypeError in the application."""
     assert evidence.failure is not None
-    slip = evidence.failure.slip
+    crash_location = evidence.failure.crash_location
     calls = [call for call in evidence.run.calls if call.role is not Role.CLIENT]
     if not calls:
-        return slip is not None  # The test uses the client itself, and so is the application.
+        return crash_location is not None  # The test uses the client itself, and so is the application.
     # A framework turns the error into a response, so the test fails in another way.
-    return any(call.crash.slip == slip or call.returns_error for call in calls if call.crash)
+    return any(
+        call.crash.crash_location == crash_location or call.returns_error for call in calls if call.crash
+    )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.judge.advice import advice_for
+from pyredis_cluster.finders.judge.advice import choose_advice
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.failures import Verdict
@@ -16,8 +16,8 @@ def wrong_result(evidence: Evidence) -> Match | None:
         return None
     if evidence.fault is Fault.REORDERED and evidence.follow_up is not None:
         # The follow-up of a scan has no duplicate, and so shows the effect of the order alone.
-        return Match(advice=advice_for(evidence), failure=evidence.follow_up.failure)
-    return Match(advice=advice_for(evidence))
+        return Match(advice=choose_advice(evidence), failure=evidence.follow_up.failure)
+    return Match(advice=choose_advice(evidence))
 
 
 @rule(Level.WARNING, "unexpected error", advice="Handle the error as the report suggests for its class.")
@@ -26,7 +26,7 @@ def unexpected_error(evidence: Evidence) -> Match | None:
     failure = evidence.failure
     if failure is None or failure.verdict is not Verdict.CLIENT_ERROR:
         return None
-    return Match(place=failure.place, cause=failure.kind, advice=advice_for(evidence))
+    return Match(location=failure.location, cause=failure.kind, advice=choose_advice(evidence))
 
 
 @rule(
@@ -38,7 +38,7 @@ def hang(evidence: Evidence) -> Match | None:
     """The run exceeds its time limit."""
     if not evidence.ends_with(Verdict.NO_END):
         return None
-    return Match(advice=advice_for(evidence))
+    return Match(advice=choose_advice(evidence))
 
 
 @rule(
@@ -52,4 +52,4 @@ def command_failed(evidence: Evidence) -> Match | None:
     """Only under `run`: the exit code is not 0. There is one warning for each kind of fault."""
     if not evidence.ends_with(Verdict.EXIT_CODE):
         return None
-    return Match(cause=evidence.fault.kind, advice=advice_for(evidence))
+    return Match(cause=evidence.fault.kind, advice=choose_advice(evidence))

@@ -25,7 +25,7 @@ def wrong_except(evidence: Evidence) -> Match | None:
     """`except ConnectionError` misses the client's error, because it names Python's built-in class."""
     for broken in evidence.run.breaks:
         if broken.missed_handler is not None:
-            return Match("`except ConnectionError` did not catch the error", place=broken.missed_handler)
+            return Match("`except ConnectionError` did not catch the error", location=broken.missed_handler)
     return None
 
 
@@ -38,14 +38,14 @@ def broken_handler(evidence: Evidence) -> Match | None:
         return None
     for broken in evidence.run.breaks:
         if crash := broken.call.crash:
-            return Match("the call raised {}", (crash,), place=crash.slip)
+            return Match("the call raised {}", (crash,), location=crash.crash_location)
     return None
 
 
 @rule(Level.ERROR, "a write is applied twice", advice=IDEMPOTENT, outcome="applied_twice")
 def applied_twice(evidence: Evidence) -> Match | None:
     """The application repeats a write whose reply was lost, and both attempts change the data."""
-    if not evidence.has_unanswered_write or not evidence.changes_again(evidence.application_repeats):
+    if not evidence.has_unanswered_write or not evidence.is_applied_twice(evidence.application_repeats):
         return None
     handlers = (broken.handler.function for broken in evidence.run.breaks if broken.handler)
     return Match(
@@ -63,30 +63,30 @@ def swallowed_error(evidence: Evidence) -> Match | None:
     It is an error if a queue loses an element and the call returns its usual result, and otherwise a warning.
     """
     for broken in swallowed_errors(evidence):
-        if match := _lost_work(evidence, broken):
-            return match._replace(place=broken.handler or broken.call.place)
+        if match := _match_lost_work(evidence, broken):
+            return match._replace(location=broken.handler or broken.call.location)
     return None
 
 
-def _lost_work(evidence: Evidence, broken: Break) -> Match | None:
-    """Match the element or the write that a swallowed error has cost."""
+def _match_lost_work(evidence: Evidence, broken: Break) -> Match | None:
+    """Return a match if a swallowed error has lost a popped element or a write."""
     call = broken.call
     twin = evidence.twin_of(call)
     if twin is None:
         return None
     if not call.has_ended and not evidence.ends_with(Verdict.NO_END):
         return None  # The test has not waited for the call, which may still do its work.
-    is_silent = not evidence.has_other_result(call) and not broken.may_yet_be_raised
+    is_silent = not evidence.has_unusual_result(call) and not broken.may_yet_be_raised
     if call is evidence.call and evidence.has_lost_element:
         return Match("the element of {} is lost", (evidence.hit,), advice=POPPED, is_proven=is_silent)
-    if write := _missing_write(evidence, call, twin):
+    if write := _find_missing_write(evidence, call, twin):
         is_proven = is_silent and _queues_work(write, twin)
         return Match("no error reached the caller, but {} did not run", (write,), is_proven=is_proven)
     return None
 
 
-def _missing_write(evidence: Evidence, call: Call, twin: Call) -> Sent | None:
-    """The first lasting write of the normal call `twin` that `call` has not made.
+def _find_missing_write(evidence: Evidence, call: Call, twin: Call) -> Sent | None:
+    """Return the first lasting write of the normal call `twin` that `call` has not made.
 
     The writes are counted by command, because their keys and values may be random.
     """
@@ -101,14 +101,17 @@ def _missing_write(evidence: Evidence, call: Call, twin: Call) -> Sent | None:
 
 
 def _has_taken_effect(evidence: Evidence, sent: Sent) -> bool:
-    """Whether a request has changed data or published a message."""
+    """Return whether a request has changed data or published a message."""
     if sent.command not in PUBLISHES:
         return sent.has_written
     return sent is not evidence.hit or evidence.fault.has(Trait.UNANSWERED)
 
 
 def _queues_work(write: Sent, call: Call) -> bool:
-    """Whether a write adds to a list or stream that never expires. With a TTL, that is more likely a log."""
+    """Return whether a write adds to a list or stream that never expires.
+
+    With a TTL, that is more likely a log.
+    """
     if not write.commands & PRODUCING:
         return False
     final_states = [call.after[key] for key in write.after]

@@ -6,18 +6,18 @@ from collections.abc import Sequence
 
 from pyredis_cluster.finders.command_sets import PUBLISHES
 from pyredis_cluster.finders.faults import Trait
-from pyredis_cluster.finders.judge.connection_errors import is_test_told
-from pyredis_cluster.finders.judge.evidence import Evidence, absent_in
+from pyredis_cluster.finders.judge.connection_errors import has_error_reached_test
+from pyredis_cluster.finders.judge.evidence import Evidence, find_absent_listeners
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level, Match, rule
 from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Break, Run, Sent, keys_written_by
 from pyredis_cluster.protocol.glob import glob_match
 
 
-def _wait_for_listeners(evidence: Evidence) -> FollowUp | None:
+def _request_reconnect_run(evidence: Evidence) -> FollowUp | None:
     """Ask for a run in which the listeners that seem dead get time to reconnect."""
-    if match := _stopped_listeners(evidence, evidence.run):
-        return FollowUp((evidence.fault, match.place), has_fault=True)
+    if match := _match_stopped_listeners(evidence, evidence.run):
+        return FollowUp((evidence.fault, match.location), has_fault=True)
     return None
 
 
@@ -27,22 +27,22 @@ def _wait_for_listeners(evidence: Evidence) -> FollowUp | None:
     advice="After a connection error, subscribe or wait again, with no limit on the attempts.",
     outcome="not_back",
     suits_any_client=True,
-    follow_up=_wait_for_listeners,
+    follow_up=_request_reconnect_run,
 )
 def dead_listener(evidence: Evidence) -> Match | None:
     """A subscriber, or a consumer in a command such as BLPOP, stops listening, and its caller is not told.
 
     It is a warning if its thread or task survives the error, and so may still reconnect.
     """
-    patient_run = evidence.follow_up
-    if patient_run is None or patient_run.failure is None or not absent_in(patient_run):
+    follow_up_run = evidence.follow_up
+    if follow_up_run is None or follow_up_run.failure is None or not find_absent_listeners(follow_up_run):
         return None
-    return _stopped_listeners(evidence, patient_run)
+    return _match_stopped_listeners(evidence, follow_up_run)
 
 
-def _stopped_listeners(evidence: Evidence, latest_run: Run) -> Match | None:
+def _match_stopped_listeners(evidence: Evidence, latest_run: Run) -> Match | None:
     """Match the listeners that have stopped unnoticed. `latest_run` is the faulted run or its follow-up."""
-    absent = evidence.absent
+    absent = evidence.absent_listeners
     if not absent or not _may_be_failure_of_listener(evidence):
         return None
     if not evidence.normal.calls and not _has_missed_anything(latest_run):
@@ -54,43 +54,47 @@ def _stopped_listeners(evidence: Evidence, latest_run: Run) -> Match | None:
         command = absent[0].request[0].decode().upper()
         # A forked process may have reported the error by exiting, which is not recorded.
         return Match(template, tuple(absent), cause=command, is_proven=not _is_partly_traced(evidence.normal))
-    place = broken.handler or broken.call.place
-    return Match(template, tuple(absent), place=place, is_proven=_has_given_up(broken))
+    location = broken.handler or broken.call.location
+    return Match(template, tuple(absent), location=location, is_proven=_has_given_up(broken))
 
 
 def _may_be_failure_of_listener(evidence: Evidence) -> bool:
-    """Whether the test has failed, and nothing but an absent listener explains that."""
-    if evidence.failure is None or evidence.ends_with(Verdict.CLIENT_ERROR) or is_test_told(evidence):
+    """Return whether the test has failed, and nothing but an absent listener explains that."""
+    if (
+        evidence.failure is None
+        or evidence.ends_with(Verdict.CLIENT_ERROR)
+        or has_error_reached_test(evidence)
+    ):
         return False
     if evidence.fault.has(Trait.SILENT) and not evidence.run.breaks:
         return False  # The client has not noticed the fault, which `no_timeout` reports.
-    return _relapse_of(evidence) is None  # Otherwise, `no_recovery` decides.
+    return _second_call_failure(evidence) is None  # Otherwise, `no_recovery` decides.
 
 
 def _has_missed_anything(run: Run) -> bool:
-    """Whether a message or an element was sent to an absent listener after the fault."""
+    """Return whether a message or an element was sent to an absent listener after the fault."""
     if run.hit is None:
         return False
     later = run.requests[run.hit.number :]
-    for listener in absent_in(run):
-        targets = _channels_of(later) if listener.is_subscriber else keys_written_by(later)
+    for listener in find_absent_listeners(run):
+        targets = _published_channels(later) if listener.is_subscriber else keys_written_by(later)
         for awaited in listener.request[1:]:
             if awaited in targets or any(glob_match(awaited, target) for target in targets):
                 return True
     return False
 
 
-def _channels_of(requests: Sequence[Sent]) -> set[bytes]:
+def _published_channels(requests: Sequence[Sent]) -> set[bytes]:
     return {sent.arguments[0] for sent in requests if sent.command in PUBLISHES}
 
 
 def _is_partly_traced(run: Run) -> bool:
-    """Whether a run has calls, but also uses keys outside of them."""
+    """Return whether a run has calls, but also uses keys outside of them."""
     return bool(run.calls) and any(run.call_of(sent) is None for sent in run.requests if sent.keys)
 
 
 def _has_given_up(broken: Break) -> bool:
-    """Whether a listener that has met this error will neither come back nor report it."""
+    """Return whether a listener that has met this error will neither come back nor report it."""
     if broken.is_fatal:
         return True
     if broken.call.is_root:
@@ -98,9 +102,9 @@ def _has_given_up(broken: Break) -> bool:
     return not broken.may_yet_be_raised
 
 
-def _call_twice(evidence: Evidence) -> FollowUp | None:
+def _request_second_call_run(evidence: Evidence) -> FollowUp | None:
     """Ask for a run that shows whether the test can be called twice at all."""
-    if _relapse_of(evidence) is None:
+    if _second_call_failure(evidence) is None:
         return None
     return FollowUp("Does a second call pass?", has_fault=False)
 
@@ -111,30 +115,30 @@ def _call_twice(evidence: Evidence) -> FollowUp | None:
     advice="After an error, drop the connection and any cached address of the server.",
     outcome="no_recovery",
     shows_in_test=False,
-    follow_up=_call_twice,
+    follow_up=_request_second_call_run,
 )
 def no_recovery(evidence: Evidence) -> Match | None:
     """The fault is over, but the test still fails or hangs when it is called again with the same clients."""
-    relapse = _relapse_of(evidence)
-    if relapse is None:
+    second_failure = _second_call_failure(evidence)
+    if second_failure is None:
         return None
     assert evidence.follow_up is not None
     without_fault = evidence.follow_up.second_call
     if without_fault.failure is not None or not without_fault.keeps_connections:
         return None
-    return Match(cause=relapse.kind, failure=relapse)
+    return Match(cause=second_failure.kind, failure=second_failure)
 
 
-def _relapse_of(evidence: Evidence) -> Failure | None:
-    """The failure of the test's second call, if it points to a client that is still broken."""
+def _second_call_failure(evidence: Evidence) -> Failure | None:
+    """Return the failure of the test's second call, if it points to a client that is still broken."""
     second_call = evidence.run.second_call
-    relapse = second_call.failure
-    if relapse is None or evidence.failure is None:
+    second_failure = second_call.failure
+    if second_failure is None or evidence.failure is None:
         return None
-    if "NoScriptError" in relapse.classes:
+    if "NoScriptError" in second_failure.classes:
         return None  # `lost_script` reports that cause.
-    if second_call.has_lost_listener or relapse.is_of_connection:
-        return relapse
-    if relapse.verdict is Verdict.WRONG_RESULT:
+    if second_call.has_lost_listener or second_failure.is_connection_error:
+        return second_failure
+    if second_failure.verdict is Verdict.WRONG_RESULT:
         return None  # The first call may only have used up part of a fixture.
-    return relapse
+    return second_failure

@@ -28,7 +28,7 @@ _UNEXPLAINED: Final = ("unexpected_error", "wrong_result", "command_failed", "no
 def lost_script(evidence: Evidence) -> Match | None:
     """The server answers NOSCRIPT, as after a restart, and the client does not send the script."""
     run = evidence.run
-    refused = _refused_script(evidence)
+    refused = _find_refused_script(evidence)
     if refused is None or run.is_allowed:
         return None
     if _is_loaded_nearby(refused, run) or _is_accepted_later(refused, run):
@@ -36,20 +36,20 @@ def lost_script(evidence: Evidence) -> Match | None:
     knows_call = run.call_of(refused) is not None
     if not knows_call and evidence.fault.has(Trait.SLOW):
         return None  # The test may have timed out before its client could load the script.
-    place = _innermost_place(refused)
-    file = place.line.rpartition(":")[0] if place else "all scripts"
+    location = _innermost_location(refused)
+    file = location.line.rpartition(":")[0] if location else "all scripts"
     return Match(
         "{} got NOSCRIPT, and the script was not loaded",
         (refused,),
-        place=place,
+        location=location,
         cause=file,
-        call_site=refused.caller.place,
+        call_site=refused.caller.location,
         is_proven=run.failure is not None or not knows_call,  # The call may have done without the script.
     )
 
 
-def _refused_script(evidence: Evidence) -> Sent | None:
-    """The first request that has got NOSCRIPT because of the fault, outside a transaction."""
+def _find_refused_script(evidence: Evidence) -> Sent | None:
+    """Return the first request that has got NOSCRIPT because of the fault, outside a transaction."""
     if evidence.fault.has(Trait.OF_CALL):
         return None  # Nothing has happened to the server.
     if evidence.twin is not None and evidence.twin.reply == _NOSCRIPT:
@@ -58,7 +58,7 @@ def _refused_script(evidence: Evidence) -> Sent | None:
 
 
 def _is_loaded_nearby(refused: Sent, run: Run) -> bool:
-    """Whether the same call loads the script or checks for it. The fault has then merely come in between."""
+    """Return whether the same call loads or checks the script, so that the fault only came in between."""
     if call := run.call_of(refused):
         nearby = list(call.requests)
     else:  # Other connections do not count, because a later test may load the script for its own client.
@@ -68,11 +68,11 @@ def _is_loaded_nearby(refused: Sent, run: Run) -> bool:
     return any(sent.command in SCRIPT_LOADING and sha in (sent.reply, *sent.arguments) for sent in nearby)
 
 
-def _innermost_place(sent: Sent) -> SourceLocation | None:
-    """The last line before the Redis client, which may be in an installed package."""
+def _innermost_location(sent: Sent) -> SourceLocation | None:
+    """Return the last line before the Redis client, which may be in an installed package."""
     if sent.caller.in_packages:
         return SourceLocation(*sent.caller.in_packages[-1])
-    return sent.caller.place
+    return sent.caller.location
 
 
 @rule(
@@ -99,6 +99,6 @@ def demoted_primary(evidence: Evidence) -> Match | None:
 
 
 def _is_accepted_later(refused: Sent, run: Run) -> bool:
-    """Whether the client has repeated a refused request, and has got another reply."""
+    """Return whether the client has repeated a refused request, and has got another reply."""
     later = run.requests[refused.number :]
     return any(sent.digest == refused.digest and sent.reply != refused.reply for sent in later)

@@ -8,11 +8,11 @@ from itertools import pairwise
 
 from pyredis_cluster.finders.command_sets import EVALSHAS, PUBLISHES, SCANS, SCRIPT_LOADING
 from pyredis_cluster.finders.faults import Fault, Trait
-from pyredis_cluster.finders.judge.comparison import leaves_of
+from pyredis_cluster.finders.judge.comparison import iter_leaves
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level, Match, rule
 from pyredis_cluster.finders.record.failures import Failure
-from pyredis_cluster.finders.record.last_error import reads_like_break
+from pyredis_cluster.finders.record.last_error import mentions_connection_error
 from pyredis_cluster.finders.record.runs import Sent
 
 
@@ -29,7 +29,7 @@ def no_timeout(evidence: Evidence) -> Match | None:
         return None
     if evidence.run.breaks:
         return None  # The client has raised an error, so it has noticed.
-    if not evidence.failure.is_endless and not evidence.absent:
+    if not evidence.failure.is_timeout and not evidence.absent_listeners:
         return None
     caller = evidence.hit.caller
     if caller.timeout_s:
@@ -67,7 +67,7 @@ def script_reload(evidence: Evidence) -> bool:
 
 
 def _is_failed_reload(requests: Sequence[Sent], error: Failure | None) -> bool:
-    """Whether these requests have ended with NOSCRIPT, although they provide for a missing script."""
+    """Return whether these requests load or check a script, and still end with NOSCRIPT."""
     if error is None or "NoScriptError" not in error.classes:
         return False
     commands = [sent.command for sent in requests]
@@ -87,7 +87,7 @@ def _is_failed_reload(requests: Sequence[Sent], error: Failure | None) -> bool:
 def client_retry(evidence: Evidence) -> Match | bool:
     """A reply is lost, and the client library sends a write again that has already run."""
     is_first_write_kept = evidence.fault is not Fault.LOST_WRITE
-    if is_first_write_kept and evidence.changes_again(evidence.client_repeats):
+    if is_first_write_kept and evidence.is_applied_twice(evidence.client_repeats):
         return Match("the request came again, and changed the data again")
     if _has_locked_itself_out(evidence):
         return Match("the request came again, and was refused by the lock that it had taken itself")
@@ -99,7 +99,7 @@ def client_retry(evidence: Evidence) -> Match | bool:
 
 
 def _has_locked_itself_out(evidence: Evidence) -> bool:
-    """Whether the client has repeated the request that took a lock, and the lock is then not released."""
+    """Return whether the client retried the request that took a lock, and never released the lock."""
     hit = evidence.hit
     if not (hit.is_claim and hit.has_written and evidence.client_repeats):
         return False
@@ -109,7 +109,7 @@ def _has_locked_itself_out(evidence: Evidence) -> bool:
 
 
 def _resent_by_client(evidence: Evidence) -> list[Sent]:
-    """The requests of the broken connection that the client has sent again, such as a whole pipeline."""
+    """Return the requests of the broken connection that the client resent, such as a pipeline."""
     hit = evidence.hit
     if evidence.operation is None:
         return [hit] if evidence.client_repeats else []
@@ -120,8 +120,8 @@ def _resent_by_client(evidence: Evidence) -> list[Sent]:
     return [sent for sent in requests if sent.connection == hit.connection and sent.digest in resent]
 
 
-def _scan_without_duplicate(evidence: Evidence) -> FollowUp | None:
-    """Ask for a run that tells the effect of a scan's duplicate from that of its order and pages."""
+def _request_scan_without_duplicate(evidence: Evidence) -> FollowUp | None:
+    """Ask for a run without the duplicate, to separate its effect from that of the order."""
     if _is_failed_scan(evidence):
         return FollowUp(evidence.point, has_fault=True)
     return None
@@ -132,7 +132,7 @@ def _scan_without_duplicate(evidence: Evidence) -> FollowUp | None:
     "SCAN returns an element twice",
     advice="Where duplicates matter, collect the elements in a set.",
     is_general=True,
-    follow_up=_scan_without_duplicate,
+    follow_up=_request_scan_without_duplicate,
 )
 def scan_duplicate(evidence: Evidence) -> bool:
     """A scan may repeat an element while Redis resizes a table, and the client passes it on."""
@@ -166,7 +166,7 @@ def reply_order(evidence: Evidence) -> bool:
     usual_result = evidence.normal_call.result
     if call is None or call.result == usual_result:
         return False
-    return Counter(leaves_of(call.result)) == Counter(leaves_of(usual_result))
+    return Counter(iter_leaves(call.result)) == Counter(iter_leaves(usual_result))
 
 
 @rule(
@@ -178,6 +178,6 @@ def reply_order(evidence: Evidence) -> bool:
 )
 def uncaught_disconnect(evidence: Evidence) -> bool:
     """Only under `run`: the output ends with an error about the connection that the fault has broken."""
-    if evidence.fault.need is not None or evidence.has_restarted_unseen:
+    if evidence.fault.need is not None or evidence.has_restarted_between_requests:
         return False  # A client is expected to survive these, for example a failover.
-    return evidence.failure is not None and reads_like_break(evidence.failure.last_error)
+    return evidence.failure is not None and mentions_connection_error(evidence.failure.last_error)

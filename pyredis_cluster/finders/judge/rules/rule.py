@@ -9,7 +9,7 @@ from enum import Enum
 from typing import Any, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import shape_of
-from pyredis_cluster.finders.judge.blame import call_site_of, line_to_change
+from pyredis_cluster.finders.judge.blame import common_call_site, line_to_change
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.project import SourceLocation
 from pyredis_cluster.finders.record.failures import Failure
@@ -28,7 +28,7 @@ class Level(Enum):
 
 
 class Match(NamedTuple):
-    """The details of a match. `place` is the code to blame, by default the call site that met the fault.
+    """The details of a match. `location` is the code to blame, by default the call site that met the fault.
 
     Matches of one rule with the same `cause` are one finding; by default, those in the same function.
     """
@@ -36,29 +36,29 @@ class Match(NamedTuple):
     template: str = ""
     facts: tuple[object, ...] = ()
     """The keys, requests and other records that the report puts into `template`."""
-    place: SourceLocation | None = None
+    location: SourceLocation | None = None
     cause: str = ""
     advice: str = ""
     failure: Failure | None = None
     """The failure to show, if that is not the run's own."""
     call_site: SourceLocation | None = None
-    """The project's line that leads to `place`, if that is in an installed package."""
+    """The project's line that leads to `location`, if that is in an installed package."""
     later_site: SourceLocation | None = None
     """The line of the second of two requests. An ignore comment applies there, too."""
     is_proven: bool = True
     """False if the code may be meant to behave so. An error is then only a warning."""
 
-    def between(self, first: Sent, second: Sent) -> Match:
-        """This match, blamed on the code that should have sent two requests as one."""
-        place = line_to_change(first.caller, second.caller)
+    def blame_requests(self, first: Sent, second: Sent) -> Match:
+        """Return this match, located at the code that should have sent both requests as one."""
+        location = line_to_change(first.caller, second.caller)
         cause = ""
-        if place is None:
+        if location is None:
             cause = " ".join(map(shape_of, first.keys[:1]))
         return self._replace(
-            place=place,
+            location=location,
             cause=cause,
-            call_site=call_site_of(first.caller, second.caller),
-            later_site=call_site_of(second.caller, first.caller),
+            call_site=common_call_site(first.caller, second.caller),
+            later_site=common_call_site(second.caller, first.caller),
         )
 
 
@@ -80,13 +80,14 @@ Check = Callable[[Evidence], Match | Iterator[Match] | bool | None]
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """A pure function of records. `outcome` is the field of the JSON report, if the rule determines it."""
+    """A check that recognizes a problem in a run's records, with its texts for the report."""
 
     check: Check
     level: Level
     title: str
     advice: str = ""
     outcome: str = ""
+    """The `outcome` in the JSON report, if the rule determines it."""
     shows_in_test: bool = True
     """Whether the failure of the test is the bug, so that a replay needs no search."""
     is_general: bool = False
@@ -113,7 +114,10 @@ class Rule:
         return inspect.getdoc(self.check) or ""
 
     def matches(self, evidence: Evidence) -> list[Match]:
-        """Apply the rule."""
+        """Apply the rule, and return its matches.
+
+        They are unproven if it needs a client that is not traced.
+        """
         match self.check(evidence):
             case None | False:
                 return []
@@ -123,17 +127,17 @@ class Rule:
                 matches = [only_match]
             case several:
                 matches = list(several)
-        if self.suits_any_client or evidence.follows_client:
+        if self.suits_any_client or evidence.is_client_traced:
             return matches
         return [each._replace(is_proven=False) for each in matches]
 
     def level_of(self, match: Match) -> Level:
-        """The level of one of this rule's matches."""
+        """Return the level of one of this rule's matches."""
         if self.level is Level.ERROR and not match.is_proven:
             return Level.WARNING
         return self.level
 
 
 def rule(level: Level, title: str, **fields: Any) -> Callable[[Check], Rule]:
-    """A decorator that makes a rule of a function. Its arguments are the other fields of `Rule`."""
+    """Return a decorator that turns a function into a `Rule` with these fields."""
     return lambda check: Rule(check, level, title, **fields)

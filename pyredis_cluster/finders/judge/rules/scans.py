@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.judge.comparison import leaves_of
+from pyredis_cluster.finders.judge.comparison import iter_leaves
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.failures import Verdict
@@ -31,7 +31,7 @@ def dropped_cursor(evidence: Evidence) -> Match | None:
     cursor = _next_cursor(evidence.hit)
     if cursor is None:
         return None
-    if _is_sent_later(evidence, cursor) or int(cursor) in leaves_of(evidence.call.result):
+    if _is_sent_later(evidence, cursor) or int(cursor) in iter_leaves(evidence.call.result):
         return None
     is_proven = evidence.knows_calls and not _may_hide_cursor(evidence.call, evidence.normal_call)
     template = "{} returned a cursor other than 0, but the scan was not continued"
@@ -39,7 +39,7 @@ def dropped_cursor(evidence: Evidence) -> Match | None:
 
 
 def _next_cursor(sent: Sent) -> bytes | None:
-    """The cursor with which a scan must go on; None if it is complete, or if the request is no scan."""
+    """Return the cursor that continues a scan, or None if the scan is complete or there is none."""
     match sent.reply:
         case (bytes(cursor), tuple()) if cursor != b"0":
             return cursor
@@ -47,7 +47,7 @@ def _next_cursor(sent: Sent) -> bytes | None:
 
 
 def _is_sent_later(evidence: Evidence, cursor: bytes) -> bool:
-    """Whether the scan goes on, or its cursor is stored for a later batch."""
+    """Return whether the scan goes on, or its cursor is stored for a later batch."""
     for sent in evidence.later[1:]:
         if any(cursor in word for word in sent.arguments):
             return True
@@ -57,12 +57,12 @@ def _is_sent_later(evidence: Evidence, cursor: bytes) -> bool:
 
 
 def _may_hide_cursor(call: Call, normal_call: Call) -> bool:
-    """Whether a call may have handed its cursor on in a way that the record does not show."""
+    """Return whether a call may have handed its cursor on in a way that the record does not show."""
     if call.is_generator:
         return True  # The test may have stopped iterating.
     if isinstance(call.result, Response):
         return True  # Headers are not recorded.
     if isinstance(call.result, Composite) and call.result.kind not in ("dict", "set"):
         return True  # Nor are the objects within an object.
-    new_parts = set(leaves_of(call.result)) - set(leaves_of(normal_call.result))
+    new_parts = set(iter_leaves(call.result)) - set(iter_leaves(normal_call.result))
     return any(isinstance(part, str) for part in new_parts)  # It may be an encoded page token.

@@ -11,7 +11,7 @@ from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.record.runs import Effect, Sent, keys_of, reads_in, writes_to
+from pyredis_cluster.finders.record.runs import Effect, Sent, filter_reads, filter_writes_to, keys_of
 
 _RECREATED: Final = "after {}, {} is created again without a TTL"
 _NEAR: Final = 3
@@ -34,18 +34,18 @@ def lost_ttl(evidence: Evidence) -> Iterator[Match]:
     """
     if evidence.is_cut_short or evidence.fault is Fault.EXPIRY:
         return
-    late_ttls = _late_ttls(evidence)
+    late_ttls = _find_late_ttls(evidence)
     for key, state in evidence.call.after.items():
         if not _is_permanent(state):
             continue
         if requests := late_ttls.get(evidence.twin_key(key)):
             write, expire = requests
-            is_proven = _is_sure_gap(evidence, write, expire)
-            yield Match("{} is left without a TTL", (key,), is_proven=is_proven).between(write, expire)
+            is_proven = _has_round_trip_between(evidence, write, expire)
+            yield Match("{} is left without a TTL", (key,), is_proven=is_proven).blame_requests(write, expire)
 
 
-def _late_ttls(evidence: Evidence) -> dict[bytes, tuple[Sent, Sent]]:
-    """The keys that briefly lack a TTL in the normal call, each with the requests that begin and end that."""
+def _find_late_ttls(evidence: Evidence) -> dict[bytes, tuple[Sent, Sent]]:
+    """Map each key that gets its TTL in a separate request to its write and that request."""
     call = evidence.normal_call
     writes: dict[bytes, Sent] = {}
     late_ttls = {}
@@ -63,7 +63,7 @@ def _late_ttls(evidence: Evidence) -> dict[bytes, tuple[Sent, Sent]]:
 
 
 def _normal_requests_near_fault(evidence: Evidence) -> Sequence[Sent]:
-    """The requests of the normal call or, if that is unknown, the few around the twin of `hit`."""
+    """Return the requests of the normal call or, if that is unknown, the few around the twin of `hit`."""
     requests = evidence.normal_call.requests
     if evidence.knows_calls:
         return requests
@@ -73,7 +73,7 @@ def _normal_requests_near_fault(evidence: Evidence) -> Sequence[Sent]:
 
 
 def _completes_write(evidence: Evidence, write: Sent, expire: Sent, key: bytes) -> bool:
-    """Whether the request that gives a key its TTL belongs to the same piece of work as the earlier write."""
+    """Return whether the request that sets a key's TTL is part of the same task as the write."""
     known_origins = {write.caller.origin, expire.caller.origin} - {""}
     has_other_origin = len(known_origins) > 1
     if not evidence.knows_calls:
@@ -83,14 +83,14 @@ def _completes_write(evidence: Evidence, write: Sent, expire: Sent, key: bytes) 
 
 
 def _changes_value(sent: Sent, key: bytes) -> bool:
-    """Whether a request that has set the TTL of a key has also changed its value."""
+    """Return whether a request that has set the TTL of a key has also changed its value."""
     state = sent.after[key]
     assert state is not None
     return state._replace(has_ttl=False) != sent.before[key]
 
 
-def _is_sure_gap(evidence: Evidence, write: Sent, expire: Sent) -> bool:
-    """Whether one call sends both requests, and waits for a reply in between."""
+def _has_round_trip_between(evidence: Evidence, write: Sent, expire: Sent) -> bool:
+    """Return whether one call sends both requests, and waits for a reply in between."""
     if not evidence.knows_calls and not evidence.is_of_command:
         return False
     following = evidence.normal.requests[write.number : expire.number]
@@ -112,20 +112,20 @@ def removed_ttl(evidence: Evidence) -> Match | None:
     if evidence.fault is not Fault.NO_FAULT:
         return None
     for key in evidence.hit.before:
-        if _removes_ttl_for_good(evidence, key):
-            is_proven = _is_own_update(evidence, key) and not _is_ttl_checked(evidence, key)
+        if _removes_ttl_permanently(evidence, key):
+            is_proven = _is_read_modify_write(evidence, key) and not _is_ttl_checked(evidence, key)
             return Match("{} no longer has a TTL", (key,), is_proven=is_proven)
     return None
 
 
 def _is_ttl_checked(evidence: Evidence, key: bytes) -> bool:
-    """Whether the test reads the TTL of a key after the call, and so has passed knowing that it is gone."""
+    """Return whether the test reads the key's TTL after the call, and so accepts its removal."""
     after_call = evidence.run.requests[evidence.call.requests[-1].number :]
     return key in keys_of(sent for sent in after_call if sent.command in ("ttl", "pttl"))
 
 
-def _removes_ttl_for_good(evidence: Evidence, key: bytes) -> bool:
-    """Whether `hit` removes the TTL of a key, and its call sets no new one."""
+def _removes_ttl_permanently(evidence: Evidence, key: bytes) -> bool:
+    """Return whether `hit` removes the TTL of a key, and its call sets no new one."""
     if evidence.knows_calls and not _has_ttl(evidence.call.before[key]):
         return False  # The call replaces its own placeholder.
     if not _is_permanent(evidence.call.after[key]):
@@ -133,11 +133,11 @@ def _removes_ttl_for_good(evidence: Evidence, key: bytes) -> bool:
     return _has_ttl(evidence.hit.before[key]) and _is_permanent(evidence.hit.after[key])
 
 
-def _is_own_update(evidence: Evidence, key: bytes) -> bool:
-    """Whether the call has read the key that `hit` overwrites, and no package has chosen the TTL."""
+def _is_read_modify_write(evidence: Evidence, key: bytes) -> bool:
+    """Return whether the call has read the key that `hit` overwrites, and no package has chosen the TTL."""
     if not evidence.knows_calls or evidence.hit.caller.in_packages:
         return False
-    return key in keys_of(reads_in(_requests_before_fault(evidence)))
+    return key in keys_of(filter_reads(_requests_before_fault(evidence)))
 
 
 @rule(
@@ -155,18 +155,18 @@ def expiry_race(evidence: Evidence) -> Match | None:
     """
     if evidence.fault is not Fault.EXPIRY:
         return None
-    if match := _write_after_missed_renewal(evidence):
+    if match := _match_write_after_missed_renewal(evidence):
         return match
-    check = _check_before_fault(evidence)
+    check = _find_preceding_read(evidence)
     if check is None:
         return None
     if evidence.call.crash and not evidence.normal_call.crash:
         match = Match("after {}, the call raised {}", (check, evidence.call.crash))
-        return match.between(check, evidence.hit)
-    return _write_after_outdated_check(evidence, check)
+        return match.blame_requests(check, evidence.hit)
+    return _match_write_after_outdated_check(evidence, check)
 
 
-def _write_after_missed_renewal(evidence: Evidence) -> Match | None:
+def _match_write_after_missed_renewal(evidence: Evidence) -> Match | None:
     """Match a call whose EXPIRE finds the key expired, and which then creates the key again."""
     for renewal in _commands_of_hit(evidence):
         if renewal.command not in EXPIRES:
@@ -175,12 +175,12 @@ def _write_after_missed_renewal(evidence: Evidence) -> Match | None:
         if _is_permanent(evidence.call.after.get(key)) and _usually_updates_with_ttl(evidence, key):
             advice = "Write first, and then send EXPIRE, both in one MULTI."
             match = Match(_RECREATED, (renewal, key), advice=advice, is_proven=evidence.knows_calls)
-            return match.between(renewal, renewal)
+            return match.blame_requests(renewal, renewal)
     return None
 
 
 def _commands_of_hit(evidence: Evidence) -> list[Sent]:
-    """The request with the fault, or for EXEC all requests of its transaction."""
+    """Return the request with the fault, or for EXEC all requests of its transaction."""
     hit = evidence.hit
     if hit.command != "exec":
         return [hit]
@@ -189,16 +189,18 @@ def _commands_of_hit(evidence: Evidence) -> list[Sent]:
 
 
 def _usually_updates_with_ttl(evidence: Evidence, key: bytes) -> bool:
-    """Whether the normal call also writes a key, and leaves it a TTL. If not, the write is a fallback."""
+    """Return whether the normal call also writes this key, and leaves it with a TTL."""
     twin_key = evidence.twin_key(key)
     updates = [
-        sent for sent in writes_to({twin_key}, evidence.normal_call.requests) if sent.command not in EXPIRES
+        sent
+        for sent in filter_writes_to({twin_key}, evidence.normal_call.requests)
+        if sent.command not in EXPIRES
     ]
     return bool(updates) and _has_ttl(evidence.normal_call.after.get(twin_key))
 
 
-def _check_before_fault(evidence: Evidence) -> Sent | None:
-    """The read of a key with a TTL on which `hit` relies.
+def _find_preceding_read(evidence: Evidence) -> Sent | None:
+    """Return the read of a key with a TTL that the faulted request relies on, or None.
 
     That is the call's last request for one of the same keys, or else its last request for any key.
     """
@@ -212,31 +214,31 @@ def _check_before_fault(evidence: Evidence) -> Sent | None:
     return None
 
 
-def _write_after_outdated_check(evidence: Evidence, check: Sent) -> Match | None:
+def _match_write_after_outdated_check(evidence: Evidence, check: Sent) -> Match | None:
     """Match a call that has seen a key in `check`, and creates it again with `hit`."""
     hit = evidence.hit
     for key in check.before:
         if _is_permanent(hit.after.get(key)) and _has_lost_usual_ttl(evidence, key):
             is_proven = evidence.knows_calls and _is_partial_write(evidence, check, key)
             match = Match(_RECREATED, (check, key), is_proven=is_proven)
-            return match.between(check, hit)
+            return match.blame_requests(check, hit)
     return None
 
 
 def _has_lost_usual_ttl(evidence: Evidence, key: bytes) -> bool:
-    """Whether the call leaves a key without a TTL, although it normally has one after `hit`."""
+    """Return whether the call leaves a key without a TTL, although it normally has one after `hit`."""
     return _is_permanent(evidence.call.after.get(key)) and _has_ttl(_usual_state(evidence, key))
 
 
 def _usual_state(evidence: Evidence, key: bytes) -> KeyState | None:
-    """The state of a key after the twin of `hit`."""
+    """Return the state of a key after the same request in the normal run."""
     if evidence.twin is None:
         return None
     return evidence.twin.after.get(evidence.twin_key(key))
 
 
 def _is_partial_write(evidence: Evidence, check: Sent, key: bytes) -> bool:
-    """Whether `hit` was meant to change a key. If it saves the key as a whole, the TTL may not matter."""
+    """Return whether `hit` updates part of a key, and does not save the key as a whole."""
     state = evidence.call.after[key]
     usual_state = _usual_state(evidence, key)
     assert state is not None
@@ -269,7 +271,7 @@ def stuck_lock(evidence: Evidence) -> Match | None:
             continue
         for key in claim.after:
             if _is_permanent(evidence.call.after[key]) and evidence.twin_key(key) in usually_released:
-                return Match("{} stays taken forever", (key,)).between(claim, claim)
+                return Match("{} stays taken forever", (key,)).blame_requests(claim, claim)
     return None
 
 

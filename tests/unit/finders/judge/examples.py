@@ -22,9 +22,9 @@ from typing import NamedTuple
 from pyredis_cluster.finders.callers import UNKNOWN, Caller
 from pyredis_cluster.finders.faults import Fault, When
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.judge.derived import derived_at
+from pyredis_cluster.finders.judge.derived import derive_evidence
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.judge.rules import follow_up_for, judge
+from pyredis_cluster.finders.judge.rules import find_follow_up, judge
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.project import Role, SourceLocation
 from pyredis_cluster.finders.record.failures import Failure, Verdict
@@ -46,10 +46,10 @@ def error(name, verdict=Verdict.WRONG_RESULT, **fields):
     return Failure(verdict, name, classes=frozenset({name}), kind=name, **fields)
 
 
-CLOSED = error("ConnectionError", Verdict.CLIENT_ERROR, is_of_connection=True)
+CLOSED = error("ConnectionError", Verdict.CLIENT_ERROR, is_connection_error=True)
 NOSCRIPT = error("NoScriptError", Verdict.CLIENT_ERROR)
 WRONG = error("AssertionError")
-CRASH = error("TypeError", slip=WORK)
+CRASH = error("TypeError", crash_location=WORK)
 CANCELLED = error("CancelledError")
 HANG = Failure(Verdict.NO_END, "")
 EXIT = Failure(Verdict.EXIT_CODE, "")
@@ -70,7 +70,7 @@ class _Script(NamedTuple):
 
 def call(script, *, client=REDIS_PY, raised=CLOSED, **fields):
     """A script with fields for its `Call` and its `Break`. `raised` is the exception of @error."""
-    return _Script(script, client, raised, {"place": WORK, "handler": HANDLER, **fields})
+    return _Script(script, client, raised, {"location": WORK, "handler": HANDLER, **fields})
 
 
 def _take(names, fields):
@@ -117,13 +117,13 @@ def _trace(script, tagged):
     for sent in requests:
         earlier = operations.pop().requests if tagged[sent] & {"retry", "piped"} else ()
         raised = script.raised if "error" in tagged[sent] else None
-        operations.append(Call((*earlier, sent), error=raised, place=script.client, began=sent.number))
+        operations.append(Call((*earlier, sent), error=raised, location=script.client, began=sent.number))
     fields = dict(script.fields)
     of_break = _take(("handler", "missed_handler", "is_fatal"), fields)
     traced = Call(requests, tuple(operations), **fields)
     if traced.role is Role.CLIENT:
         traced = replace(traced, operations=())
-    errors = [each.error for each in operations if each.error and each.error.is_of_connection]
+    errors = [each.error for each in operations if each.error and each.error.is_connection_error]
     return traced, [Break(traced, raised, **of_break) for raised in errors]
 
 
@@ -152,7 +152,7 @@ def faulted(fault, normal, run=None, *, caches=(), **fields):
     of_both = _take(("data", "is_traced", "caller"), fields)
     runs = run_of(normal, **of_both), run_of(run or normal, fault, **of_both, **fields)
     evidence = Evidence(*runs, caches=Caches(caches), **of_evidence)
-    if follow_up_for(evidence):
+    if find_follow_up(evidence):
         return replace(evidence, follow_up=follow_up or evidence.run)
     return evidence
 
@@ -160,7 +160,7 @@ def faulted(fault, normal, run=None, *, caches=(), **fields):
 def derived(fault, scripts, **fields):
     """The evidence for `app_crash` or `no_fault` at the request with @fault."""
     recorded = faulted(fault, scripts, **fields)
-    evidence = derived_at(recorded.point, recorded.normal)
+    evidence = derive_evidence(recorded.point, recorded.normal)
     return replace(evidence, caches=recorded.caches, is_of_command=recorded.is_of_command)
 
 

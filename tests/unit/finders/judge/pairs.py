@@ -7,10 +7,10 @@ import sys
 
 from pyredis_cluster.finders.callers import Caller
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.judge.races import race_in
+from pyredis_cluster.finders.judge.races import find_race
 from pyredis_cluster.finders.project import SourceLocation
 from pyredis_cluster.finders.record.runs import Call, Overlap, Run
-from pyredis_cluster.finders.values import Response, value_of
+from pyredis_cluster.finders.values import Response, freeze_value
 from tests.unit.finders.judge.examples import CRASH, error
 from tests.unit.finders.judge.recording import Recording
 
@@ -50,7 +50,9 @@ class _Play:
 
         try:
             result = self._functions[number](redis)
-            self._endings[number] = {"result": result if isinstance(result, Response) else value_of(result)}
+            self._endings[number] = {
+                "result": result if isinstance(result, Response) else freeze_value(result)
+            }
         except RefusedError:
             self._endings[number] = {"error": error("RefusedError")}
         except TypeError:
@@ -81,7 +83,7 @@ def overlap_of(function, other=None, *, pause=1, data=""):
 
 def race_of(*functions, caches=(), **options):
     """The race in `overlap_of`, or None."""
-    return race_in(overlap_of(*functions, **options), Caches(caches))
+    return find_race(overlap_of(*functions, **options), Caches(caches))
 
 
 def verdict(*functions, **options):

@@ -6,38 +6,38 @@ from functools import partial
 import pytest
 
 from pyredis_cluster.finders.faults import BROKEN, Fault, When
-from pyredis_cluster.finders.judge.advice import POPPED, advice_for
-from pyredis_cluster.finders.judge.race_advice import fix_for
+from pyredis_cluster.finders.judge.advice import POPPED, choose_advice
+from pyredis_cluster.finders.judge.race_advice import choose_race_advice
 from pyredis_cluster.finders.judge.races import Pattern, Race
 from tests.unit.finders.judge.examples import EXIT, NOSCRIPT, WRONG, faulted, run_of
 
 
 def advice_on(*scripts, **fields):
-    return advice_for(faulted(*scripts, **{"failure": WRONG, **fields}))
+    return choose_advice(faulted(*scripts, **{"failure": WRONG, **fields}))
 
 
-def test_an_expired_lock():
+def test_expired_lock_gets_advice_on_its_lease():
     locked = partial(advice_on, "kill", "SET lock 1 NX EX 9")
     assert "lease" in locked(expired={b"lock"})
     assert "after NOSCRIPT" in locked(expired={b"lock"}, failure=NOSCRIPT)
     assert locked() == Fault.KILL.advice
 
 
-def test_a_connection_that_broke_while_it_was_idle():
+def test_connection_that_broke_while_idle_gets_advice_on_health_checks():
     reset = replace(EXIT, last_error="ECONNRESET")
     assert "idle connection" in advice_on("restart", "GET a", when=When.AFTER, failure=reset)
     assert advice_on("restart", "GET a", failure=reset) == BROKEN
     assert advice_on("restart", "GET a", when=When.AFTER) == BROKEN
 
 
-def test_a_lost_reply():
+def test_advice_for_a_lost_reply_depends_on_the_command():
     assert advice_on("lost_reply", "LPOP a", data="RPUSH a 1") == POPPED
     assert advice_on("lost_reply", "INCR a", "INCR a; INCR a @retry") == Fault.LOST_REPLY.advice
     assert advice_on("lost_reply", "GET a", "GET a; GET a @retry") == BROKEN
     assert advice_on("lost_reply", "INCR a") == BROKEN
 
 
-def test_a_watch_loop_that_commits_twice():
+def test_watch_loop_that_commits_twice_gets_its_own_advice():
     plain = "MULTI; INCR a; EXEC"
     watched = f"WATCH a; {plain}"
     assert "ran twice" in advice_on("lost_reply", watched, f"{watched} @error; {watched}")
@@ -47,7 +47,7 @@ def test_a_watch_loop_that_commits_twice():
     assert "ran twice" not in advice_on("lost_reply", "INCR a", f"INCR a @error; {watched}")
 
 
-def test_a_restart_loses_scripts_and_subscriptions():
+def test_advice_for_a_restart_mentions_scripts_and_subscriptions():
     assert advice_on("restart", "EVALSHA abc 0") == f"Load scripts again after NOSCRIPT. {BROKEN}"
     assert advice_on("restart", "SUBSCRIBE news") == f"Subscribe again. {BROKEN}"
     assert advice_on("lost_request", "SUBSCRIBE news") == BROKEN
@@ -55,7 +55,7 @@ def test_a_restart_loses_scripts_and_subscriptions():
 
 def fix_of(script, pattern=Pattern.STALE_WRITE):
     data = "SET number -5; SET text hi; HSET hash n 5; RPUSH list a; SADD set a"
-    return fix_for(Race(pattern, *run_of(script, data=data).requests, damaged=[], overlap=None))
+    return choose_race_advice(Race(pattern, *run_of(script, data=data).requests, damaged=[], overlap=None))
 
 
 @pytest.mark.parametrize(
@@ -72,7 +72,7 @@ def fix_of(script, pattern=Pattern.STALE_WRITE):
         ("SCARD set; SADD set a", "Go on only if SADD returns 1"),
     ],
 )
-def test_one_command_replaces_the_requests_of_a_race(script, beginning):
+def test_race_advice_names_the_single_command_that_fixes_it(script, beginning):
     assert fix_of(script).startswith(beginning)
 
 
@@ -89,10 +89,10 @@ def test_one_command_replaces_the_requests_of_a_race(script, beginning):
         "LINDEX list 0; RPUSH list b",
     ],
 )
-def test_other_races_need_a_transaction(script):
+def test_race_without_a_single_command_fix_is_advised_to_use_a_transaction(script):
     assert fix_of(script).startswith("WATCH the key")
 
 
-def test_the_other_patterns_of_races():
+def test_torn_reads_and_half_written_data_get_their_own_advice():
     assert fix_of("GET a; GET b", Pattern.TORN_READ).startswith("Read everything")
     assert fix_of("SET a 1; SET b 1", Pattern.HALF_WRITTEN).startswith("Do both writes")

@@ -3,7 +3,7 @@
 import pytest
 
 from pyredis_cluster.finders.callers import Caller
-from pyredis_cluster.finders.judge.blame import call_site_of, line_to_change
+from pyredis_cluster.finders.judge.blame import common_call_site, line_to_change
 
 VIEW = [("app:1", "view")]
 
@@ -14,7 +14,7 @@ def test_a_package_is_blamed_if_one_of_its_functions_sends_both_requests(second,
         Caller(path=VIEW, in_packages=[("lib:1", "wrap"), last]) for last in (("lib:5", "add"), second)
     ]
     assert line_to_change(*callers).line == blamed
-    assert call_site_of(*callers).line == "app:1"
+    assert common_call_site(*callers).line == "app:1"
 
 
 def test_two_calls_of_a_package_are_blamed_on_the_project():

@@ -39,22 +39,22 @@ def once(*work, first=None, again=None, value="1"):
 
 
 @pytest.mark.parametrize("request_", ["INCR misses", "HINCRBY stats misses 1"])
-def test_a_cache_may_count_its_misses(request_):
+def test_cache_that_counts_its_misses_is_still_a_cache_fill(request_):
     assert verdict(cached(on_miss=[request_])) is None
 
 
-def test_other_work_must_not_be_done_twice():
+def test_duplicated_other_work_is_not_a_cache_fill():
     assert verdict(cached(on_miss=["INCR misses", "INCRBY charged 10"])) == ERROR
     assert verdict(cached(on_miss=["RPUSH mails 1"])) == ERROR
 
 
-def test_two_different_values_may_be_two_payments():
+def test_fill_with_two_different_results_is_still_reported():
     assert verdict(cached(is_random=True)) == WARNING
     assert verdict(cached("cache:page", is_random=True)) is None
     assert verdict(cached(is_random=True, ttl="")) == ERROR
 
 
-def test_a_lock_refuses_the_second_caller():
+def test_lock_is_not_mistaken_for_a_cache():
     assert verdict(once(first=True, again=False)) == ERROR
     assert verdict(once(first="done", again="skipped")) == ERROR
     assert verdict(once(first=Response(201, b"ann"), again=Response(409, b"ann"), value="ann")) == ERROR
@@ -62,11 +62,11 @@ def test_a_lock_refuses_the_second_caller():
 
 
 @pytest.mark.parametrize(("result", "value"), [(None, "1"), (True, "1"), (0, "0")])
-def test_an_idempotency_key_guards_other_writes(result, value):
+def test_idempotency_key_is_not_mistaken_for_a_cache(result, value):
     assert verdict(once("INCR orders", first=result, again=result, value=value)) == ERROR
 
 
-def test_a_cache_whose_value_is_not_returned_is_known_by_its_statistics():
+def test_cache_is_recognized_by_its_counters_if_its_value_is_not_returned():
     def warm(redis):
         if redis("GET page"):
             redis("INCR hits")
@@ -76,7 +76,7 @@ def test_a_cache_whose_value_is_not_returned_is_known_by_its_statistics():
     assert verdict(warm) is None
 
 
-def test_a_cache_may_have_parts_with_random_names():
+def test_cache_with_randomly_named_parts_is_recognized():
     ids = itertools.count()
 
     def warm(redis):
@@ -91,7 +91,7 @@ def count(redis, *further):
     sends(f"SET n {number + 1} EX 60", *further)(redis)
 
 
-def test_a_counter_with_a_ttl_is_no_cache_unless_it_is_declared():
+def test_counter_with_a_ttl_is_a_cache_only_if_declared():
     assert verdict(count) == ERROR
     assert verdict(count, caches=["n"]) is None
     assert verdict(once("INCR orders"), caches=["done"]) == ERROR
@@ -105,7 +105,7 @@ def test_a_counter_with_a_ttl_is_no_cache_unless_it_is_declared():
         ("HGETALL page", "HSET page old 1", False),
     ],
 )
-def test_the_read_must_be_a_miss(read, data, is_miss):
+def test_cache_fill_requires_a_missed_read(read, data, is_miss):
     def get(redis):
         if b"html" not in redis(read):
             sends("HSET page body html", "EXPIRE page 60", "INCR misses")(redis)
@@ -115,7 +115,7 @@ def test_the_read_must_be_a_miss(read, data, is_miss):
 
 
 @pytest.mark.parametrize(("ttl", "expected"), [("EX 60", None), ("", ERROR)])
-def test_a_cache_may_lack_an_entry_that_is_filled_after_a_miss(ttl, expected):
+def test_missing_entry_of_a_refilled_cache_is_not_damage(ttl, expected):
     def evict(redis):
         if redis("GET page") == b"old":
             redis("DEL page")
@@ -137,7 +137,7 @@ def test_a_cache_may_lack_an_entry_that_is_filled_after_a_miss(ttl, expected):
         ("SET cache:other 1", "SET cache:other old", ERROR),
     ],
 )
-def test_all_stale_keys_must_be_missed_caches(write, data, expected):
+def test_cache_fill_requires_all_stale_keys_to_be_missed_caches(write, data, expected):
     get_page = cached("cache:page", on_miss=[write], is_random=True)
 
     def get_both(redis):
@@ -147,7 +147,7 @@ def test_all_stale_keys_must_be_missed_caches(write, data, expected):
     assert verdict(get_both, pause=2, data=data) == expected
 
 
-def test_the_result_must_come_from_the_cache_itself():
+def test_cache_fill_requires_the_result_to_come_from_the_cache():
     def order(redis):
         once("INCR orders")(redis)
         return redis("GET greeting")

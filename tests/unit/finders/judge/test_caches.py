@@ -7,7 +7,7 @@ from pyredis_cluster.finders.record.key_states import KeyState
 
 
 @pytest.mark.parametrize("text", ["'a:*'", "b:*,a:*", "b:* a:*", "a:*, b", '["b:*", "a:*"]', "[a,b]:*"])
-def test_forms_of_cache_patterns(text):
+def test_cache_pattern_is_recognized_in_each_spelling(text):
     caches = Caches([text])
     assert caches.is_declared(b"a:1")
     assert caches.is_declared(b":1:a:1")
@@ -31,11 +31,11 @@ def test_a_cache_pattern_may_contain_separators(text, key):
         (",", [","]),
     ],
 )
-def test_how_a_declaration_is_split(text, patterns):
+def test_cache_declaration_is_split_into_patterns(text, patterns):
     assert Caches([text]).patterns == patterns
 
 
-def test_a_ttl_makes_a_cache_of_any_key_but_a_queue():
+def test_key_with_a_ttl_counts_as_a_cache_unless_it_is_a_queue():
     assert Caches().is_cache(b"a", KeyState("hash", has_ttl=True))
     assert not Caches().is_cache(b"a", KeyState("stream", has_ttl=True))
     assert not Caches().is_cache(b"a", None)

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 
 import pytest
 
-from pyredis_cluster.finders.judge.comparison import is_like, is_state_like, varies_entirely
-from pyredis_cluster.finders.values import Digest, Response, value_of
+from pyredis_cluster.finders.judge.comparison import matches_samples, state_matches_samples, varies_entirely
+from pyredis_cluster.finders.values import Digest, Response, freeze_value
 from tests.unit.finders.judge.examples import run_of
 
 
@@ -54,17 +54,20 @@ def record(count, time):
         ([gzip.compress(b"2", mtime=x) for x in (1, 2)], gzip.compress(b"2"), gzip.compress(b"1")),
     ],
 )
-def test_what_varies_is_ignored_and_nothing_else(samples, like, unlike):
-    assert [is_like(value_of(each), value_of(samples)) for each in (like, unlike)] == [True, False]
+def test_comparison_ignores_only_the_parts_that_vary(samples, like, unlike):
+    assert [matches_samples(freeze_value(each), freeze_value(samples)) for each in (like, unlike)] == [
+        True,
+        False,
+    ]
 
 
 def test_a_large_value_is_not_kept_but_still_compared():
-    one, other = (value_of(bytes(200_000) + end) for end in (b"a", b"b"))
-    assert (type(one), is_like(one, [other])) == (Digest, False)
+    one, other = (freeze_value(bytes(200_000) + end) for end in (b"a", b"b"))
+    assert (type(one), matches_samples(one, [other])) == (Digest, False)
 
 
-def test_samples_of_different_forms_rule_nothing_out():
-    assert is_like(5, [None, "text"])
+def test_any_value_matches_samples_of_different_types():
+    assert matches_samples(5, [None, "text"])
 
 
 @pytest.mark.parametrize(
@@ -86,8 +89,8 @@ def test_a_value_varies_entirely_if_no_part_can_be_compared(samples, expected):
 
 def test_a_random_body_does_not_hide_the_status():
     samples = [Response(200, b"x"), Response(200, b"y")]
-    assert is_like(Response(200, b"z"), samples)
-    assert not is_like(Response(409, b"z"), samples)
+    assert matches_samples(Response(200, b"z"), samples)
+    assert not matches_samples(Response(409, b"z"), samples)
 
 
 @pytest.mark.parametrize(
@@ -100,10 +103,10 @@ def test_a_random_body_does_not_hide_the_status():
     ],
     ids=["string", "list", "hash", "large"],
 )
-def test_the_states_of_keys(samples, like, unlike):
+def test_key_states_are_compared_with_their_samples(samples, like, unlike):
     def state_after(request):
         return run_of(request).whole.after[b"a"]
 
     states = list(map(state_after, samples))
-    assert is_state_like(state_after(like), states)
-    assert not is_state_like(state_after(unlike), states)
+    assert state_matches_samples(state_after(like), states)
+    assert not state_matches_samples(state_after(unlike), states)

@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.judge.connection_errors import is_test_told
+from pyredis_cluster.finders.judge.connection_errors import has_error_reached_test
 from pyredis_cluster.finders.judge.lasting_writes import lasting_writes
 from pyredis_cluster.finders.project import Role
 from pyredis_cluster.finders.record.runs import Run
@@ -23,7 +23,7 @@ from tests.unit.finders.judge.examples import (
     run_of,
 )
 
-TIMEOUT = error("TimeoutError", is_of_connection=True)
+TIMEOUT = error("TimeoutError", is_connection_error=True)
 
 
 def is_told(normal="GET a", *, listeners=(), repetition=Run(), **of_call):  # noqa: B008 - immutable
@@ -31,29 +31,29 @@ def is_told(normal="GET a", *, listeners=(), repetition=Run(), **of_call):  # no
     evidence = faulted(
         "restart", normal, run, listeners=listeners, repetition=repetition, data="RPUSH jobs a"
     )
-    return is_test_told(evidence)
+    return has_error_reached_test(evidence)
 
 
-def test_an_exception_tells_unless_it_is_an_assertion():
+def test_exception_reports_the_error_unless_it_is_an_assertion():
     assert is_told(error=CLOSED)
     assert is_told(error=CLOSED, listeners=[SUBSCRIBER])
     assert not is_told(error=WRONG)
     assert not is_told()
 
 
-def test_a_framework_tells_with_its_response_or_its_error_handler():
+def test_framework_reports_the_error_by_its_response_or_error_handler():
     not_found = Response(404, b"", is_error=True)
     assert is_told(call("GET a", result=not_found), result=not_found)
     assert is_told(view_error=CLOSED)
     assert not is_told(view_error=error("Http404"))
 
 
-def test_an_unusual_result_tells_unless_it_may_mean_that_nothing_was_to_do():
+def test_unusual_result_reports_the_error_unless_it_may_mean_no_work():
     assert is_told(call("GET a", result=True), result=False)
     assert not is_told(call("GET a", result=True), result=None)
     assert not is_told(call("GET a; LPOP jobs", result=True), result=False)
     assert not is_told(
-        call("GET a", result=True), result=False, raised=error("WatchError", is_of_connection=True)
+        call("GET a", result=True), result=False, raised=error("WatchError", is_connection_error=True)
     )
 
 
@@ -64,11 +64,11 @@ def test_a_random_result_is_not_unusual():
     assert is_told(normal, result="id-b", repetition=run_of(call("GET a", result="id-c", occurrence=2)))
 
 
-def test_a_call_without_a_twin_has_no_usual_result():
-    assert not is_told(call("EXISTS a", place=ELSEWHERE), result=False)
+def test_call_missing_from_the_normal_run_has_no_unusual_result():
+    assert not is_told(call("EXISTS a", location=ELSEWHERE), result=False)
 
 
-def test_nobody_waits_for_a_thread_that_only_listens():
+def test_exception_in_a_listener_thread_does_not_reach_the_test():
     in_thread = partial(is_told, error=CLOSED, is_root=True)
     assert in_thread()
     assert not in_thread(is_detached=True)
@@ -84,8 +84,10 @@ def test_a_thread_that_polls_an_empty_queue_is_a_listener():
     assert in_thread("GET a; LPOP empty", is_async=True)
 
 
-def test_one_call_that_tells_is_enough():
-    assert is_test_told(faulted("restart", "GET a", ["GET a @error", call("GET b @error", error=CLOSED)]))
+def test_error_reaches_the_test_if_any_call_reports_it():
+    assert has_error_reached_test(
+        faulted("restart", "GET a", ["GET a @error", call("GET b @error", error=CLOSED)])
+    )
 
 
 @pytest.mark.parametrize(
@@ -94,11 +96,13 @@ def test_one_call_that_tells_is_enough():
         (TIMEOUT, [], True),
         (TIMEOUT, [SUBSCRIBER], False),
         (CLOSED, [SUBSCRIBER], True),
-        (replace(HANG, is_of_connection=True), [], False),
+        (replace(HANG, is_connection_error=True), [], False),
     ],
 )
-def test_the_failure_of_the_test_itself(failure, listeners, expected):
-    assert is_test_told(faulted("restart", "GET a", failure=failure, listeners=listeners)) == expected
+def test_failure_of_the_test_shows_whether_the_error_reached_it(failure, listeners, expected):
+    assert (
+        has_error_reached_test(faulted("restart", "GET a", failure=failure, listeners=listeners)) == expected
+    )
 
 
 @pytest.mark.parametrize(
@@ -114,6 +118,6 @@ def test_the_failure_of_the_test_itself(failure, listeners, expected):
         ("SET temporary 1; DEL temporary", []),
     ],
 )
-def test_which_writes_last(script, lasting):
+def test_lasting_writes_exclude_caches_and_temporary_keys(script, lasting):
     writes = lasting_writes(run_of(script, data="SET old 1").whole, Caches(["declared"]))
     assert [sent.command for sent in writes] == lasting

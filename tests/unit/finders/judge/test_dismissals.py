@@ -27,14 +27,14 @@ def failing(*scripts, **fields):
     return verdict(faulted(*scripts, **{"failure": WRONG, **fields}))
 
 
-def test_a_test_that_catches_the_error_and_passes_is_not_counted():
+def test_passing_test_that_catches_the_error_is_not_counted_as_dismissed():
     run = call("GET a @error", error=CLOSED)
     assert failing("lost_request", "GET a", run) == "dismissed error_reported"
     assert failing("lost_request", "GET a", failure=CLOSED, is_traced=False) == "dismissed error_reported"
     assert failing("lost_request", "GET a", run, failure=None) is None
 
 
-def test_a_listener_comes_back_too_late():
+def test_listener_that_reconnects_too_late_is_dismissed():
     subscriber = SUBSCRIBER._replace(is_absent=False)
     consumer = CONSUMER._replace(is_absent=False)
     assert failing("restart", "GET a", listeners=[consumer, subscriber]) == "dismissed slow_listener"
@@ -43,22 +43,22 @@ def test_a_listener_comes_back_too_late():
     assert failing("restart", call("GET a", error=CRASH), listeners=[subscriber], failure=CRASH) == REPORTED
 
 
-def test_a_call_does_without_its_cache():
+def test_call_that_works_without_its_cache_is_dismissed():
     assert failing("lost_request", "SET a 1 EX 60", "SET a 1 EX 60 @lost @error") == "dismissed degraded"
     assert failing("lost_request", "GET a", "GET a @lost @error; INCR errors") == REPORTED
 
 
-def test_a_write_is_stored_although_its_reply_is_lost():
+def test_write_stored_despite_a_lost_reply_is_dismissed():
     assert failing("lost_reply", "SET a 1", "SET a 1 @error") == "dismissed degraded"
     assert failing("lost_reply", "SET a 1", "SET a 1 @error; SET a 1") == REPORTED
 
 
 class TestKeyExpired:
-    def test_the_fault_itself_is_the_expiry(self):
+    def test_failure_after_the_expiry_fault_is_dismissed(self):
         assert failing("expiry", "GET a") == "dismissed key_expired"
         assert failing("expiry", "GET a", failure=EXIT) == "warning command_failed"
 
-    def test_a_key_expires_during_a_failover(self):
+    def test_key_that_expires_during_a_failover_is_dismissed(self):
         during_failover = partial(failing, "kill", expired={b"a"})
         assert during_failover("GET b; GET a") == "dismissed key_expired"
         assert during_failover("KEYS *") == "dismissed key_expired"
@@ -80,12 +80,12 @@ class TestKeyExpired:
 
 
 class TestDelay:
-    def test_the_client_has_survived_a_slow_fault(self):
+    def test_slow_fault_that_the_client_survives_is_dismissed(self):
         assert failing("late_reply", "GET a", was_only_slow=True) == "dismissed delay"
         assert failing("outage", "GET a", "GET a @lost; GET a @retry") == "dismissed delay"
         assert failing("outage", "GET a", is_traced=False) == REPORTED
 
-    def test_the_test_has_cancelled_the_operation(self):
+    def test_operation_cancelled_by_the_test_is_dismissed(self):
         assert failing("outage", "GET a", call("GET a @error", raised=CANCELLED)) == "dismissed delay"
 
     def test_a_crash_or_a_hang_is_not_excused(self):

@@ -16,7 +16,7 @@ from tests.unit.finders.judge.examples import ELSEWHERE, call, faulted
         ("GET a", "GET a; GET b @retry", False),
     ],
 )
-def test_without_calls_a_retry_comes_sooner_or_more_often_than_usual(normal, run, is_resent):
+def test_untraced_retry_is_recognized_by_earlier_or_extra_copies(normal, run, is_resent):
     assert faulted("lost_reply", normal, run, is_traced=False).is_resent == is_resent
 
 
@@ -25,21 +25,21 @@ def test_a_client_that_has_got_its_late_reply_does_not_retry():
     assert not evidence.is_resent
 
 
-def test_the_client_and_the_application_retry_in_different_operations():
+def test_client_retries_are_told_apart_from_application_retries():
     by_client = faulted("lost_reply", "GET a", "GET a; GET a @retry")
     assert (len(by_client.client_repeats), len(by_client.application_repeats)) == (1, 0)
     by_application = faulted("lost_reply", "GET a", "GET a @error; GET a")
     assert (len(by_application.client_repeats), len(by_application.application_repeats)) == (0, 1)
 
 
-def test_the_twin_of_a_call_is_the_nearest_of_its_function():
-    background = call("EXISTS b", place=ELSEWHERE)
+def test_call_is_matched_with_the_nearest_normal_call_of_its_function():
+    background = call("EXISTS b", location=ELSEWHERE)
     evidence = faulted("restart", [background, "GET a @fault", "GET c; GET d @untraced", background])
     assert evidence.twin_of(evidence.call) is evidence.normal.calls[1]
     assert evidence.twin_of(evidence.run.calls[-1]) is evidence.normal.calls[-1]
 
 
-def test_both_calls_must_be_known():
+def test_calls_count_as_known_only_if_both_runs_traced_them():
     assert faulted("restart", "GET a").knows_calls
     assert not faulted("restart", "GET a", "GET a @untraced").knows_calls
     assert not faulted("restart", "GET a @untraced", "GET a").knows_calls

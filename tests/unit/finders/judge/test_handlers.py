@@ -26,28 +26,28 @@ lost_request = partial(faulted, "lost_request", failure=WRONG)
 lost_reply = partial(faulted, "lost_reply", failure=WRONG)
 
 
-def test_an_except_clause_for_the_wrong_class():
+def test_except_clause_for_the_wrong_class_is_an_error():
     assert (
         verdict(lost_request(PUSH, call(LOST_PUSH, error=CLOSED, missed_handler=HANDLER)))
         == "error wrong_except"
     )
 
 
-def test_a_handler_that_crashes():
+def test_crashing_error_handler_is_an_error_unless_allowed():
     run = call(LOST_PUSH, error=CRASH)
     assert verdict(lost_request(PUSH, run)) == "error broken_handler"
     assert verdict(lost_request(PUSH, run, is_allowed=True)) == "dismissed allowed"
 
 
 class TestAppliedTwice:
-    def test_a_retry_must_change_the_data_again(self):
+    def test_retry_is_reported_only_if_it_changes_the_data_again(self):
         assert verdict(faulted("lost_reply", "INCR a", "INCR a @error; INCR a")) == "error applied_twice"
         assert verdict(faulted("lost_reply", "SET a 1", "SET a 1 @error; SET a 1")) is None
 
-    def test_only_a_lost_reply_shows_it(self):
+    def test_retry_is_reported_only_after_a_lost_reply(self):
         assert verdict(faulted("lost_write", "INCR a", "INCR a @error; INCR a")) is None
 
-    def test_a_call_may_send_a_request_twice_anyway(self):
+    def test_request_that_is_always_sent_twice_is_not_reported(self):
         assert verdict(faulted("lost_reply", "INCR a; INCR a", "INCR a @error; INCR a")) is None
 
     def test_findings_are_grouped_by_their_retry_loop(self):
@@ -64,27 +64,27 @@ class TestAppliedTwice:
 
 
 class TestSwallowedError:
-    def test_the_test_must_notice_a_lost_job(self):
+    def test_lost_job_is_reported_only_if_the_test_fails(self):
         assert verdict(lost_request(PUSH, LOST_PUSH)) == "error swallowed_error"
         assert verdict(lost_request(PUSH, LOST_PUSH, failure=None)) is None
 
     def test_the_handler_is_blamed_if_it_is_known(self):
-        assert match_of(lost_request(PUSH, LOST_PUSH)).place == HANDLER
-        assert match_of(lost_request(PUSH, call(LOST_PUSH, handler=None))).place == WORK
+        assert match_of(lost_request(PUSH, LOST_PUSH)).location == HANDLER
+        assert match_of(lost_request(PUSH, call(LOST_PUSH, handler=None))).location == WORK
 
-    def test_a_job_in_a_transaction(self):
+    def test_job_lost_in_a_transaction_is_reported(self):
         script = "MULTI; DEL old; RPUSH jobs a; EXEC"
         assert verdict(lost_request(script, f"{script} @lost @error")) == "error swallowed_error"
 
     @pytest.mark.parametrize("script", ["INCR a", "PUBLISH news a", "RPUSH log a; EXPIRE log 60"])
-    def test_other_writes_may_be_optional(self, script):
+    def test_lost_write_that_is_not_a_job_is_only_a_warning(self, script):
         run = script.partition(";")[0] + " @lost @error"
         assert verdict(lost_request(script, run)) == "warning swallowed_error"
 
-    def test_a_result_of_none_may_be_a_signal(self):
+    def test_call_that_returns_none_instead_is_only_a_warning(self):
         assert verdict(lost_request(call(PUSH, result=1), LOST_PUSH)) == "warning swallowed_error"
 
-    def test_a_call_that_has_not_ended(self):
+    def test_unfinished_call_is_reported_only_if_the_test_hangs(self):
         in_thread = call(LOST_PUSH, ended=math.inf, is_root=True)
         assert verdict(lost_request(PUSH, in_thread)) == "dismissed delay"
         assert verdict(lost_request(call(PUSH, result=1), in_thread, failure=HANG)) == "error swallowed_error"
@@ -95,17 +95,17 @@ class TestSwallowedError:
         assert verdict(lost_reply("LPOP jobs", "LPOP jobs @error", data=PUSH)) == "error swallowed_error"
         assert verdict(lost_reply("LPOP jobs", "LPOP jobs @error")) == "dismissed degraded"
 
-    def test_another_call_is_not_blamed_for_that_element(self):
-        normal = ["LPOP jobs", call("GET a", place=ELSEWHERE)]
-        run = ["LPOP jobs @fault", call("GET a @error", place=ELSEWHERE)]
+    def test_another_call_is_not_blamed_for_a_lost_element(self):
+        normal = ["LPOP jobs", call("GET a", location=ELSEWHERE)]
+        run = ["LPOP jobs @fault", call("GET a @error", location=ELSEWHERE)]
         assert verdict(lost_reply(normal, run, data=PUSH)) == "dismissed degraded"
 
-    def test_a_call_without_a_twin_has_lost_nothing(self):
-        run = ["GET a @fault", call(LOST_PUSH, place=ELSEWHERE)]
+    def test_call_missing_from_the_normal_run_is_not_reported(self):
+        run = ["GET a @fault", call(LOST_PUSH, location=ELSEWHERE)]
         assert verdict(lost_request("GET a", run)) == "dismissed degraded"
 
     @pytest.mark.parametrize("request_", [PUSH, "PUBLISH news a"])
-    def test_a_retry_makes_up_for_the_error(self, request_):
+    def test_successful_retry_is_not_reported(self, request_):
         assert (
             verdict(lost_request(request_, f"{request_} @lost @error; {request_}")) == "warning wrong_result"
         )

@@ -29,7 +29,7 @@ RETRIED_JOB = '{"job":"mail","tries":2}'
         pytest.param("RPUSH a job; XADD log * n 1", f"XLEN log; {MOVE}", id="beside a stream that is read"),
     ],
 )
-def test_data_is_lost(data, script):
+def test_crash_between_removing_and_storing_data_is_reported(data, script):
     assert verdict(crash(script, data=data)) == "error lost_data"
 
 
@@ -54,15 +54,15 @@ def test_data_is_lost(data, script):
         pytest.param("XADD a * n 1", "DEL a; SET b 1 @fault", id="a deleted stream"),
     ],
 )
-def test_nothing_is_lost(data, script):
+def test_crash_that_loses_no_data_is_not_reported(data, script):
     assert verdict(crash(script, data=data)) is None
 
 
-def test_an_error_is_no_crash_because_the_caller_can_react():
+def test_connection_error_is_not_reported_as_lost_data():
     assert verdict(faulted("lost_request", MOVE, f"{MOVE} @lost", data="RPUSH a job")) is None
 
 
-def test_without_calls_only_a_move_is_reported():
+def test_untraced_run_reports_only_moved_elements():
     untraced = partial(crash, data="RPUSH a job", is_traced=False)
     assert verdict(untraced(MOVE)) == "warning lost_data"
     assert verdict(untraced("DEL a; RPUSH a job @fault")) is None

@@ -8,7 +8,7 @@ import pytest
 
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.paused_call import PausedCall
-from pyredis_cluster.finders.judge.races import _has_impossible_result, may_hide_race, race_in
+from pyredis_cluster.finders.judge.races import _has_impossible_result, find_race, may_hide_race
 from pyredis_cluster.finders.record.runs import Call, Run
 from pyredis_cluster.finders.values import Response
 from tests.unit.finders.judge import examples
@@ -31,12 +31,12 @@ def remove(redis, found=None, missing=False):
 
 
 class TestStaleWrite:
-    def test_a_lost_update(self):
+    def test_lost_update_is_a_race(self):
         assert verdict(count) == ERROR
         assert verdict(count, sends("SET other 1")) is None
         assert verdict(sends("GET n", "INCR n")) is None
 
-    def test_one_serial_order_with_the_same_outcome_is_enough(self):
+    def test_outcome_of_one_serial_order_is_not_a_race(self):
         assert verdict(sends("GET n", "SET n 1"), sends("SET n 2")) is None
 
     def test_a_reply_that_varies_by_itself_is_not_stale(self):
@@ -63,19 +63,19 @@ class TestStaleWrite:
 
         assert verdict(partial(set_default, value="ann"), partial(set_default, value="bob")) == ERROR
 
-    def test_each_repetition_must_show_it(self):
+    def test_race_is_reported_only_if_each_repetition_shows_it(self):
         overlap = overlap_of(count)
         overlap.runs[-1] = overlap_of(sends("GET n", "INCR n")).runs[0]
-        assert race_in(overlap, Caches()) is None
+        assert find_race(overlap, Caches()) is None
 
     def test_a_call_that_ends_before_its_pause_overlaps_nothing(self):
         overlap = overlap_of(count)._replace(runs=overlap_of(sends("GET n")).runs)
-        assert race_in(overlap, Caches()) is None
+        assert find_race(overlap, Caches()) is None
 
-    def test_a_secret_is_handed_out_twice(self):
+    def test_secret_handed_out_twice_is_a_race(self):
         assert verdict(partial(remove, found="secret"), data="SET a 1") == ERROR
 
-    def test_a_call_may_react_to_the_reply_of_its_write(self):
+    def test_call_that_reacts_to_its_writes_reply_is_not_a_race(self):
         def take(redis):
             if not redis("EXISTS a"):
                 return "missing"
@@ -115,7 +115,7 @@ class TestStaleWrite:
 
         assert bool(verdict(register, other)) == is_race
 
-    def test_work_on_keys_with_random_names_is_done_twice(self):
+    def test_duplicated_work_on_randomly_named_keys_is_a_race(self):
         ids = itertools.count()
 
         def order(redis):
@@ -150,13 +150,13 @@ class TestStaleWrite:
 
 
 class TestComingLate:
-    def test_both_calls_merely_delete_a_key(self):
+    def test_two_deletes_of_a_key_are_harmless(self):
         assert verdict(remove, data="SET a 1") == WARNING
 
     @pytest.mark.parametrize(
         ("found", "missing", "expected"), [(204, 404, WARNING), (200, 404, ERROR), (204, 409, ERROR)]
     )
-    def test_a_second_delete_over_http(self, found, missing, expected):
+    def test_second_delete_over_http_is_judged_by_its_status(self, found, missing, expected):
         view = partial(remove, found=Response(found, b""), missing=Response(missing, b""))
         assert verdict(view, data="SET a 1") == expected
 
@@ -179,7 +179,7 @@ class TestComingLate:
 
         assert verdict(forget, data=f"SET a {value}") == expected
 
-    def test_a_second_cleanup_leaves_what_one_call_leaves(self):
+    def test_repeated_cleanup_is_harmless(self):
         def finish(redis):
             redis("INCR done")
             if redis("EXISTS open"):
@@ -187,13 +187,13 @@ class TestComingLate:
 
         assert verdict(finish, pause=2, data="SET open 1") == WARNING
 
-    def test_a_lost_toggle_is_no_second_cleanup(self):
+    def test_lost_toggle_is_not_mistaken_for_a_repeated_cleanup(self):
         def toggle(redis):
             redis("SREM likes ann" if redis("SISMEMBER likes ann") else "SADD likes ann")
 
         assert verdict(toggle, data="SADD likes ann") == ERROR
 
-    def test_a_late_write_has_an_effect(self):
+    def test_late_write_that_changes_data_is_harmful(self):
         def reserve(redis):
             if redis("GET seat"):
                 raise RefusedError
@@ -209,7 +209,7 @@ class TestComingLate:
             ("SET log 1", TypeError, ERROR),
         ],
     )
-    def test_the_loser_reports_the_conflict_and_leaves_the_data_right(self, write, exception, expected):
+    def test_loser_that_reports_the_conflict_is_harmless(self, write, exception, expected):
         def claim(redis):
             if redis("EXISTS a"):
                 redis(write)
@@ -231,10 +231,10 @@ def cancel(redis):
 
 
 class TestDifferentOperations:
-    def test_they_may_be_meant_to_overlap(self):
+    def test_overlap_of_different_operations_is_only_a_warning(self):
         assert verdict(start, cancel) == WARNING
 
-    def test_one_undoes_the_write_of_the_other(self):
+    def test_operation_that_undoes_the_others_write_is_harmful(self):
         assert verdict(count, sends("INCRBY n 10")) == ERROR
         assert verdict(count, sends("SET n 10")) == ERROR
 
@@ -245,7 +245,7 @@ class TestDifferentOperations:
 
         assert verdict(add_once, sends("SET n 10")) == WARNING
 
-    def test_one_crashes(self):
+    def test_operation_that_crashes_is_harmful(self):
         def start_and_check(redis):
             start(redis)
             if redis("GET started") == b"11":
@@ -257,7 +257,7 @@ class TestDifferentOperations:
         ("requests", "connection", "expected"),
         [(["WATCH a", "GET a"], 0, ERROR), (["WATCH a", "UNWATCH"], 0, WARNING), (["WATCH a"], 1, WARNING)],
     )
-    def test_watch_shows_that_they_must_not_overlap(self, requests, connection, expected):
+    def test_overlap_despite_watch_is_harmful(self, requests, connection, expected):
         def watch_and_start(redis):
             for request in requests:
                 redis(request, connection)
@@ -266,7 +266,7 @@ class TestDifferentOperations:
         assert verdict(watch_and_start, cancel, pause=len(requests) + 1) == expected
 
     @pytest.mark.parametrize("shared", ["EXISTS other", "INCR other"])
-    def test_one_shared_line_does_not_make_them_the_same_operation(self, shared):
+    def test_calls_that_share_one_line_are_still_different_operations(self, shared):
         def send(redis, request):
             return redis(request)
 
@@ -279,7 +279,7 @@ class TestDifferentOperations:
 
         assert verdict(start_with_helper, cancel_with_helper) == WARNING
 
-    def test_each_key_by_itself_is_as_in_a_serial_order(self):
+    def test_keys_that_each_match_a_serial_order_are_harmless(self):
         def leave(redis, own, other):
             if redis(f"EXISTS {other}"):
                 redis(f"DEL {own}")
@@ -299,13 +299,13 @@ def while_finishing(function):
 
 
 class TestTornRead:
-    def test_a_crash(self):
+    def test_crash_after_a_stale_read_is_a_torn_read(self):
         def show(redis):
             return redis("EXISTS a") and int(redis("GET a"))
 
         assert verdict(show, sends("DEL a"), data="SET a 1") == "error torn_read"
 
-    def test_an_impossible_answer(self):
+    def test_result_of_no_serial_order_is_a_torn_read(self):
         assert while_finishing(state) == "error torn_read"
 
     def test_a_page_or_a_collection_may_mix_old_and_new_parts(self):
@@ -329,7 +329,7 @@ class TestTornRead:
         overlap = overlap_of(age, sends("SMOVE todo done 1"), data="SADD todo 1")
         assert not _has_impossible_result(PausedCall(overlap, overlap.runs[0], Caches()))
 
-    def test_a_call_may_report_the_conflict(self):
+    def test_call_that_reports_the_conflict_is_not_a_torn_read(self):
         def checked_state(redis):
             if (answer := state(redis)) == "unknown":
                 raise RefusedError
@@ -337,7 +337,7 @@ class TestTornRead:
 
         assert while_finishing(checked_state) is None
 
-    def test_a_new_answer_needs_a_stale_read(self):
+    def test_new_result_without_a_stale_read_is_not_a_torn_read(self):
         def poll(redis):
             return "changed" if redis("KEYS todo") != redis("KEYS todo") else "same"
 
@@ -349,7 +349,7 @@ def load(redis):
 
 
 class TestHalfWritten:
-    def test_the_reader_must_crash(self):
+    def test_partial_write_is_reported_only_if_the_reader_crashes(self):
         store = sends("SET body hello", "SET status 200")
         assert verdict(store, load) == "error half_written"
         assert verdict(store, lambda redis: redis("MGET body status")) is None
@@ -373,7 +373,7 @@ class TestHalfWritten:
         assert verdict(reload, lambda redis: redis("EXISTS b") + shared["size"]) is None
 
 
-def test_the_rule_takes_its_level_from_the_race_unless_the_calls_share_an_object():
+def test_harmful_race_is_an_error_unless_the_calls_share_an_object():
     def verdict_on(overlap):
         return examples.verdict(examples.faulted("concurrent_call", "GET n", overlaps=[overlap]))
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from pyredis_cluster.finders.judge.rules import follow_up_for
+from pyredis_cluster.finders.judge.rules import find_follow_up
 from pyredis_cluster.finders.project import Role
 from pyredis_cluster.finders.record.runs import Run, SecondCall
 from tests.unit.finders.judge.examples import (
@@ -34,18 +34,18 @@ def listening(run=BROKEN_READ, normal="GET a", fault="restart", **fields):
 
 
 class TestDeadListener:
-    def test_the_test_must_fail_for_no_other_reason(self):
+    def test_listener_is_reported_only_if_nothing_else_explains_the_failure(self):
         assert verdict(listening()) == "error dead_listener"
         assert verdict(listening(failure=NOSCRIPT)) == "warning unexpected_error"
         assert verdict(listening(call(BROKEN_READ, error=CLOSED))) == "dismissed error_reported"
-        assert follow_up_for(listening(failure=None)) is None
+        assert find_follow_up(listening(failure=None)) is None
 
-    def test_the_follow_up_gives_it_time_to_come_back(self):
-        assert follow_up_for(listening()).has_fault
+    def test_listener_that_reconnects_in_the_follow_up_is_not_reported(self):
+        assert find_follow_up(listening()).has_fault
         for follow_up in (listening(failure=None), listening(listeners=[])):
             assert verdict(listening(follow_up=follow_up.run)) == "dismissed slow_listener"
 
-    def test_a_subscriber_may_come_back_just_before_its_thread_ends(self):
+    def test_subscriber_whose_thread_dies_after_resubscribing_is_reported(self):
         ending = [call(BROKEN_READ, is_fatal=True), BROKEN_READ]
         assert (
             verdict(listening(ending, listeners=[SUBSCRIBER._replace(is_absent=False)]))
@@ -58,11 +58,11 @@ class TestDeadListener:
             verdict(listening(listeners=[SUBSCRIBER._replace(is_absent=False)])) == "dismissed slow_listener"
         )
 
-    def test_on_a_silent_connection_the_client_must_have_noticed(self):
+    def test_silent_connection_counts_only_if_the_client_noticed_it(self):
         assert verdict(listening(fault="black_hole")) == "error dead_listener"
         assert verdict(listening("GET a", fault="black_hole")) == "warning no_timeout"
 
-    def test_a_thread_that_survives_may_still_reconnect(self):
+    def test_listener_whose_thread_survives_is_only_a_warning(self):
         assert verdict(listening(call(BROKEN_READ, is_root=True))) == "warning dead_listener"
         assert verdict(listening(call(BROKEN_READ, is_root=True, is_fatal=True))) == "error dead_listener"
 
@@ -75,14 +75,14 @@ class TestDeadListener:
         evidence = listening(call("GET a", error=CRASH), failure=CRASH, follow_up=Run(failure=WRONG))
         assert match_of(evidence).failure is None
 
-    def test_its_own_handler_is_blamed(self):
+    def test_listeners_own_handler_is_blamed(self):
         assert (
-            match_of(listening([BROKEN_READ, call(BROKEN_READ, handler=ELSEWHERE, is_fatal=True)])).place
+            match_of(listening([BROKEN_READ, call(BROKEN_READ, handler=ELSEWHERE, is_fatal=True)])).location
             == ELSEWHERE
         )
-        assert match_of(listening(call(BROKEN_READ, handler=None))).place == WORK
+        assert match_of(listening(call(BROKEN_READ, handler=None))).location == WORK
 
-    def test_another_process_may_have_exited_with_the_error(self):
+    def test_listener_in_another_process_is_only_a_warning(self):
         assert verdict(listening("GET a", "GET a; GET b @untraced")) == "warning dead_listener"
         assert verdict(listening("GET a", "GET a; SUBSCRIBE news @untraced")) == "error dead_listener"
 
@@ -97,7 +97,7 @@ class TestDeadListener:
             ("BLPOP jobs 0", "LLEN jobs", False),
         ],
     )
-    def test_under_run_it_must_have_missed_something(self, awaited, later, is_dead):
+    def test_listener_under_run_is_reported_only_if_it_missed_something(self, awaited, later, is_dead):
         listener = SUBSCRIBER._replace(request=tuple(awaited.encode().split()))
         evidence = listening(f"GET a; {later}", listeners=[listener], failure=EXIT, is_traced=False)
         assert verdict(evidence) == ("error dead_listener" if is_dead else "warning command_failed")
@@ -114,26 +114,26 @@ class TestNoRecovery:
         [
             SecondCall(CLOSED),
             SecondCall(HANG),
-            SecondCall(error("StoreError", is_of_connection=True)),
+            SecondCall(error("StoreError", is_connection_error=True)),
             SecondCall(WRONG, has_lost_listener=True),
         ],
     )
-    def test_the_second_call_fails_too(self, second_call):
+    def test_failure_of_the_second_call_is_reported(self, second_call):
         assert verdict(relapsing(second_call)) == "error no_recovery"
 
     @pytest.mark.parametrize("failure", [None, WRONG, NOSCRIPT])
-    def test_other_failures_do_not_point_to_the_connection(self, failure):
+    def test_second_failure_unrelated_to_the_connection_is_not_reported(self, failure):
         assert verdict(relapsing(SecondCall(failure))) == "dismissed error_reported"
 
     @pytest.mark.parametrize("control", [SecondCall(CLOSED, keeps_connections=True), SecondCall()])
-    def test_the_test_must_be_callable_twice_with_the_same_clients(self, control):
+    def test_rule_requires_a_test_that_passes_twice_with_the_same_clients(self, control):
         assert verdict(relapsing(SecondCall(CLOSED), control)) == "dismissed error_reported"
 
     def test_an_allowed_failure_is_not_examined(self):
         assert verdict(relapsing(SecondCall(CLOSED), is_allowed=True)) == "dismissed allowed"
 
-    def test_its_follow_up_comes_before_that_for_a_listener(self):
-        assert not follow_up_for(
+    def test_second_call_follow_up_precedes_the_listener_follow_up(self):
+        assert not find_follow_up(
             relapsing(SecondCall(CLOSED), failure=WRONG, listeners=[SUBSCRIBER])
         ).has_fault
 

@@ -17,18 +17,18 @@ def flushed(run, normal=CALL, fault="script_flush", **fields):
 
 
 class TestLostScript:
-    def test_the_script_is_never_sent_again(self):
+    def test_script_that_is_never_reloaded_is_reported(self):
         assert verdict(flushed(REFUSED, failure=NOSCRIPT)) == "error lost_script"
         assert verdict(flushed(f"{REFUSED}; {REFUSED}; GET a", is_traced=False)) == "error lost_script"
         assert verdict(flushed(REFUSED, failure=NOSCRIPT, is_allowed=True)) == "dismissed allowed"
 
-    def test_a_call_may_do_without_its_script(self):
+    def test_call_that_passes_without_its_script_is_only_a_warning(self):
         assert verdict(flushed(REFUSED)) == "warning lost_script"
 
     @pytest.mark.parametrize(
         "reaction", [LOAD, f"SCRIPT EXISTS {SHA}", "GET a; EVAL return 0", f"{LOAD} @other"]
     )
-    def test_the_client_reacts(self, reaction):
+    def test_client_that_handles_noscript_is_not_reported(self, reaction):
         assert verdict(flushed(f"{REFUSED}; {reaction}")) is None
 
     def test_loading_another_script_does_not_help(self):
@@ -40,15 +40,15 @@ class TestLostScript:
         assert verdict(untraced(f"{LOAD}; GET a; {REFUSED}")) == "error lost_script"
         assert verdict(untraced(f"{REFUSED}; {LOAD} @other")) == "error lost_script"
 
-    def test_a_command_may_have_timed_out_during_an_outage(self):
+    def test_untraced_command_is_not_reported_after_an_outage(self):
         assert verdict(flushed(REFUSED, fault="outage", is_traced=False)) is None
         assert verdict(flushed(REFUSED, fault="outage")) == "warning lost_script"
 
-    def test_a_refusal_that_no_fault_has_caused(self):
+    def test_noscript_without_a_fault_is_not_reported(self):
         assert verdict(flushed(REFUSED, normal=REFUSED)) is None
         assert verdict(derived("no_fault", f"SET a 1 @fault; {REFUSED}")) is None
 
-    def test_a_transaction_cannot_be_repeated_in_part(self):
+    def test_noscript_inside_a_transaction_is_not_reported(self):
         assert verdict(flushed(f"SCRIPT FLUSH @unseen; MULTI; {CALL}; EXEC")) is None
 
     def test_the_scripts_of_one_file_are_one_finding(self):
@@ -60,12 +60,12 @@ class TestLostScript:
 class TestScriptReload:
     RELOAD = f"{REFUSED}; {LOAD}; {REFUSED} @fault"
 
-    def test_the_scripts_are_lost_just_after_the_load(self):
+    def test_flush_just_after_the_load_is_a_warning(self):
         assert verdict(flushed(self.RELOAD, failure=WRONG)) == "warning script_reload"
         assert verdict(flushed(self.RELOAD)) is None
         assert verdict(flushed(f"GET a; {CALL} @fault", failure=WRONG)) == "warning wrong_result"
 
-    def test_after_a_restart_the_call_must_raise_noscript(self):
+    def test_restart_matches_only_if_the_call_raises_noscript(self):
         restarted = partial(flushed, fault="restart", failure=WRONG)
         assert verdict(restarted(call(self.RELOAD, error=NOSCRIPT))) == "warning script_reload"
         assert verdict(restarted(call(self.RELOAD, error=WRONG))) == "warning wrong_result"
@@ -78,7 +78,7 @@ class TestScriptReload:
             (f"GET a; {LOAD}; {REFUSED}; GET a", "warning unexpected_error"),
         ],
     )
-    def test_the_client_must_provide_for_a_missing_script(self, script, expected):
+    def test_rule_matches_only_if_the_client_reloads_scripts(self, script, expected):
         assert verdict(flushed(script, fault="restart", failure=NOSCRIPT, is_traced=False)) == expected
 
 
@@ -88,13 +88,13 @@ class TestDemotedPrimary:
     def verdict_on(self, run, normal="SET a 1; SET b 1", **fields):
         return verdict(faulted("readonly", normal, run, **fields))
 
-    def test_a_second_write_on_the_same_connection(self):
+    def test_second_refused_write_on_the_same_connection_is_reported(self):
         assert self.verdict_on(self.TWICE) == "error demoted_primary"
         assert self.verdict_on(self.TWICE, failure=WRONG, is_allowed=True) == "dismissed allowed"
 
     @pytest.mark.parametrize("ending", [" @piped", " @other", "; SET b 1 @retry"])
-    def test_the_client_could_not_know_or_has_recovered(self, ending):
+    def test_client_that_could_not_know_or_has_recovered_is_not_reported(self, ending):
         assert self.verdict_on(self.TWICE + ending) is None
 
-    def test_a_test_may_write_to_a_replica(self):
+    def test_deliberate_write_to_a_replica_is_not_reported(self):
         assert self.verdict_on(self.TWICE, normal=f"{self.TWICE}; GET a") is None

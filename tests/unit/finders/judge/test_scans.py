@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from pyredis_cluster.finders.judge.rules import follow_up_for
+from pyredis_cluster.finders.judge.rules import find_follow_up
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.values import Composite, Response
 from tests.unit.finders.judge.examples import CRASH, WRONG, call, faulted, match_of, verdict
@@ -23,10 +23,10 @@ def paged(run="SCAN 0", cursor=CURSOR, fault="reordered", **fields):
 
 class TestDroppedCursor:
     @pytest.mark.parametrize("result", [None, 0, 0.00223456789, Composite("set"), ("session:ann", False)])
-    def test_a_call_reads_one_page(self, result):
+    def test_call_that_reads_only_one_page_is_reported(self, result):
         assert verdict(paged(call("SCAN 0", result=result))) == "error dropped_cursor"
 
-    def test_the_test_must_fail_because_of_the_pages(self):
+    def test_scan_is_reported_only_if_the_pages_make_the_test_fail(self):
         assert verdict(paged(failure=None)) is None
         assert verdict(paged(fault="kill")) == "warning wrong_result"
         assert verdict(paged(cursor=b"0")) == "warning wrong_result"
@@ -40,10 +40,10 @@ class TestDroppedCursor:
             call("SCAN 0", result=(2147483646, ())),
         ],
     )
-    def test_the_cursor_is_used_or_handed_on(self, run):
+    def test_cursor_that_is_used_or_returned_is_not_reported(self, run):
         assert verdict(paged(run)) == "warning wrong_result"
 
-    def test_a_new_scan_of_the_test_is_no_continuation(self):
+    def test_new_scan_by_the_test_does_not_count_as_a_continuation(self):
         assert verdict(paged(["SCAN 0", "SCAN 0; SCAN 2147483646"])) == "error dropped_cursor"
 
     @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ class TestDroppedCursor:
             call("SCAN 0", result=("7ffffffe", 0)),
         ],
     )
-    def test_the_call_may_have_handed_it_on_unseen(self, run):
+    def test_cursor_that_may_be_hidden_in_the_result_is_only_a_warning(self, run):
         assert verdict(paged(run)) == "warning dropped_cursor"
 
 
@@ -73,13 +73,13 @@ def test_a_scan_is_repeated_without_its_duplicate():
     assert match_of(scan(follow_up=Run(failure=CRASH))).failure is CRASH
 
 
-def test_other_runs_need_no_follow_up():
-    assert follow_up_for(reordered("HKEYS a", ())) is None
-    assert follow_up_for(reordered("SCAN 0", (), "kill")) is None
-    assert follow_up_for(reordered("SCAN 0", (), failure=None)) is None
+def test_other_runs_do_not_request_a_scan_follow_up():
+    assert find_follow_up(reordered("HKEYS a", ())) is None
+    assert find_follow_up(reordered("SCAN 0", (), "kill")) is None
+    assert find_follow_up(reordered("SCAN 0", (), failure=None)) is None
 
 
-def test_the_same_elements_in_another_order():
+def test_same_elements_in_another_order_give_a_reply_order_warning():
     assert verdict(reordered("HKEYS a", (2, 1))) == "warning reply_order"
     assert verdict(reordered("HKEYS a", (2, 1), failure=None)) is None
     assert verdict(reordered("HKEYS a", (2, 1), "kill")) == "warning wrong_result"

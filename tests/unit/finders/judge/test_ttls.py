@@ -25,23 +25,23 @@ HALF_COUNT = "INCR a; EXPIRE a 60 @lost @error"
 
 
 class TestLostTtl:
-    def test_a_fault_between_a_write_and_its_ttl(self):
+    def test_fault_between_a_write_and_its_expire_is_reported(self):
         assert verdict(crash(COUNT)) == "error lost_ttl"
         assert verdict(faulted("lost_request", COUNT, HALF_COUNT)) == "error lost_ttl"
         assert verdict(faulted("lost_request", COUNT, f"{HALF_COUNT}; EXPIRE a 60")) is None
 
-    def test_a_key_may_have_a_random_name(self):
+    def test_key_with_a_random_name_is_reported(self):
         assert verdict(faulted("lost_request", COUNT, "INCR x; EXPIRE x 60 @lost")) == "error lost_ttl"
 
-    def test_a_call_that_was_stopped_might_have_set_the_ttl(self):
+    def test_call_stopped_before_setting_the_ttl_is_not_reported(self):
         assert verdict(faulted("outage", COUNT, call(HALF_COUNT, error=CANCELLED))) is None
         assert verdict(faulted("outage", COUNT, call(HALF_COUNT, ended=math.inf))) is None
         assert "lost_ttl" not in verdict(faulted("outage", COUNT, HALF_COUNT, failure=HANG))
 
-    def test_an_expiry_interrupts_no_call(self):
+    def test_expiry_fault_is_not_reported_as_a_lost_ttl(self):
         assert verdict(faulted("expiry", f"GET b; {COUNT}", "GET b; INCR a")) is None
 
-    def test_a_key_may_lack_a_ttl_before_or_after_its_call(self):
+    def test_key_that_normally_lacks_a_ttl_is_not_reported(self):
         assert verdict(crash(f"DEL a; {COUNT}", data="SET a 1")) is None
         assert verdict(crash(f"{COUNT}; PERSIST a")) is None
 
@@ -54,7 +54,7 @@ class TestLostTtl:
     def test_renewing_a_ttl_leaves_no_gap(self):
         assert verdict(crash(COUNT, data="SET a 1 EX 9")) is None
 
-    def test_only_a_single_pipeline_is_a_warning(self):
+    def test_lost_ttl_is_only_a_warning_within_a_single_pipeline(self):
         assert verdict(crash(f"{COUNT} @piped")) == "warning lost_ttl"
         assert verdict(crash(f"INCR a; {COUNT} @piped")) == "error lost_ttl"
 
@@ -63,7 +63,7 @@ class TestLostTtl:
         assert verdict(crash("SET job queued; SET job done EX 60 @fault")) == "error lost_ttl"
         assert verdict(crash(f"{COUNT} @worker")) == "error lost_ttl"
 
-    def test_two_calls_are_not_joined(self):
+    def test_write_and_expire_in_different_calls_are_not_reported(self):
         assert verdict(crash(["SET a 1", "EXPIRE a 60 @fault"])) is None
         assert verdict(crash(f"{COUNT} @worker", is_traced=False, caller=CALLER)) is None
 
@@ -78,7 +78,7 @@ class TestLostTtl:
         assert verdict(faulted("lost_request", COUNT, "INCR a; GET b @lost", is_traced=False)) is None
         assert verdict(crash("SET a 1; SET a 2 EX 60 @fault", is_traced=False)) is None
 
-    def test_a_crash_of_a_command_concerns_one_connection(self):
+    def test_untraced_crash_considers_only_one_connection(self):
         assert verdict(crash("INCR a @other; EXPIRE a 60 @fault", is_traced=False)) is None
 
     def test_without_lines_findings_are_grouped_by_key(self):
@@ -90,19 +90,19 @@ class TestRemovedTtl:
     def verdict_on(self, scripts, **fields):
         return verdict(derived("no_fault", scripts, data="SET a 1 EX 60", **fields))
 
-    def test_an_update_must_keep_the_ttl(self):
+    def test_update_that_removes_the_ttl_is_an_error(self):
         assert self.verdict_on("GET a; SET a 2 @fault") == "error removed_ttl"
         assert self.verdict_on("GET a; SET a 2 KEEPTTL @fault") is None
 
-    def test_the_caller_may_have_asked_for_a_permanent_value(self):
+    def test_plain_overwrite_is_only_a_warning(self):
         assert self.verdict_on("SET a 2; GET a") == "warning removed_ttl"
         assert self.verdict_on("GET a; SET a 2 @fault @package") == "warning removed_ttl"
 
-    def test_without_its_call_an_update_cannot_be_recognized(self):
+    def test_untraced_update_is_only_a_warning(self):
         assert self.verdict_on("GET a; SET a 2 @fault @untraced") == "warning removed_ttl"
         assert self.verdict_on("SET b 1 EX 9; SET b 2 @fault", is_traced=False) == "warning removed_ttl"
 
-    def test_a_test_that_reads_the_ttl_afterwards_may_accept_it(self):
+    def test_removal_is_only_a_warning_if_the_test_reads_the_ttl(self):
         assert self.verdict_on(["GET a; SET a 2 @fault", "TTL a"]) == "warning removed_ttl"
         assert self.verdict_on(["GET a; SET a 2 @fault; TTL a", "GET a"]) == "error removed_ttl"
         assert self.verdict_on(["TTL a", "GET a; SET a 2 @fault"]) == "error removed_ttl"
@@ -132,22 +132,22 @@ def expiring(script, *, data="SET a 1 EX 60", **of_call):
 class TestExpiryRace:
     RECORD = "HSET a name ann state new; EXPIRE a 60"
 
-    def test_a_crash_after_a_check(self):
+    def test_crash_after_checking_a_key_that_expires_is_reported(self):
         assert expiring("EXISTS a; !GET a @fault", error=CRASH) == "error expiry_race"
         assert expiring("EXISTS a; !GET a @fault") is None
 
-    def test_the_check_may_concern_another_key_with_a_ttl(self):
+    def test_check_of_another_key_with_a_ttl_counts_too(self):
         script = "GET b; MULTI; !GET a; EXEC @fault"
         assert expiring(script, data="SET a 1 EX 60; SET b 1 EX 60", error=CRASH) == "error expiry_race"
         assert expiring(script, data="SET a 1 EX 60; SET b 1", error=CRASH) is None
         assert expiring("MGET a b; !GET a @fault", error=CRASH) == "error expiry_race"
 
-    def test_a_crash_needs_the_expiry_as_its_cause(self):
+    def test_crash_is_reported_only_if_the_expiry_caused_it(self):
         crashing = call("EXISTS a; GET a @fault", error=CRASH)
         assert verdict(faulted("expiry", crashing, data="SET a 1 EX 60")) is None
         assert verdict(faulted("kill", "EXISTS a; GET a", crashing, data="SET a 1 EX 60")) is None
 
-    def test_a_counter_is_created_again_after_a_check(self):
+    def test_counter_recreated_after_a_check_is_reported(self):
         assert expiring("GET a; GET b; !INCR a @fault") == "error expiry_race"
         assert expiring("GET a; !INCR a @fault @untraced") == "warning expiry_race"
 
@@ -161,7 +161,7 @@ class TestExpiryRace:
             "GET a; !GET a @fault; SET a 2",
         ],
     )
-    def test_no_check_is_outdated_or_no_ttl_is_lost(self, script):
+    def test_nothing_is_reported_without_an_outdated_check_and_a_lost_ttl(self, script):
         assert expiring(script) is None
 
     def test_a_request_that_the_normal_run_lacks_is_not_compared(self):
@@ -174,7 +174,7 @@ class TestExpiryRace:
         assert on_record("EXISTS a; !HSET a name ann state done @fault") == "warning expiry_race"
         assert on_record("EXISTS a; GET b; !HSET a state done @fault") == "warning expiry_race"
 
-    def test_a_heartbeat_must_renew_the_ttl_after_its_write(self):
+    def test_heartbeat_that_renews_the_ttl_before_its_write_is_reported(self):
         on_record = partial(expiring, data=self.RECORD)
         assert on_record("!EXPIRE a 60; HSET a beat 1") == "error expiry_race"
         assert on_record("MULTI; EXPIRE a 60; HSET a beat 1; !EXEC @fault") == "error expiry_race"
@@ -183,7 +183,7 @@ class TestExpiryRace:
         assert on_record("!EXPIRE a 60; HSET a beat 1; EXPIRE a 60") is None
         assert on_record("!EXPIRE a 60; HSET a beat 1; PERSIST a") is None
 
-    def test_a_fallback_for_a_missing_key_may_be_permanent(self):
+    def test_permanent_fallback_for_a_missing_key_is_not_reported(self):
         run = "DEL a @unseen; EXPIRE a 60; SET a offline"
         assert verdict(faulted("expiry", "EXPIRE a 60", run, data=self.RECORD)) is None
 
@@ -192,21 +192,21 @@ class TestExpiryRace:
 
 
 class TestStuckLock:
-    def test_only_a_lock_without_a_ttl_stays(self):
+    def test_only_a_lock_without_a_ttl_is_reported(self):
         assert verdict(crash("SETNX lock 1; DEL lock @fault")) == "warning stuck_lock"
         assert verdict(crash("SET lock 1 NX EX 60; DEL lock @fault")) is None
 
-    def test_a_key_that_is_never_released_is_no_lock(self):
+    def test_key_that_is_never_released_is_not_treated_as_a_lock(self):
         assert verdict(crash("SETNX name ann; INCR users @fault")) is None
 
-    def test_the_call_must_have_taken_the_lock_before_the_fault(self):
+    def test_only_a_lock_taken_before_the_fault_is_reported(self):
         assert verdict(crash("SETNX lock 1; DEL lock @fault", data="SET lock 1")) is None
         assert verdict(faulted("kill", "GET a; SETNX lock 1; DEL lock", "GET a; SETNX lock 1")) is None
 
-    def test_a_call_that_was_stopped_might_have_released_it(self):
+    def test_call_stopped_before_releasing_its_lock_is_not_reported(self):
         run = call("SETNX lock 1; DEL lock @lost", error=CANCELLED)
         assert verdict(faulted("outage", "SETNX lock 1; DEL lock", run)) is None
 
-    def test_the_run_of_a_pair_has_a_hit_but_no_requests(self):
+    def test_pair_run_without_requests_is_not_reported(self):
         evidence = faulted("concurrent_call", "SETNX lock 1; DEL lock")
         assert verdict(replace(evidence, run=Run(injection=evidence.run.injection))) is None

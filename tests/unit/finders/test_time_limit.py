@@ -57,10 +57,10 @@ def suppressing_everything():
 @pytest.mark.parametrize(
     "run", [with_another_task, with_handlers_of_a_worker, catching_everything, suppressing_everything]
 )
-def test_a_run_is_ended(run, monkeypatch):
+def test_time_limit_stops_a_run_and_restores_the_trace_function(run, monkeypatch):
     monkeypatch.setattr(time_limit, "_AGAIN_S", 0.02)
     texts, tracer = [], sys.gettrace()
-    with pytest.raises(TookTooLong), time_limit.ended_after(0.05, texts.append):
+    with pytest.raises(TookTooLong), time_limit.raise_after(0.05, texts.append):
         run()
     assert sys.exception() is None
     assert (texts, sys.gettrace()) == (["the run has not ended within 0.05 s"], tracer)
@@ -74,7 +74,7 @@ def test_an_interrupted_task_is_not_logged(caplog):
     async def work():
         await asyncio.wait([asyncio.create_task(block())])
 
-    with contextlib.suppress(TookTooLong), time_limit.ended_after(0.05, lambda text: None):
+    with contextlib.suppress(TookTooLong), time_limit.raise_after(0.05, lambda text: None):
         asyncio.run(work())
     gc.collect()
     assert "never retrieved" not in caplog.text
@@ -83,7 +83,7 @@ def test_an_interrupted_task_is_not_logged(caplog):
 @pytest.mark.parametrize(
     ("excused_s", "waits_s"), [([0], [10]), ([4, 6, 6], [10, 4, 2]), ([99, 99], [10, 20])]
 )
-def test_excused_time_does_not_count(excused_s, waits_s):
+def test_excused_time_does_not_count_towards_the_limit(excused_s, waits_s):
     waited = []
     time_limit._wait_for_limit(SimpleNamespace(wait=waited.append), 10, iter(excused_s).__next__)
     assert waited == waits_s

@@ -1,4 +1,4 @@
-"""Tells a call that waits from one that gets no processor time."""
+"""Scales time limits by the machine's load, so that a busy machine does not look like a hang."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ _PROBE_S: Final = 0.05
 _MOST_SLOWDOWN: Final = 10.0
 
 
-class Patience:
+class LoadAwareTimeout:
     """Stretches the limits of one run by the machine's load, which it measures when a limit is reached."""
 
-    def is_over(self, waited_s: float, limit_s: float) -> bool:
-        """Whether a wait is too long, given its limit on an idle machine."""
+    def is_exceeded(self, waited_s: float, limit_s: float) -> bool:
+        """Return whether `waited_s` exceeds `limit_s`, after scaling the limit by the load."""
         if waited_s <= limit_s:
             return False
         return waited_s > limit_s * self.slowdown

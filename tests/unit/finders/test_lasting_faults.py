@@ -17,14 +17,14 @@ import redis
 from pyredis_cluster import Cluster, SentinelGroup, Server, try_faults
 from pyredis_cluster.finders.faults import ALL_KINDS, KINDS
 from pyredis_cluster.finders.plan.choice import Choice
-from pyredis_cluster.finders.plan.sampling import points_of
+from pyredis_cluster.finders.plan.sampling import list_points
 from pyredis_cluster.finders.points import parse_point
 from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report import texts
 from pyredis_cluster.finders.report.texts import listener_text
 from pyredis_cluster.finders.strict import Campaign
-from pyredis_cluster.testing.finding.fault_block import injecting
+from pyredis_cluster.testing.finding.fault_block import inject_fault
 from tests.support.program import wait_until
 from tests.support.wire import ConnectionClosedError, RawClient
 
@@ -40,20 +40,20 @@ on_linux = pytest.mark.skipif(sys.platform != "linux", reason="needs options of 
 
 
 def at(point, outage_s=60):
-    return injecting(parse_point(point), None, Choice(outage_s=outage_s))
+    return inject_fault(parse_point(point), None, Choice(outage_s=outage_s))
 
 
 def recorded(work, *, with_lines=False):
-    with injecting(None, None, Choice(["all"] if with_lines else [])) as injector:
+    with inject_fault(None, None, Choice(["all"] if with_lines else [])) as injector:
         work()
     return injector.record()
 
 
 def points(work, *kinds, **options):
-    return [str(point) for point, _ in points_of(recorded(work, **options).requests, kinds)]
+    return [str(point) for point, _ in list_points(recorded(work, **options).requests, kinds)]
 
 
-def test_no_names_mean_the_first_seven_kinds():
+def test_default_is_the_first_seven_fault_kinds():
     assert Choice().kinds == KINDS == ALL_KINDS[:7]
     assert Choice(["all"]).kinds == ALL_KINDS
 
@@ -74,7 +74,7 @@ def test_faults_also_strike_between_requests_and_while_a_client_waits(redis_serv
     assert points(work, "restart") == [f"restart:{moment}" for moment in moments]
 
 
-def test_slow_faults_come_once_for_each_shape_or_line(redis_server):
+def test_slow_faults_are_planned_once_for_each_shape_or_line(redis_server):
     client = redis_server.client()
 
     def work():
@@ -107,7 +107,7 @@ def test_a_race_needs_another_connection_and_a_write(redis_server):
         (SentinelGroup(endpoint=True), ["kill", "dead", "frozen", "failover"]),
     ],
 )
-def test_only_faults_that_the_deployment_can_have(servers, kinds):
+def test_only_faults_that_the_deployment_supports_are_planned(servers, kinds):
     with servers as running, redis.from_url(running.url) as client:
         found = points(lambda: client.get("a"), "kill", "failover", "dead", "frozen", "readonly")
     assert found == [f"{kind}:get:1" for kind in kinds]
@@ -135,7 +135,7 @@ def test_users_and_settings_outlast_a_restart(redis_server, kind):
 
 
 @pytest.mark.long
-def test_a_request_that_nobody_overtakes_is_no_race(redis_server):
+def test_race_fault_is_not_reached_if_no_other_request_overtakes(redis_server):
     def test():
         redis_server.client(socket_timeout=0.8, **NO_RETRY).set("a", 1)
         redis_server.client().get("a")
@@ -171,7 +171,7 @@ def test_an_asynchronous_function_is_refused():
 
 @on_linux
 @pytest.mark.parametrize("kind", ["restart", "outage", "dead"])
-def test_between_two_requests_the_reply_and_the_end_arrive_together(redis_cluster, kind):
+def test_reply_and_disconnect_arrive_together_for_a_fault_between_requests(redis_cluster, kind):
     with (
         at(f"{kind}:set:1:after"),
         socket.create_connection(("127.0.0.1", redis_cluster.node_for("a").port)) as sock,
@@ -188,7 +188,7 @@ def test_between_two_requests_the_reply_and_the_end_arrive_together(redis_cluste
 @pytest.mark.parametrize("kind", ["outage", "dead", "frozen", "black_hole", "late_reply"])
 @pytest.mark.parametrize("servers", [Cluster(), SentinelGroup(), SentinelGroup(**HOSTED)], ids=type)
 @pytest.mark.long
-def test_a_fault_that_lasts_ends_with_the_test(servers, kind):
+def test_lasting_fault_ends_with_the_test(servers, kind):
     with servers as running:
         port = (running.node_for("a") if isinstance(servers, Cluster) else running.primary).port
         began_s = time.monotonic()
@@ -205,7 +205,7 @@ def test_a_fault_that_lasts_ends_with_the_test(servers, kind):
         assert running.client().get("a") == b"1"
 
 
-def test_servers_may_end_during_an_outage():
+def test_servers_can_stop_during_an_outage():
     began_s = time.monotonic()
     with at("outage:get:1"), Server() as server, pytest.raises(redis.ConnectionError):
         server.client(**NO_RETRY).get("a")
@@ -232,7 +232,7 @@ def test_servers_in_the_loop_of_the_test_leave_no_socket():
 @on_linux
 @pytest.mark.parametrize(("kind", "error"), [("dead", ConnectionRefusedError), ("frozen", TimeoutError)])
 @pytest.mark.slow
-def test_the_old_primary_stays_away(redis_cluster, kind, error):
+def test_old_primary_stays_down_after_a_permanent_fault(redis_cluster, kind, error):
     old = redis_cluster.node_for("a")
     with at(f"{kind}:set:1:after"), RawClient(old.port) as client:
         client.call("SET", "a", 1)
@@ -275,7 +275,7 @@ def test_keys_that_are_due_earlier_expire_too(redis_server):
     assert (client.keys(), client.info()["expired_keys"]) == ([b"late"], 2)
 
 
-def test_a_request_that_races_waits_for_its_rival_only(redis_server):
+def test_race_fault_holds_a_request_only_until_a_conflicting_one_arrives(redis_server):
     with at("race:set:1"), RawClient(redis_server.port) as one, RawClient(redis_server.port) as other:
         one.send("SET", "a", "one")
         wait_until(lambda: redis_server.events)
@@ -286,7 +286,7 @@ def test_a_request_that_races_waits_for_its_rival_only(redis_server):
 
 
 @pytest.mark.parametrize("protocol", [2, 3])
-def test_replies_about_a_key_are_reversed_alike(redis_server, protocol):
+def test_unordered_replies_about_a_key_are_reversed_consistently(redis_server, protocol):
     client = redis_server.client(protocol=protocol, decode_responses=True)
     for key in ("h", "other"):
         client.hset(key, mapping={"a": 1, "b": 2})
@@ -302,7 +302,7 @@ def test_replies_about_a_key_are_reversed_alike(redis_server, protocol):
 
 
 @pytest.mark.parametrize("command", ["SCAN", "SSCAN s", "HSCAN h", "ZSCAN z"])
-def test_a_scan_has_an_empty_page_and_repeats_an_element(redis_server, command):
+def test_reordered_scan_has_an_empty_page_and_repeats_an_element(redis_server, command):
     for n in range(200):
         for words in ("SET k{} 1", "SADD s m{}", "HSET h f{} v", "ZADD z 1 m{}"):
             redis_server.run(*words.format(n).split())
@@ -339,7 +339,7 @@ def test_the_report_says_whether_a_waiting_client_came_back(redis_server, waits_
     ]
 
 
-def test_a_new_kind_is_given_up_after_three_runs_without_end(redis_server):
+def test_fault_kind_is_skipped_after_three_timeouts(redis_server):
     first = recorded(lambda: [redis_server.client().get("a") for _ in range(5)])
     runs = Campaign(Choice(["lost_reply", "restart"]), first)
 
@@ -379,7 +379,7 @@ def test_read(redis_server):
 
 
 @pytest.mark.long
-def test_the_options_of_pytest(pytester):
+def test_pytest_options_select_and_configure_lasting_faults(pytester):
     pytester.makepyfile(test_shop=SUITE)
     options = ("-q", "-o", "asyncio_default_fixture_loop_scope=function", "--redis-fault-outage=0.5")
     pytester.runpytest_subprocess(*options).stdout.fnmatch_lines(

@@ -1,4 +1,4 @@
-"""Compares the conditions at two places of a test, to tell whether a call can be moved between them.
+"""Detects whether patches or settings differ between two lines of a test, so that a call cannot be moved.
 
 Tests patch in many ways, so this looks at the result: which object each name refers to.
 """
@@ -17,8 +17,8 @@ from functools import lru_cache
 from types import FrameType, ModuleType, SimpleNamespace
 from typing import Any, Final, NamedTuple
 
-from pyredis_cluster.finders.inject.invocations import is_of_client, is_users_module
-from pyredis_cluster.finders.values import attributes_of
+from pyredis_cluster.finders.inject.invocations import is_client_object, is_project_module
+from pyredis_cluster.finders.values import instance_dict
 
 _DEPTH: Final = 3
 """How many attributes or items are followed from a name, as in `app.config["MAIL"]["HOST"]`."""
@@ -33,7 +33,7 @@ _Matters = Callable[[object, object], bool]
 
 
 class _Namespace(NamedTuple):
-    """The `live` attributes or items of an object, and a `copy` from the earlier place."""
+    """The `live` attributes or items of an object, and their `copy` from the time of the snapshot."""
 
     live: Mapping[Any, object]
     copy: dict[Any, object]
@@ -41,80 +41,82 @@ class _Namespace(NamedTuple):
 
 
 class PatchSnapshot:
-    """The patches, settings, directory, environment and `with` blocks at the present place of a test.
+    """A snapshot of a test's patches, settings, directory, environment and `with` blocks.
 
     `frames` are the running frames of the test, and `arguments` those of the call. O(imported names).
     """
 
     def __init__(self, frames: Iterable[FrameType], arguments: Iterable[object]) -> None:
-        self._place = _place_of(frames)
+        self._context = _current_context(frames)
         self._namespaces: dict[int, _Namespace] = {}
         self._variables: dict[ContextVar[Any], object] = {}
         modules = [module for module in list(sys.modules.values()) if type(module) is ModuleType]
-        for module in filter(is_users_module, modules):
-            self._add(module, vars(module), _is_reconfigured, _DEPTH)
+        for module in filter(is_project_module, modules):
+            self._snapshot_namespace(module, vars(module), _is_reconfigured, _DEPTH)
         for argument in arguments:
-            self._follow(argument, _is_replaced, _DEPTH)
+            self._snapshot_value(argument, _is_replaced, _DEPTH)
         for module in modules:
-            self._add(module, vars(module), _is_patched, depth=0)
+            self._snapshot_namespace(module, vars(module), _is_patched, depth=0)
             for value in list(vars(module).values()):
                 if issubclass(type(value), type):
-                    self._add(value, vars(value), _is_patched, depth=0)
+                    self._snapshot_namespace(value, vars(value), _is_patched, depth=0)
 
-    def are_unchanged(self, frames: Iterable[FrameType]) -> bool:
-        """Whether the test has the same surroundings at its present place."""
-        if _place_of(frames) != self._place:
+    def is_unchanged(self, frames: Iterable[FrameType]) -> bool:
+        """Return whether the test's patches and settings still match the snapshot."""
+        if _current_context(frames) != self._context:
             return False
         if any(variable.get(None) is not value for variable, value in self._variables.items()):
             return False
         return not any(map(_has_changed, self._namespaces.values()))
 
-    def _add(self, owner: object, names: Mapping[Any, object], matters: _Matters, depth: int) -> None:
+    def _snapshot_namespace(
+        self, owner: object, names: Mapping[Any, object], matters: _Matters, depth: int
+    ) -> None:
         """Copy the namespace of `owner` once, and follow its values for `depth` more levels."""
         if id(owner) in self._namespaces:
             return
-        copy = _copy_of(names)
+        copy = _shallow_copy(names)
         self._namespaces[id(owner)] = _Namespace(names, copy, matters)
         if depth == 0:
             return
         for name, value in copy.items():
             if not (type(name) is str and name.startswith("__")):
-                self._follow(value, matters, depth - 1)
+                self._snapshot_value(value, matters, depth - 1)
 
-    def _follow(self, value: Any, matters: _Matters, depth: int) -> None:
+    def _snapshot_value(self, value: Any, matters: _Matters, depth: int) -> None:
         """Remember the content of a value that may hold settings. Skip plain data, modules and mocks."""
         kind = type(value)
         if kind is ContextVar:
             self._variables[value] = value.get(None)
         elif issubclass(kind, (threading.local, SimpleNamespace)):
-            self._add(value, vars(value), matters, depth)
+            self._snapshot_namespace(value, vars(value), matters, depth)
         elif issubclass(kind, dict):
             if dict.__len__(value) <= _MOST_ENTRIES:
-                self._add(value, value, matters, depth)
+                self._snapshot_namespace(value, value, matters, depth)
         elif issubclass(kind, type):
-            if is_users_module(sys.modules.get(str(vars(value).get("__module__")))):
-                self._add(value, vars(value), matters, depth)
-        elif not (kind in _DATA or issubclass(kind, ModuleType) or _keeps_records(value)):
-            self._add(value, attributes_of(value), matters, depth)
+            if is_project_module(sys.modules.get(str(vars(value).get("__module__")))):
+                self._snapshot_namespace(value, vars(value), matters, depth)
+        elif not (kind in _DATA or issubclass(kind, ModuleType) or _changes_with_use(value)):
+            self._snapshot_namespace(value, instance_dict(value), matters, depth)
 
 
-def _keeps_records(value: object) -> bool:
-    """Whether an object changes with each use: a mock, a Redis client, or a part of the test run."""
+def _changes_with_use(value: object) -> bool:
+    """Return whether an object changes with each use: a mock, a Redis client, or a part of the test run."""
     packages = {str(kind.__module__).partition(".")[0] for kind in type(value).__mro__}
-    return is_of_client(value) or not packages.isdisjoint(("unittest", "_pytest", "pyredis_cluster"))
+    return is_client_object(value) or not packages.isdisjoint(("unittest", "_pytest", "pyredis_cluster"))
 
 
-def _copy_of(names: Mapping[Any, object]) -> dict[Any, object]:
-    """A shallow copy, for which no method of a subclass of `dict` runs."""
+def _shallow_copy(names: Mapping[Any, object]) -> dict[Any, object]:
+    """Copy a mapping without running any method of a `dict` subclass."""
     if isinstance(names, dict):
         return dict(dict.items(names))
     return dict(names)
 
 
 def _has_changed(namespace: _Namespace) -> bool:
-    """Whether a name now refers to another object, in a way that matters."""
+    """Return whether a name now refers to another object, in a way that matters."""
     before = namespace.copy
-    now = _copy_of(namespace.live)
+    now = _shallow_copy(namespace.live)
     if len(now) == len(before) and all(map(operator.is_, now.values(), before.values())):
         return False  # This is the usual case, and much faster than the loop.
     for name in before.keys() | now.keys():
@@ -126,28 +128,28 @@ def _has_changed(namespace: _Namespace) -> bool:
 
 
 def _is_patched(old: object, new: object) -> bool:
-    """Whether a function, class, property or mock was replaced. In libraries, only this matters."""
+    """Return whether a function, class, property or mock was replaced. In libraries, only this matters."""
     if old is None:  # Libraries often set a missing one on first use.
         return False
     return callable(old) or callable(new) or isinstance(old, property)
 
 
 def _is_replaced(old: object, new: object) -> bool:
-    """Whether a change in a call's arguments matters: a patch, a switch, or an object of another class."""
+    """Return whether an argument's attribute was patched, toggled, or given another class."""
     if _is_patched(old, new) or type(old) is bool:
         return True
     return type(old) not in _DATA and type(old) is not type(new)
 
 
 def _is_reconfigured(old: object, new: object) -> bool:
-    """Whether a change in the project's modules matters: a replacement, or another text such as a URL."""
+    """Return whether a project's global was replaced, or has another string such as a URL."""
     if type(old) is str and type(new) is str:
         return old != new
     return _is_replaced(old, new) or type(old) is str
 
 
-def _place_of(frames: Iterable[FrameType]) -> object:
-    """The working directory, the environment, and the `with` blocks that these frames are in."""
+def _current_context(frames: Iterable[FrameType]) -> object:
+    """Return the working directory, the environment, and the `with` blocks that these frames are in."""
     blocks = set()
     for frame in frames:
         path = frame.f_code.co_filename
@@ -158,7 +160,7 @@ def _place_of(frames: Iterable[FrameType]) -> object:
 
 @lru_cache(maxsize=16)
 def _with_blocks(source: str) -> list[range]:
-    """The lines in the body of each `with` statement, except for those that only assert."""
+    """Return the lines in the body of each `with` statement, except for those that only assert."""
     try:
         tree = ast.parse(source)
     except SyntaxError:  # The file was edited meanwhile.
@@ -167,15 +169,15 @@ def _with_blocks(source: str) -> list[range]:
     for node in ast.walk(tree):
         if not isinstance(node, ast.With | ast.AsyncWith):
             continue
-        if all(name.startswith(_ONLY_ASSERT) for name in _managers_of(node)):
+        if all(name.startswith(_ONLY_ASSERT) for name in _context_manager_names(node)):
             continue
         assert node.end_lineno is not None
         blocks.append(range(node.body[0].lineno, node.end_lineno + 1))
     return blocks
 
 
-def _managers_of(statement: ast.With | ast.AsyncWith) -> Iterator[str]:
-    """The name of each context manager, such as `raises` for `pytest.raises(KeyError)`."""
+def _context_manager_names(statement: ast.With | ast.AsyncWith) -> Iterator[str]:
+    """Yield the name of each context manager, such as `raises` for `pytest.raises(KeyError)`."""
     for item in statement.items:
         function, _, _ = ast.unparse(item.context_expr).partition("(")
         _, _, name = function.rpartition(".")

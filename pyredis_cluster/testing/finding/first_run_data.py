@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.testing.servers.base import ServerGroup
 
 
-class FirstData:
-    """The plugin for `--redis-keep-data` and `--redis-replace-fakeredis`.
+class FirstRunData:
+    """Restores the data of a test's first run, for `--redis-keep-data` and `--redis-replace-fakeredis`.
 
     A test's data is recorded after its fixtures of wider scopes. Such a fixture may be set up again, too. It
     then starts from the data of its first setup, and keeps what it writes differently, such as a random id.
@@ -43,20 +43,20 @@ class FirstData:
         self._will_undo = False
         self._shelf = Shelf()
         config.add_cleanup(self._shelf.close)
-        EVERYWHERE.on_start.append(self._started)
-        config.add_cleanup(partial(EVERYWHERE.on_start.remove, self._started))
+        EVERYWHERE.on_start.append(self._record_new_servers)
+        config.add_cleanup(partial(EVERYWHERE.on_start.remove, self._record_new_servers))
         config.add_cleanup(self._checkpoints.clear)
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, Any, None]:
-        """Note where the suite is."""
+        """Note which test the suite is running."""
         self._reported = item
         yield
         self._reported = None
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, Any, None]:
-        """Begin a run, at the latest after its fixtures."""
+        """Note whether this run is a repetition, and record or restore its data after the setup."""
         self._starting = item
         self._running = None
         self._is_repeated = item in self._seen and self._runner.current is not None
@@ -102,16 +102,19 @@ class FirstData:
             self._will_undo = True
             self._record("latest")
             scope = session if self._reported is None else self._reported
-            scope.addfinalizer(self._undo)
+            scope.addfinalizer(self._restore_latest)
         self._restore(moment)
 
-    def _undo(self) -> None:
+    def _restore_latest(self) -> None:
         """Restore the data that the servers had before the repeated runs."""
         self._will_undo = False
         self._restore("latest")
 
     def _checkpoints_by_group(self) -> dict[ServerGroup[Any], dict[Hashable, Checkpoint]]:
-        """The checkpoints of each group that runs in the background thread. Drops those of other groups."""
+        """Return the checkpoints of each group that runs in the background thread.
+
+        Drops those of other groups.
+        """
         running = [group for group in list(EVERYWHERE.groups) if SHARED.runs(group.surroundings.real_loop)]
         for ended in self._checkpoints.keys() - running:
             del self._checkpoints[ended]
@@ -127,7 +130,7 @@ class FirstData:
             known[moment] = SHARED.call(Checkpoint, group.deployment)
             SHARED.call(known[moment].shelve, self._shelf)
 
-    def _started(self, group: ServerGroup[Any]) -> None:
+    def _record_new_servers(self, group: ServerGroup[Any]) -> None:
         """Record the data of servers that have just started as the first data of the running test."""
         self._checkpoints.pop(group, None)
         if self._running is not None and SHARED.runs(group.surroundings.real_loop):

@@ -73,7 +73,7 @@ def titles(report):
         ("GET {}:a", "empty_tag GET {}:*"),
     ],
 )
-def test_a_rule_is_broken(redis_server, lines, expected):
+def test_request_that_breaks_a_rule_is_reported(redis_server, lines, expected):
     assert titles(report_of(redis_server, lines)) == [expected]
 
 
@@ -90,7 +90,7 @@ def test_a_rule_is_broken(redis_server, lines, expected):
         "RENAME a b c;NOTHING a b;GET a",
     ],
 )
-def test_no_rule_is_broken(redis_server, lines):
+def test_cluster_safe_requests_are_not_reported(redis_server, lines):
     report = report_of(redis_server, lines)
     assert (report.findings, report.requests > 0) == ([], True)
 
@@ -107,19 +107,19 @@ def test_no_rule_is_broken(redis_server, lines):
         ),
     ],
 )
-def test_the_rules_are_those_of_the_version(options, lines, expected):
+def test_rules_depend_on_the_server_version(options, lines, expected):
     with Server(**options) as server:
         assert titles(report_of(server, lines)) == expected
 
 
-def test_the_replies_stay_the_same(redis_server):
+def test_check_does_not_change_replies(redis_server):
     lines = "MSET a 1 b 2;MULTI;INCR a;INCR b;EXEC;EVAL \"return redis.call('GET', 'b')\" 0;SELECT 1;GET"
     unchecked = send(redis_server.client(), lines)
     with ClusterCheck():
         assert send(redis_server.client(), lines) == unchecked
 
 
-def test_nothing_is_left_on_the_servers(redis_server):
+def test_check_leaves_nothing_on_the_servers(redis_server):
     with ClusterCheck() as check:
         pass
     redis_server.client().mget("a", "b")
@@ -145,7 +145,7 @@ def test_findings_are_grouped_and_counted(redis_server):
         ([f"{{app}}:user:{n}" for n in range(19)], []),
     ],
 )
-def test_a_hot_slot(redis_server, keys, expected):
+def test_slot_with_most_keys_or_requests_is_reported_as_hot(redis_server, keys, expected):
     lines = ";".join(f"GET {key}" for key in keys)
     assert [each.example for each in report_of(redis_server, lines).warnings] == expected
     assert report_of(redis_server, lines, allow=[f"hot_slot * {keys[0][:5]}*"]).warnings == []
@@ -155,13 +155,13 @@ def test_a_hot_slot(redis_server, keys, expected):
     ("entry", "left"),
     [("*", 0), ("cross_slot", 2), ("cross_slot rename cart:*", 2), ("* SCRIPT", 2), ("* * x", 3)],
 )
-def test_an_allow_list(redis_server, entry, left):
+def test_allow_list_hides_matching_findings(redis_server, entry, left):
     report = report_of(redis_server, "RENAME a cart:1;SELECT 1;SCRIPT LOAD 'return 1'", allow=[entry])
     assert (len(report.findings), report.allowed) == (left, 3 - left)
 
 
 @pytest.mark.parametrize(("entry", "message"), [("KEYS", "no rule 'KEYS'"), ("* a b c", "not of the form")])
-def test_a_wrong_allow_list(entry, message):
+def test_invalid_allow_list_entry_is_refused(entry, message):
     with pytest.raises(ValueError, match=message):
         ClusterCheck(allow=[entry])
 
@@ -179,11 +179,11 @@ def test_a_wrong_allow_list(entry, message):
         (b"\x1b[m:a", '"\\x1b[m:*"'),
     ],
 )
-def test_the_shape_of_a_key(key, shape):
+def test_key_is_reduced_to_its_shape(key, shape):
     assert shape_of(key) == shape
 
 
-def test_texts_have_no_passwords_and_are_short():
+def test_report_texts_are_short_and_contain_no_passwords():
     assert "secret" not in request_text([b"CONFIG", b"SET", b"requirepass", b"secret"])
     assert len(request_text([b"SET", b"k" * 10_000, b"\xff" * 10_000])) < 150
 
@@ -199,7 +199,7 @@ def lines_of(check):
 
 
 @pytest.mark.parametrize("is_direct", [True, False])
-def test_the_line_of_a_blocking_client_among_threads(redis_server, is_direct):
+def test_call_site_of_a_blocking_client_is_found_among_threads(redis_server, is_direct):
     other = threading.Thread(target=redis_server.client().blpop, args=["queue"])
     other.start()
     client = redis_server.client() if is_direct else redis.Redis.from_url(redis_server.url)
@@ -213,7 +213,7 @@ def test_the_line_of_a_blocking_client_among_threads(redis_server, is_direct):
 
 @pytest.mark.parametrize("timeout_s", [None, 5])
 @pytest.mark.parametrize("is_direct", [True, False])
-async def test_the_line_of_an_asynchronous_client(async_redis_server, is_direct, timeout_s):
+async def test_call_site_of_an_asynchronous_client_is_found(async_redis_server, is_direct, timeout_s):
     make = async_redis_server.client if is_direct else redis.asyncio.Redis
     address = {} if is_direct else {"host": async_redis_server.host, "port": async_redis_server.port}
     async with make(socket_timeout=timeout_s, **address) as client:
@@ -223,7 +223,7 @@ async def test_the_line_of_an_asynchronous_client(async_redis_server, is_direct,
     assert lines_of(check) == [[line]]
 
 
-async def test_a_server_in_the_loop_of_the_test():
+async def test_call_site_is_found_with_a_server_in_the_tests_loop():
     with ClusterCheck() as check:
         async with Server() as server, server.client() as client:
             other = asyncio.ensure_future(client.blpop("queue"))
@@ -234,7 +234,7 @@ async def test_a_server_in_the_loop_of_the_test():
     assert lines_of(check) == [[line]]
 
 
-def test_one_line_is_one_finding(redis_server):
+def test_requests_from_one_line_are_one_finding(redis_server):
     client = redis_server.client()
     with ClusterCheck() as check:
         for keys in (("a", "b"), ("a", "c")):
@@ -262,7 +262,7 @@ def test_a_request_of_another_process_has_no_line(redis_server):
     assert lines_of(check) == [[]]
 
 
-def test_on_a_cluster_what_passes_by_luck():
+def test_requests_that_pass_by_luck_on_a_cluster_are_reported():
     with Cluster(replicas_per_primary=0) as cluster, ClusterCheck() as check:
         assert cluster.node_for("b") is cluster.node_for("f")
         client = cluster.client()
@@ -272,7 +272,7 @@ def test_on_a_cluster_what_passes_by_luck():
     assert titles(check.report()) == ["undeclared_key EVAL b f", "one_node KEYS"]
 
 
-def test_the_story_of_a_crossslot_error_names_keys_and_slots(redis_cluster):
+def test_timeline_of_a_crossslot_error_names_keys_and_slots(redis_cluster):
     send(redis_cluster.node_for("b").client(), "MULTI;GET b;GET f;EXEC")
     assert redis_cluster.story.endswith("same slot: b (slot 3300), f (slot 3168)")
 
@@ -300,7 +300,7 @@ def test_known(redis_server):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.long)])
-def test_with_pytest(pytester, workers):
+def test_pytest_run_fails_on_errors_and_writes_the_json_report(pytester, workers):
     pytester.makepyfile(test_shop=SUITE)
     result = pytester.runpytest_subprocess(*OPTIONS, "-n", workers, "--redis-cluster-check-json=out/a.json")
     result.assert_outcomes(passed=3, errors=1)
@@ -317,7 +317,7 @@ def test_with_pytest(pytester, workers):
 
 
 @pytest.mark.slow
-def test_the_allow_list_of_the_configuration(pytester):
+def test_allow_list_in_the_ini_file_hides_findings(pytester):
     pytester.makepyfile(test_shop=SUITE)
     options = (*OPTIONS, "--redis-cluster-check", "-o")
     assert pytester.runpytest_inprocess(*options, "redis_cluster_allow=cross_slot * cart:*").ret == 0
@@ -326,7 +326,7 @@ def test_the_allow_list_of_the_configuration(pytester):
 
 
 @pytest.mark.slow
-def test_a_baseline(pytester):
+def test_baseline_hides_known_findings(pytester):
     pytester.makepyfile(test_shop=SUITE)
     options = (*OPTIONS, "--redis-cluster-check", "-o", "redis_baseline=known.txt")
     pytester.runpytest_inprocess(*options).stderr.fnmatch_lines(["*create it with --redis-baseline-update"])

@@ -51,7 +51,7 @@ def test_all_runs_start_from_the_same_data(pytester, monkeypatch, tool, library,
     result.assert_outcomes(passed=3)
 
 
-def test_servers_that_a_test_has_started_are_empty_again(search):
+def test_servers_started_by_a_test_are_empty_in_each_repeated_run(search):
     app = 'def work(client): return client.incr("a") == 1 and client.expire("a", 60)'
     report = search("def test_it(plain): assert app.work(plain)", "--redis-keep-data", app=app)
     assert "lost_ttl" in report["rules"]

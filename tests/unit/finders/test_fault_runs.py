@@ -16,11 +16,11 @@ from pyredis_cluster import Cluster, Server, try_faults, virtual_time
 from pyredis_cluster.finders.faults import ALL_KINDS, KINDS, Fault
 from pyredis_cluster.finders.inject.shard import Shard
 from pyredis_cluster.finders.plan.choice import Choice
-from pyredis_cluster.finders.plan.sampling import points_of, sample
+from pyredis_cluster.finders.plan.sampling import list_points, sample
 from pyredis_cluster.finders.points import Moment, parse_point
 from pyredis_cluster.finders.record.runs import Sent
-from pyredis_cluster.finders.report.timeline import short_story
-from pyredis_cluster.testing.finding.fault_block import injecting
+from pyredis_cluster.finders.report.timeline import summarize_timeline
+from pyredis_cluster.testing.finding.fault_block import inject_fault
 
 pytest_plugins = "pytester"
 
@@ -33,13 +33,13 @@ RETRY = {  # Before version 6, redis-py does not retry by default.
 
 
 def at(point):
-    return injecting(parse_point(point), None)
+    return inject_fault(parse_point(point), None)
 
 
 def points(work):
-    with injecting(None, None) as injector:
+    with inject_fault(None, None) as injector:
         work()
-    return [str(point) for point, _ in points_of(injector.record().requests, KINDS)]
+    return [str(point) for point, _ in list_points(injector.record().requests, KINDS)]
 
 
 def report_of(servers, test, *kinds, **options):
@@ -51,14 +51,14 @@ def report_of(servers, test, *kinds, **options):
 @pytest.mark.long
 @pytest.mark.parametrize("point", ["late_reply:subscribe:1", "restart:subscribe:1:waiting"])
 def test_a_subscription_to_a_sentinel_runs_in_spite_of_its_fault(redis_sentinel, point):
-    with injecting(parse_point(point), None, Choice(outage_s=0.1)) as injector:
+    with inject_fault(parse_point(point), None, Choice(outage_s=0.1)) as injector:
         news = redis_sentinel.sentinels[0].client(**NO_RETRY).pubsub()
         news.subscribe("+switch-master")
         assert news.get_message(timeout=10)["type"] == "subscribe"
     assert injector.record().hit is not None
 
 
-def test_the_points_of_a_cluster_leave_out_greetings_and_reads_lose_no_write(redis_cluster):
+def test_points_exclude_handshakes_and_lost_write_at_reads(redis_cluster):
     def work():
         client = redis_cluster.client()
         client.ping()
@@ -72,7 +72,7 @@ def test_the_points_of_a_cluster_leave_out_greetings_and_reads_lose_no_write(red
     assert points(work) == expected
 
 
-def test_a_bug_of_ours_is_not_taken_for_an_obstacle(redis_cluster, monkeypatch):
+def test_internal_error_is_not_reported_as_an_obstacle(redis_cluster, monkeypatch):
     async def catch_up(shard):
         raise KeyError("bug")
 
@@ -81,7 +81,7 @@ def test_a_bug_of_ours_is_not_taken_for_an_obstacle(redis_cluster, monkeypatch):
         redis_cluster.client().set("a", 1)
 
 
-def test_a_node_that_redirects_cannot_give_the_slot_away(redis_cluster):
+def test_reshard_does_not_apply_to_a_node_that_redirects(redis_cluster):
     def work():
         other = redis_cluster.node_for("b")
         with pytest.raises(redis.ResponseError, match="15495"):
@@ -99,16 +99,16 @@ def test_a_node_that_redirects_cannot_give_the_slot_away(redis_cluster):
         (Cluster(primaries=1, replicas_per_primary=0), []),
     ],
 )
-def test_only_faults_that_the_deployment_can_have(servers, faults):
+def test_only_faults_that_the_deployment_supports_are_planned(servers, faults):
     with servers as running:
         found = points(lambda: running.client().incr("a"))
     assert found == [f"{fault}:incrby:1" for fault in ("lost_request", "lost_reply", *faults)]
 
 
-def test_a_sample_repeats_with_its_seed_and_has_the_rare_requests():
+def test_sample_is_reproducible_by_seed_and_includes_rare_requests():
     keys = [b"item:%d" % n for n in range(200)] + [b"total"]
     sent = [Sent(n, Moment("set", n), (), n, [key], [Fault.KILL]) for n, key in enumerate(keys, 1)]
-    first, again, other = (sample(list(points_of(sent, KINDS)), 5, seed) for seed in (1, 1, 2))
+    first, again, other = (sample(list(list_points(sent, KINDS)), 5, seed) for seed in (1, 1, 2))
     assert (len(first), str(first[-1])) == (5, "kill:set:201")
     assert first == again != other
 
@@ -116,7 +116,7 @@ def test_a_sample_repeats_with_its_seed_and_has_the_rare_requests():
 @pytest.mark.parametrize(
     "text", ["kill", "kill:get:0", "crash:get:1", "stale_read:get:1", "kill:get:1:set:1"]
 )
-def test_a_wrong_point(text):
+def test_invalid_point_is_refused(text):
     with pytest.raises(ValueError, match="is not an injection point"):
         parse_point(text)
 
@@ -166,7 +166,7 @@ def test_only_the_acknowledged_write_is_lost(redis_cluster, script):
 
 
 @pytest.mark.parametrize(("fault", "has_expired"), [("kill", True), ("failover", False)])
-def test_a_replica_takes_over_and_a_death_takes_the_node_timeout(redis_cluster, fault, has_expired):
+def test_replica_takes_over_and_a_kill_costs_the_node_timeout(redis_cluster, fault, has_expired):
     client, first = redis_cluster.client(), redis_cluster.node_for("a")
     client.set("a", 1, ex=14)
     client.set("{a}2", 1, ex=30)
@@ -179,12 +179,12 @@ def test_a_replica_takes_over_and_a_death_takes_the_node_timeout(redis_cluster, 
     ("point", "error"),
     [("reshard_half:get:1", "ASK"), ("reshard_half:mget:1", "TRYAGAIN"), ("reshard_moved:get:1", "MOVED")],
 )
-def test_resharding(redis_cluster, point, error):
+def test_reshard_redirects_the_request_and_keeps_the_data(redis_cluster, point, error):
     client, first = redis_cluster.client(), redis_cluster.node_for("a")
     client.mset({"a": 1, "{a}2": 2})
     with at(point) as injector:
         assert (client.get("a"), client.mget("a", "{a}2")) == (b"1", [b"1", b"2"])
-    assert any(f"GET: {error}" in line for line in short_story(injector.record().injection.events))
+    assert any(f"GET: {error}" in line for line in summarize_timeline(injector.record().injection.events))
     assert redis_cluster.node_for("a") is not first
 
 
@@ -198,12 +198,12 @@ def test_the_slot_stays_open_for_a_client_that_forgets_asking(redis_cluster):
             assert raised.type is error
 
 
-def test_a_sample_of_new_kinds_has_the_rare_ones():
+def test_sample_of_non_default_kinds_includes_the_rare_ones():
     sent = [Sent(n, Moment(f"c{n}", 1), (), n, [], [Fault.RESTART, Fault.KILL]) for n in range(1, 200)]
     for n in (1, 2):
         sent.append(Sent(199 + n, Moment("get", n), (), n, [], [Fault.EXPIRY]))
     for seed in range(5):
-        assert list(map(str, sample(list(points_of(sent, ALL_KINDS)), 6, seed)))[4:] == [
+        assert list(map(str, sample(list(list_points(sent, ALL_KINDS)), 6, seed)))[4:] == [
             "expiry:get:1",
             "expiry:get:2",
         ]
@@ -231,7 +231,7 @@ def test_a_server_with_an_aof_comes_back_with_its_data():
 
 @pytest.mark.parametrize("run", [lambda work: asyncio.run(work()), lambda work: virtual_time(work)()])
 @pytest.mark.long
-def test_servers_in_the_loop_of_the_test_may_end_during_a_fault(run):
+def test_servers_in_the_tests_loop_can_stop_during_a_fault(run):
     async def work():
         async with Cluster() as cluster, cluster.client() as client:
             await client.set("a", 1)
@@ -264,7 +264,7 @@ def test_the_report_tells_wrong_results_from_errors_and_shows_equal_failures_onc
     assert report_of(redis_server, test, allow_errors=KeyError).endswith("3 failed")
 
 
-def test_a_repetition_that_the_test_always_makes_is_no_retry(redis_server):
+def test_request_that_the_test_always_repeats_is_not_a_retry(redis_server):
     def test():
         for _ in range(2):
             with contextlib.suppress(redis.ConnectionError):
@@ -274,7 +274,7 @@ def test_a_repetition_that_the_test_always_makes_is_no_retry(redis_server):
     assert report_of(redis_server, test, "lost_request").splitlines()[0].endswith("is lost before it runs")
 
 
-def test_the_summary_tells_of_a_sample_and_of_requests_that_differ(redis_server):
+def test_summary_mentions_sampling_and_differing_requests(redis_server):
     client, counts = redis_server.client(), itertools.chain([9], itertools.repeat(0))
     report = report_of(redis_server, lambda: [client.get(n) for n in range(next(counts))], budget=3, seed=7)
     assert report.startswith("No fault was tried. Does the test send its requests only the first time?")
@@ -284,7 +284,7 @@ def test_the_summary_tells_of_a_sample_and_of_requests_that_differ(redis_server)
     )
 
 
-def test_a_failure_that_does_not_come_back_is_flaky(redis_server):
+def test_failure_that_cannot_be_reproduced_is_flaky(redis_server):
     runs = itertools.count()
 
     def test():
@@ -329,7 +329,7 @@ def test_ctrl_c_shows_what_was_found(redis_server):
     assert interrupt.value.__notes__[0].endswith("1 of 2 points tried in 1 request; 1 failed")
 
 
-def test_a_failure_of_ours_is_not_blamed_on_the_servers(redis_cluster, monkeypatch):
+def test_failure_to_inject_a_fault_is_not_blamed_on_the_servers(redis_cluster, monkeypatch):
     async def fail_over(shard):
         raise TimeoutError("stuck")
 
@@ -338,7 +338,7 @@ def test_a_failure_of_ours_is_not_blamed_on_the_servers(redis_cluster, monkeypat
     assert report.endswith("because pyredis-cluster failed to cause the fault (TimeoutError: stuck)")
 
 
-def test_a_test_that_cannot_be_repeated_is_told_so(redis_server):
+def test_unrepeatable_test_is_reported_as_such(redis_server):
     runs = itertools.count()
 
     def test():
@@ -348,13 +348,13 @@ def test_a_test_that_cannot_be_repeated_is_told_so(redis_server):
     assert report_of(redis_server, test).startswith("It also fails when it is repeated without a fault")
 
 
-def test_it_is_a_failure_if_no_fault_applies(redis_server):
+def test_fault_runs_fail_if_no_fault_applies(redis_server):
     report = report_of(redis_server, lambda: redis_server.client().get("a"), "reshard")
     assert "None of these faults applies to any request: reshard." in report
 
 
 @pytest.mark.slow
-def test_a_run_without_end_is_ended(redis_server):
+def test_hanging_run_is_stopped_by_the_time_limit(redis_server):
     def test():
         with contextlib.suppress(redis.ConnectionError):
             redis_server.client(**NO_RETRY).rpush("jobs", 1)
@@ -425,7 +425,7 @@ def test_unmarked(client):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.long)])
-def test_the_marker(pytester, workers):
+def test_marker_repeats_a_test_with_faults(pytester, workers):
     pytester.makepyfile(test_shop=SUITE, test_then="def test_next(): pass")
     result = pytester.runpytest_subprocess(*OPTIONS, "-n", workers)
     result.assert_outcomes(passed=3, failed=4, xfailed=1)
@@ -443,7 +443,7 @@ def test_the_marker(pytester, workers):
 
 
 @pytest.mark.slow
-def test_the_options(pytester):
+def test_command_line_options_configure_the_fault_runs(pytester):
     pytester.makepyfile(test_shop=SUITE)
 
     def run(*options):
@@ -484,7 +484,7 @@ def test_nothing():
 
 
 @pytest.mark.slow
-def test_servers_of_the_suite_get_faults_and_nothing_tried_is_a_failure(pytester):
+def test_suites_own_servers_get_faults_and_a_run_without_faults_fails(pytester):
     pytester.makepyfile(test_own=OWN_SERVERS)
     pytester.runpytest_inprocess(*OPTIONS, "--redis-faults").assert_outcomes(failed=2, passed=1)
     for option in ("--redis-faults", "--redis-find-bugs", "--redis-cluster-check"):

@@ -10,8 +10,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from pyredis_cluster.finders.guard import surroundings
-from pyredis_cluster.finders.guard.surroundings import PatchSnapshot
+from pyredis_cluster.finders.guard import patch_snapshot
+from pyredis_cluster.finders.guard.patch_snapshot import PatchSnapshot
 
 
 @pytest.fixture
@@ -34,7 +34,7 @@ def app(monkeypatch):
     )
     module.local.is_dry_run = True
     modules = {"app": module, __name__: module, "smtplib": smtplib}
-    monkeypatch.setattr(surroundings, "sys", SimpleNamespace(modules=modules))
+    monkeypatch.setattr(patch_snapshot, "sys", SimpleNamespace(modules=modules))
     return module
 
 
@@ -57,19 +57,19 @@ def app(monkeypatch):
         ("monkeypatch.chdir('..')", True),
     ],
 )
-def test_changes(app, monkeypatch, change, matters):
+def test_snapshot_detects_only_changes_that_affect_a_call(app, monkeypatch, change, matters):
     order = SimpleNamespace(gateway=SimpleNamespace(), state="new")
     before = PatchSnapshot([], [order])
-    assert before.are_unchanged([])
+    assert before.is_unchanged([])
     exec(change, {"app": app, "order": order, "monkeypatch": monkeypatch})
-    assert before.are_unchanged([]) != matters
+    assert before.is_unchanged([]) != matters
 
 
 @pytest.mark.usefixtures("app")
-def test_with_blocks_matter_unless_they_only_assert():
+def test_snapshot_detects_with_blocks_except_those_that_only_assert():
     assert_nothing = contextlib.nullcontext
     with contextlib.nullcontext():
         before = PatchSnapshot([sys._getframe()], [])
         with assert_nothing():
-            assert before.are_unchanged([sys._getframe()])
-    assert not before.are_unchanged([sys._getframe()])
+            assert before.is_unchanged([sys._getframe()])
+    assert not before.is_unchanged([sys._getframe()])
