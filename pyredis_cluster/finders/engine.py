@@ -87,17 +87,20 @@ class Engine(ABC, Generic[_Reported]):
         return execute
 
     async def work(self, execute: Execute, advance: Callable[[], object] = lambda: None) -> None:
-        """Try steps until none is left, and call `advance` after each. Several calls may run at once."""
+        """Run steps until none is left, and call `advance` after each.
+
+        Several workers may run this at once.
+        """
         for step in self._waiting:
             if obstacle := await self._find_reason_to_skip(step, execute):
-                self.leave_out(step, obstacle)
+                self.skip_step(step, obstacle)
             else:
                 if step.needs_run:
                     self._budget -= 1
                 await self._try_step(step, execute)
             advance()
 
-    def leave_out(self, step: Step, obstacle: Obstacle) -> None:
+    def skip_step(self, step: Step, obstacle: Obstacle) -> None:
         """Count a step that is not tried."""
         self.tally.left_out[obstacle.reason] += 1
         self.tally.skip(step.functions, step.point.fault.kind, obstacle)
@@ -122,7 +125,7 @@ class Engine(ABC, Generic[_Reported]):
             reported = await self.judge(step, run, limited)
         except NotReachedError as error:
             if error.obstacle is OUT_OF_TIME:
-                self.leave_out(step, OUT_OF_TIME)
+                self.skip_step(step, OUT_OF_TIME)
             else:
                 self._count_not_reached(step, error.obstacle)
             return
@@ -161,7 +164,7 @@ class Engine(ABC, Generic[_Reported]):
         self.tally.skip(step.subjects, step.point.fault.kind, obstacle)
 
     async def _confirm(self, reported: _Reported, step: Step, execute: Execute) -> None:
-        """Repeat a test without its fault and with it, and mark the run as void, confirmed or flaky."""
+        """Rerun a test without and with its fault, and mark the finding as void, confirmed or flaky."""
         control = await self.run_control(step.test, execute)
         if control.failure is not None:
             reported.is_void = True

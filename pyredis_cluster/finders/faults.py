@@ -11,7 +11,7 @@ OUTAGE_S: Final = 10.0
 
 
 class Trait(Flag):
-    """The properties by which plans and rules tell faults apart."""
+    """The properties of faults that plans and rules depend on."""
 
     NONE = 0
     DEFAULT = auto()
@@ -45,7 +45,7 @@ class Trait(Flag):
 
 
 class Need(NamedTuple):
-    """What a fault requires, and the options of `run` and of Python that provide it, if there are any."""
+    """A requirement of a fault, with the options of `run` and of Python that satisfy it."""
 
     what: str
     for_run: str = ""

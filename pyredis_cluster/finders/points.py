@@ -87,7 +87,7 @@ def _is_valid_for_fault(point: Point) -> bool:
 
 
 class Obstacle(NamedTuple):
-    """Why a point was not tried, and what the user can do. Without `advice`, nothing was missed."""
+    """The reason why a point was not tried, with advice. Empty `advice` means that nothing was missed."""
 
     reason: str
     advice: str = ""

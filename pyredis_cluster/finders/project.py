@@ -24,7 +24,7 @@ _is_test_name = re.compile(r"(tests?|test_.*|.*_test)\.py").fullmatch
 
 
 class Role(IntEnum):
-    """Whose code a frame runs, in the order in which a test's call reaches Redis."""
+    """The kind of code that a frame runs, ordered from the test runner down to the Redis client."""
 
     MACHINERY = 0
     """Python itself, an event loop, or a test runner."""
@@ -156,7 +156,7 @@ class SourceLocation(NamedTuple):
     function: str
 
     @classmethod
-    def of(cls, frame: FrameType, line: int = 0) -> SourceLocation:
+    def from_frame(cls, frame: FrameType, line: int = 0) -> SourceLocation:
         """Return a line of a frame's function; by default the current one."""
         return cls(PROJECT.line_of(frame, line), PROJECT.function_of(frame))
 

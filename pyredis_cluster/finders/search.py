@@ -178,7 +178,7 @@ class Search(Engine[MatchedRun]):
         return [(test, run) for test, run in self._normal.items() if test not in self.unrepeatable]
 
     async def _plan_for_command(self, execute: Execute) -> None:
-        """Put the steps first that can prove a bug in a command. Most others are tried only on request."""
+        """Reorder the plan for a command: steps that can prove a bug first, and the rest on request."""
         # Warnings are not confirmed, so one control run must show that the command can be repeated.
         await self.run_control(self._tests[0], execute)
         chosen, rest = split_command_plan(self.plan)
@@ -187,7 +187,7 @@ class Search(Engine[MatchedRun]):
             return
         self.plan[:] = chosen
         for step in rest:
-            self.leave_out(step, _ONLY_WARNINGS)
+            self.skip_step(step, _ONLY_WARNINGS)
 
     async def run(self, step: Step, execute: Execute) -> Run:
         """Run or derive a step. Discard the run if the test tried to control a node that the fault killed."""
@@ -231,6 +231,7 @@ class Search(Engine[MatchedRun]):
         return None
 
     async def run_control(self, test: Test, execute: Execute) -> Run:
+        """Run a test without a fault. Record its duration, or that it cannot be repeated."""
         run = await super().run_control(test, execute)
         if run.failure is None:
             self._time.note_normal(test, run.duration_s)
@@ -243,6 +244,7 @@ class Search(Engine[MatchedRun]):
         return run
 
     async def judge(self, step: Step, run: Run, execute: Execute) -> MatchedRun | None:
+        """Apply the rules to a run. Return its description if any rule matches."""
         self._time.note(step, run)
         if run.hit is None:
             obstacle = run.injection.obstacle
@@ -272,6 +274,7 @@ class Search(Engine[MatchedRun]):
             self._settled.add(variant_key(step._replace(point=point)))
 
     async def is_reproduced(self, reported: MatchedRun, step: Step, run: Run, execute: Execute) -> bool:
+        """Return whether the second run matches the same rule, at the same level."""
         if run.hit is None:
             return False
         evidence = await self._gather_evidence(step, run, execute)

@@ -101,7 +101,7 @@ def frames_from(frame: FrameType | None) -> Stack:
     while frame is not None:
         stack.append(frame)
         # The frames outside an event loop only run that loop, and are not the callers of its tasks.
-        if frame.f_code.co_name in _LOOP_METHODS and _loop_or_runner_of(frame):
+        if frame.f_code.co_name in _LOOP_METHODS and _find_loop_or_runner(frame):
             break
         frame = frame.f_back
     return stack
@@ -125,6 +125,7 @@ def _is_socket(holder: object) -> bool:
 
 
 def _other_threads() -> list[Stack]:
+    """Return the stacks of all other threads."""
     frames = list(sys._current_frames().values())
     frames.remove(sys._getframe())
     return list(map(frames_from, frames))
@@ -188,7 +189,7 @@ def _generator_behind(awaited: object) -> Any:
 
 def _find_event_loops(threads: list[Stack]) -> set[asyncio.AbstractEventLoop]:
     """Return the event loops that these threads run."""
-    candidates = [_loop_or_runner_of(stack[-1]) for stack in threads if stack]
+    candidates = [_find_loop_or_runner(stack[-1]) for stack in threads if stack]
     if "uvloop" in sys.modules:
         for frame in chain.from_iterable(threads):
             candidates += _find_uvloop_candidates(frame)
@@ -211,8 +212,8 @@ def _find_uvloop_candidates(frame: FrameType) -> list[object]:
     return [value for value in values if issubclass(type(value), asyncio.AbstractEventLoop | asyncio.Runner)]
 
 
-def _loop_or_runner_of(frame: FrameType) -> object:
-    """Return the `self` of a method of asyncio that runs an event loop, or None for any other frame."""
+def _find_loop_or_runner(frame: FrameType) -> object:
+    """Return the event loop or runner whose `run` method this frame is, or None."""
     if frame.f_code.co_name in _LOOP_METHODS and package_of(frame) == "asyncio":
         return frame.f_locals.get("self")
     return None

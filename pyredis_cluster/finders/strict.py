@@ -20,13 +20,13 @@ from pyredis_cluster.finders.report.strict_results import FailedRun, StrictResul
 from pyredis_cluster.finders.report.strict_text import strict_summary, strict_text
 from pyredis_cluster.finders.report.texts import RESENT, describe_fault, untried_kinds_notes
 
-_LEAST_LIMIT_S: Final = 30.0
-_MOST_HANGS: Final = 3
+_MIN_LIMIT_S: Final = 30.0
+_MAX_HANGS: Final = 3
 """A kind beyond `KINDS` is given up after so many timeouts, each of which takes the whole limit."""
 
 
 class Campaign(Engine[FailedRun]):
-    """All runs of one test. Create it from the first run, which has no fault."""
+    """The strict fault runs of one test. Create it from the test's normal run."""
 
     def __init__(self, choice: Choice, normal_run: Run) -> None:
         self._choice = choice
@@ -42,7 +42,7 @@ class Campaign(Engine[FailedRun]):
             point_count=self.point_count,
             planned_count=len(plan),
             possible_kinds=self.possible_kinds,
-            most_hangs=_MOST_HANGS,
+            most_hangs=_MAX_HANGS,
         )
         super().__init__(plan, choice.budget, self._results)
         self._results.failed_runs = self.reported_runs  # The engine fills this list.
@@ -50,7 +50,7 @@ class Campaign(Engine[FailedRun]):
     def limit_s(self, test: Test, step: Step | None) -> float:
         limit_s = self._choice.timeout_s
         if limit_s is None:
-            limit_s = _LEAST_LIMIT_S + 5 * test.run.duration_s
+            limit_s = _MIN_LIMIT_S + 5 * test.run.duration_s
         if step is not None:
             limit_s += self._choice.waiting_s(step.point)
         return limit_s
@@ -61,7 +61,7 @@ class Campaign(Engine[FailedRun]):
     async def find_obstacle(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
         """Give up a kind of fault that keeps causing hangs, unless it is one of the default kinds."""
         kind = step.point.fault.kind
-        if kind not in KINDS and hangs >= _MOST_HANGS:
+        if kind not in KINDS and hangs >= _MAX_HANGS:
             return Obstacle(kind)
         return None
 

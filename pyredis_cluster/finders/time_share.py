@@ -39,6 +39,7 @@ class TimeShare:
         return run
 
     def _give_up(self) -> NoReturn:
+        """Count the step's share as used up, and raise NotReachedError."""
         self._budget.note_cut_short(self._step)
         raise NotReachedError(self._obstacle)
 

@@ -11,8 +11,8 @@ from itertools import islice
 from types import GetSetDescriptorType, MemberDescriptorType
 from typing import Any, Final, TypeAlias
 
-MOST_BYTES: Final = 100_000
-_MOST_ITEMS: Final = 200
+MAX_BYTES: Final = 100_000
+_MAX_ITEMS: Final = 200
 _WITH_SAFE_TEXT: Final = ("datetime", "decimal", "fractions", "ipaddress", "uuid")
 
 
@@ -56,7 +56,7 @@ Value: TypeAlias = (
 
 def bytes_or_digest(data: bytes | bytearray) -> bytes | Digest:
     """Return the bytes, or their digest if there are too many."""
-    return bytes(data) if len(data) <= MOST_BYTES else Digest(len(data), zlib.crc32(data))
+    return bytes(data) if len(data) <= MAX_BYTES else Digest(len(data), zlib.crc32(data))
 
 
 def freeze_value(original: Any, depth: int = 4) -> Value:
@@ -70,7 +70,7 @@ def freeze_value(original: Any, depth: int = 4) -> Value:
         return bytes_or_digest(original)
     if issubclass(kind, str):
         text = str.__str__(original)
-        return text if len(text) <= MOST_BYTES else Digest(len(text), hash(text))
+        return text if len(text) <= MAX_BYTES else Digest(len(text), hash(text))
     if kind.__module__ in _WITH_SAFE_TEXT:
         return str(original)
     return _freeze_parts(original, depth)
@@ -100,7 +100,7 @@ def _freeze_parts(original: Any, depth: int) -> Value:
 
 
 def _freeze_items(items: Iterable[object], depth: int) -> tuple[Value, ...]:
-    first_items = list(islice(items, _MOST_ITEMS))  # In one step, as another thread may change the container.
+    first_items = list(islice(items, _MAX_ITEMS))  # In one step, as another thread may change the container.
     return tuple(freeze_value(item, depth) for item in first_items)
 
 

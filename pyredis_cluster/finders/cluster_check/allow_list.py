@@ -12,7 +12,7 @@ _ANY = "*"
 
 
 class _Entry(NamedTuple):
-    """The words of an entry. `pattern` is a glob pattern for a key, or the name of a subcommand."""
+    """One parsed entry. `pattern` is a glob pattern for a key, or the name of a subcommand."""
 
     rule: str
     command: str = _ANY

@@ -44,7 +44,7 @@ class _ShardCoverage:
 
 
 class Checker:
-    """An `Interceptor` that changes no request and no reply. `allowed` accepts known cases in all tests.
+    """Checks each request against the cluster's rules, without changing it. `allowed` lists accepted cases.
 
     `locate` finds the callers and tests of requests that come from another process. With a `profile`, the
     check reports what that service would refuse, and with `for_cluster` also the rest. INFO and HELLO
@@ -83,7 +83,7 @@ class Checker:
         self._allowed_count = 0
 
     def begin_test(self, test: str, allowed: AllowList) -> None:
-        """Count the next requests as those of `test`, in which `allowed` accepts further cases."""
+        """Attribute the following requests to `test`, whose own allow list is `allowed`."""
         self._findings.merge(self._findings_for_missed_shards())
         self._shard_coverage = {}
         self._senders = {}
@@ -107,7 +107,7 @@ class Checker:
     def _check_request(self, session: Session, entry: Entry, argv: Request) -> None:
         """Apply the rules of a cluster and of the profile to a request, and count it."""
         command = entry.command.name
-        keys = _keys_of(session, entry, argv)
+        keys = _routing_keys(session, entry, argv)
         found = violations.check_request(session, entry, argv, keys) if self._for_cluster else []
         is_counted = bool(keys or found)  # A handshake alone must not make the check pass.
         if self._for_cluster:
@@ -125,7 +125,7 @@ class Checker:
         self._note_violations(session, found)
 
     def _should_check(self, session: Session) -> bool:
-        """Return whether the requests of this session are checked now."""
+        """Return whether to check this session: it is the application's, and the check is not paused."""
         return not self.is_paused and is_application(session)
 
     def _note_wanted_scripts(self, command: str, argv: Request) -> None:
@@ -155,7 +155,7 @@ class Checker:
         """Check a command of a script."""
         if not self._should_check(caller):
             return
-        keys = _keys_of(caller, entry, argv)
+        keys = _routing_keys(caller, entry, argv)
         found = violations.check_script_call(caller, script, entry, argv, keys) if self._for_cluster else []
         if self.profile is not None:
             found = _merge_violations(
@@ -269,7 +269,7 @@ class Checker:
         self._allowed_count += exported["allowed"]
 
 
-def _keys_of(session: Session, entry: Entry, argv: Request) -> list[bytes]:
+def _routing_keys(session: Session, entry: Entry, argv: Request) -> list[bytes]:
     """Return the keys by which a cluster would route a request."""
     if entry.key_mode == ONE_KEY:
         return argv[1:2]

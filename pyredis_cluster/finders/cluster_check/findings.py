@@ -11,8 +11,8 @@ from pyredis_cluster.finders.callers import Caller
 from pyredis_cluster.finders.cluster_check.rules import RULES
 from pyredis_cluster.protocol.slots import key_slot
 
-_MOST_SHAPES: Final = 4
-_MOST_GROUPS: Final = 1000
+_MAX_SHAPES: Final = 4
+_MAX_GROUPS: Final = 1000
 """From this many groups on, further shapes of keys share one group for each rule and command."""
 
 
@@ -63,7 +63,7 @@ class Finding:
     @property
     def subject(self) -> str:
         """The command with the first few shapes."""
-        return " ".join(filter(None, [self.command, *self.shapes[:_MOST_SHAPES]]))
+        return " ".join(filter(None, [self.command, *self.shapes[:_MAX_SHAPES]]))
 
     def add(self, other: Finding) -> None:
         """Count the requests of another finding as part of this one."""
@@ -120,7 +120,7 @@ class Findings:
         """Return the finding for this rule, command and key shapes. Create it if it is new."""
         if finding := self._groups.get((rule, command, *shapes)):
             return finding
-        if len(self._groups) >= _MOST_GROUPS:
+        if len(self._groups) >= _MAX_GROUPS:
             shapes = ["*"]
         return self._groups.setdefault((rule, command, *shapes), Finding(rule, command, shapes))
 

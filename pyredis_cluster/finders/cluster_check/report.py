@@ -12,7 +12,7 @@ from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.finders.cluster_check.findings import Finding
 
-_MOST_LISTED: Final = 3
+_MAX_LISTED: Final = 3
 _NOTHING_SEEN: Final = (
     "Nothing was checked: no client sent a request with a key to a server of pyredis-cluster. "
     "Do the tests use a mock, another Redis on a fixed port, or a cache of results such as that of `go test`?"
@@ -21,7 +21,7 @@ _NOTHING_SEEN: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """The result of a cluster check. `str` makes a text of it.
+    """The result of a cluster check. `str(report)` formats it as text.
 
     `requests` is the number of checked requests that had keys or broke a rule, and `allowed` the number of
     violations that an allow-list has accepted. `known` is the number of findings that a baseline hides.
@@ -113,8 +113,8 @@ def _format_finding(finding: Finding) -> str:
 
 def _format_first_few(texts: Sequence[str]) -> str:
     """Join the first few texts, and append the number of the others."""
-    more = f" and {len(texts) - _MOST_LISTED} more" if len(texts) > _MOST_LISTED else ""
-    return ", ".join(texts[:_MOST_LISTED]) + more
+    more = f" and {len(texts) - _MAX_LISTED} more" if len(texts) > _MAX_LISTED else ""
+    return ", ".join(texts[:_MAX_LISTED]) + more
 
 
 def _is_known(finding: Finding, baseline: Baseline) -> bool:

@@ -11,10 +11,10 @@ from pyredis_cluster.finders.cluster_check.findings import Finding, slots_by_key
 from pyredis_cluster.finders.cluster_check.rules import HOT_SLOT
 from pyredis_cluster.protocol.slots import key_slot
 
-_LEAST_KEYS: Final = 20
-_LEAST_REQUESTS: Final = 100
+_MIN_KEYS: Final = 20
+_MIN_REQUESTS: Final = 100
 """With fewer keys or requests than these in a slot, their share says nothing."""
-_MOST_KEYS: Final = 100_000
+_MAX_KEYS: Final = 100_000
 """Only so many different keys are remembered."""
 _EXAMPLES: Final = 3
 _ALLOWED: Final = -1
@@ -31,17 +31,17 @@ class Spread:
         self._slots: dict[bytes, int] = {}
 
     def count(self, keys: list[bytes], requests: int, *, is_allowed: bool) -> None:
-        """Note `keys`, and add `requests` to the slot of the first one."""
+        """Count `keys`, and add `requests` to the request count of the first key's slot."""
         known = self._slots
         for key in keys:
-            if key not in known and len(known) < _MOST_KEYS:
+            if key not in known and len(known) < _MAX_KEYS:
                 known[key] = _ALLOWED if is_allowed else key_slot(key)
         slot = _ALLOWED if is_allowed else key_slot(keys[0])
         self._requests[slot] += requests
 
     @property
     def counts(self) -> Counts:
-        """All that was counted, in built-in types, for `merge` in another process."""
+        """All counts as built-in types, for `merge` in another process."""
         return dict(self._requests), dict(self._slots)
 
     def merge(self, counts: Counts) -> None:
@@ -60,8 +60,8 @@ class Spread:
         keys_in.pop(_ALLOWED, None)
         for slot, keys in keys_in.items():
             count = requests.get(slot, 0)
-            has_most_keys = len(keys) >= _LEAST_KEYS and 2 * len(keys) > len(slots)
-            has_most_requests = count >= _LEAST_REQUESTS and 2 * count > request_count
+            has_most_keys = len(keys) >= _MIN_KEYS and 2 * len(keys) > len(slots)
+            has_most_requests = count >= _MIN_REQUESTS and 2 * count > request_count
             if has_most_keys or has_most_requests:
                 yield Finding(
                     rule=HOT_SLOT.name,

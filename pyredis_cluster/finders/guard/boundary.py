@@ -42,12 +42,12 @@ class Phase(Enum):
 
 
 class Refused(Abandoned):
-    """Ends an extra call, or the rest of its test, before it has an effect outside the process."""
+    """Aborts an extra call, or the rest of its test, before it has an effect outside the process."""
 
 
 @dataclass
 class Rehearsed:
-    """What a test has done in its rehearsal, and may therefore do again."""
+    """The effects that a test had in its rehearsal, which it may therefore have again."""
 
     handover_lines: set[str] = field(default_factory=set)
     libraries: set[str] = field(default_factory=set)
@@ -110,7 +110,7 @@ class Boundary:
         raise Refused(effect.reason)
 
     def add_temporary(self, path: str | Path) -> None:
-        """Let a file or folder count as temporary."""
+        """Treat a file or folder as temporary, so that extra calls may change it."""
         self._temporary.append(Path(os.path.realpath(path)))
 
     def is_temporary(self, name: str) -> bool:

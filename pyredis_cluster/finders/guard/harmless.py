@@ -1,4 +1,4 @@
-"""Lists what is known to be harmless. Anything else that the guard cannot look into is an effect."""
+"""Lists the modules, functions and events that are known to have no outside effects."""
 
 from __future__ import annotations
 

@@ -66,7 +66,7 @@ class NetworkWatch:
     def check_socket(self, sock: _socket.socket, address: Any = None) -> None:
         """Check the address that a socket connects or sends to, by default its peer."""
         if not address:
-            address = _peer_of(sock)
+            address = _get_peer_address(sock)
         self.check_address(address)
 
     def check_address(self, address: Any) -> None:
@@ -133,7 +133,7 @@ def _read_addresses(fd: int) -> _OpenSocket:
     try:
         if was_blocking and socket.getdefaulttimeout() is not None:  # That has changed the socket's mode.
             borrowed.setblocking(True)
-        return _OpenSocket(fd, borrowed.getsockname(), _peer_of(borrowed))
+        return _OpenSocket(fd, borrowed.getsockname(), _get_peer_address(borrowed))
     finally:
         borrowed.detach()
 
@@ -152,7 +152,7 @@ def _watched_descriptors() -> set[int]:
     return descriptors
 
 
-def _peer_of(sender: _socket.socket) -> Any:
+def _get_peer_address(sender: _socket.socket) -> Any:
     try:
         return sender.getpeername()
     except OSError:

@@ -1,4 +1,4 @@
-"""Tells which compiled module is behind a function, a class or an object, without running their code."""
+"""Finds the compiled module behind a function, a class or an object, without running its code."""
 
 from __future__ import annotations
 
@@ -47,12 +47,12 @@ def _importable_name(module: ModuleType) -> str:
     """Return the name of a module, or of the extension that contains it. PyO3 gives submodules bare names."""
     if sys.modules.get(module.__name__) is not module:
         for name, extension in list(sys.modules.items()):
-            if _is_extension(extension) and _contains(extension, module):
+            if _is_extension(extension) and _is_unimportable_submodule(extension, module):
                 return name
     return module.__name__
 
 
-def _contains(outer: ModuleType, module: ModuleType) -> bool:
+def _is_unimportable_submodule(outer: ModuleType, module: ModuleType) -> bool:
     """Return whether `module` is a submodule of `outer` that cannot be imported by its own name."""
     inner = [each for each in vars(outer).values() if type(each) is ModuleType and each.__spec__ is None]
     return module in inner or any(member is module for each in inner for member in vars(each).values())
@@ -68,7 +68,7 @@ def _modules_behind_view(view: memoryview) -> tuple[str, ...]:
 def _module_defining_method(kind: type, name: str) -> str:
     """Return the module of the first compiled base that has this method."""
     for base in kind.__mro__:
-        if name in vars(base) and (origin := _compiled_module_of(_ById(base))):
+        if name in vars(base) and (origin := _find_compiled_module(_ById(base))):
             return origin
     return "builtins"
 
@@ -94,23 +94,26 @@ class _ById:
 
 @lru_cache(maxsize=4096)
 def _modules_behind_bases(key: _ById) -> tuple[str, ...]:
-    origins = (_compiled_module_of(_ById(base)) for base in key.kind.__mro__)
+    """Return the compiled modules that define a class or its bases."""
+    origins = (_find_compiled_module(_ById(base)) for base in key.kind.__mro__)
     # The common base of pybind11's classes does nothing by itself.
     return tuple(origin for origin in origins if origin not in ("", "builtins", "pybind11_builtins"))
 
 
 @lru_cache(maxsize=4096)
-def _compiled_module_of(key: _ById) -> str:
-    """Return the module of a class that is itself compiled, or "" for a class in Python."""
+def _find_compiled_module(key: _ById) -> str:
+    """Return the module of a compiled class, or "" for a class written in Python."""
     kind = key.kind
     name = vars(kind).get("__module__")
     if not isinstance(name, str):
-        name = vars(type)["__module__"].__get__(kind) if not kind.__flags__ & _IS_HEAP_TYPE else ""
+        is_heap_type = bool(kind.__flags__ & _IS_HEAP_TYPE)
+        name = "" if is_heap_type else vars(type)["__module__"].__get__(kind)
     if name in _FRONTS or _is_extension(sys.modules.get(name)):
         return "" if issubclass(kind, BaseException) else name
     if not _has_compiled_methods(kind):
         return ""
-    is_unnamed = name == "builtins" and kind.__flags__ & (_IS_HEAP_TYPE | _IS_IMMUTABLE_TYPE) == _IS_HEAP_TYPE
+    is_mutable_heap_type = kind.__flags__ & _IS_HEAP_TYPE and not kind.__flags__ & _IS_IMMUTABLE_TYPE
+    is_unnamed = name == "builtins" and is_mutable_heap_type
     if is_unnamed or not name:  # as with PyO3
         return _find_exporting_extension(kind)
     return name if name in sys.modules else _full_name(name, kind)

@@ -22,7 +22,7 @@ from pyredis_cluster.finders.values import instance_dict
 
 _DEPTH: Final = 3
 """How many attributes or items are followed from a name, as in `app.config["MAIL"]["HOST"]`."""
-_MOST_ENTRIES: Final = 2000
+_MAX_ENTRIES: Final = 2000
 """A larger dictionary holds data, and not settings."""
 _ONLY_ASSERT: Final = ("raises", "warns", "assert", "subTest")
 """The beginnings of the names of context managers that do not affect the code within them."""
@@ -91,7 +91,7 @@ class PatchSnapshot:
         elif issubclass(kind, (threading.local, SimpleNamespace)):
             self._snapshot_namespace(value, vars(value), matters, depth)
         elif issubclass(kind, dict):
-            if dict.__len__(value) <= _MOST_ENTRIES:
+            if dict.__len__(value) <= _MAX_ENTRIES:
                 self._snapshot_namespace(value, value, matters, depth)
         elif issubclass(kind, type):
             if is_project_module(sys.modules.get(str(vars(value).get("__module__")))):

@@ -10,12 +10,12 @@ from typing import Any, Final
 
 _DEPTH: Final = 3
 """How many attributes or items are followed from a name, as in `self.clients["mail"].send`."""
-_MOST_ITEMS: Final = 32
+_MAX_ITEMS: Final = 32
 _PLAIN: Final = frozenset({type(None), bool, int, float, str, bytes, FunctionType})
 
 
 def is_plain(value: object) -> bool:
-    """Return whether a value is of a simple type, which brings no compiled code with it."""
+    """Return whether a value has a simple built-in type, and so cannot lead to compiled code."""
     kind = type(value)
     return type(kind) is type and kind in _PLAIN  # Another metaclass may have made its class unhashable.
 
@@ -64,8 +64,9 @@ def _named_attributes(value: Any, names: tuple[str, ...]) -> Iterator[object]:
 
 
 def _small_container_items(value: Any) -> list[object]:
-    if type(value) is dict and len(value) <= _MOST_ITEMS:
+    """Return the items of a small dictionary, list or tuple, and nothing for other values."""
+    if type(value) is dict and len(value) <= _MAX_ITEMS:
         return list(value.values())
-    if (type(value) is list or type(value) is tuple) and len(value) <= _MOST_ITEMS:
+    if (type(value) is list or type(value) is tuple) and len(value) <= _MAX_ITEMS:
         return list(value)
     return []

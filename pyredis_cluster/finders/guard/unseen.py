@@ -1,4 +1,4 @@
-"""Notices when code is about to do something that no other watch can look into.
+"""Detects code whose effects the other watches cannot observe.
 
 That is compiled code, an unknown audit event, or a library that the rehearsal has not entered. Python reports
 the calls of built-in functions, but not those of classes, Cython, ctypes or cffi. So a function counts as
@@ -144,6 +144,7 @@ class UnseenWatch:
         return False
 
     def _report(self, package: str, frame: FrameType, reason: str) -> None:
+        """Report an unwatchable effect, unless pytest or pyredis-cluster causes it."""
         if is_called_by_runner(frame):
             return
         advice = _MOCK_IT if _is_standard(package) else f"{_MOCK_IT} {_harmless_package_hint(package)}"

@@ -80,7 +80,10 @@ class ActiveFault:
         self._is_awaited: Callable[[Session, Arrival | None], bool] = lambda session, arrival: False
 
     async def run(self, point: Point, cause: Callable[[ActiveFault], Awaitable[None]]) -> None:
-        """Await `cause` at the point's `when`. Raises NotReachedError and the errors of `Shard`."""
+        """Run the coroutine function `cause` at the point's time.
+
+        Raises NotReachedError and `Shard`'s errors.
+        """
         self.shard.deployment.on_end.append(self.end)
         try:
             if point.when is not When.BEFORE:

@@ -1,4 +1,4 @@
-"""Gives servers their earlier data back, so that a test or a call can be repeated."""
+"""Restores the servers' earlier data, so that a test or a call can be repeated."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class Checkpoint:
-    """The data of all primaries. Unlike a snapshot, it leaves roles, slots and connections as they are.
+    """A restorable copy of the data of all primaries. It does not cover roles, slots or connections.
 
     Create and use it in the servers' loop. It copies a key only when that is about to change. Checkpoints can
     be restored any number of times, in any order, and need not be closed.
@@ -51,7 +51,7 @@ class Checkpoint:
         return [node for node in running if not (node.is_replica or node.server.config.is_sentinel)]
 
     def restore(self) -> None:
-        """Give each changed key its value and remaining TTL back, on the primary that owns it now.
+        """Restore the value and remaining TTL of each changed key, on the primary that owns it now.
 
         O(keys written since the last restore). All keys of a shard are compared if it has another primary or
         has loaded its files, and are rewritten if its search indexes have changed.
@@ -136,7 +136,7 @@ class Checkpoint:
             apply_unchecked(server, [[b"FUNCTION", b"FLUSH"], *loads])
 
     def load_scripts(self) -> None:
-        """Give each primary the earlier scripts, which a restart has removed."""
+        """Reload the checkpoint's scripts on each primary that has lost them."""
         for node in self._primaries():
             for source in self._scripts - get_cached_scripts(node.server):
                 node.run("SCRIPT", "LOAD", source)

@@ -36,7 +36,7 @@ def withhold_replies(session: Session) -> Iterator[None]:
 
 
 def cork(session: Session) -> None:
-    """On Linux, let the kernel keep a client's next output until the connection is closed, or for 200 ms.
+    """Hold back a client's next output in the Linux kernel, until the connection closes or for 200 ms.
 
     The client then reads its reply and the end of the connection together. Otherwise it would sometimes send
     its next request first, and a fault between two requests would become one in the middle of the second.

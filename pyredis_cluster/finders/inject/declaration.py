@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class Declaration(ABC):
-    """A kind of fault. Its static methods say when it applies. An instance causes it in one run."""
+    """The base class of a fault. Static methods say when it applies, and an instance injects it once."""
 
     depends_on_previous_request: ClassVar[bool] = False
     """Whether a slow fault is tried again at a similar request that follows a different one."""
@@ -53,7 +53,7 @@ class Declaration(ABC):
         return False
 
     async def clean_up(self) -> None:  # noqa: B027 - most faults leave nothing behind
-        """Undo the remains of the fault after the test. May be called twice."""
+        """Undo whatever the fault has left after the test. This may be called twice."""
 
 
 class TaskDeclaration(Declaration):

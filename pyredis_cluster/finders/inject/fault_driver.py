@@ -30,7 +30,7 @@ _PAUSE_S: Final = 0.002
 
 
 class PendingRequest(NamedTuple):
-    """A request that `shard` has received, with its record. `execute` runs it and records its effect."""
+    """A request that `shard` has received, but not run yet. `execute` runs and records it."""
 
     arrival: Arrival
     sent: Sent
@@ -165,6 +165,7 @@ class FaultDriver:
 
 
 def _obstacle_from_error(error: Exception) -> Obstacle:
+    """Describe why a fault could not be injected, and whether that is our bug."""
     if isinstance(error, MissingError):
         return Obstacle(f"the servers could not take the fault ({error})")
     reason = f"pyredis-cluster failed to cause the fault ({type(error).__name__}: {error})"

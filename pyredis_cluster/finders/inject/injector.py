@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
 
 class Injector:
-    """Sees each request before a server executes it (an `Interceptor`), and injects the fault at `point`.
+    """An `Interceptor` that records each request of a run, and injects the fault at `point`.
 
     With `point` None, it only records the requests. Use one injector for each run.
     """
@@ -55,7 +55,7 @@ class Injector:
         is_detailed: bool = False,
         is_follow_up: bool = False,
     ) -> None:
-        """`deployments` returns the deployments that the test uses at the moment.
+        """Create an injector. `deployments` returns the deployments that the test currently uses.
 
         Some faults, such as a failover, take time, and the servers are of no use meanwhile. `stopped` is
         called when that begins, with an event that is set when it ends. With `finds_callers`, each request
@@ -130,7 +130,7 @@ class Injector:
         """Hold a request if it must wait for the fault or for a listener. Otherwise, run it."""
         if self._traffic.hold_if_stopped(session, argv):
             return
-        arrival = Arrival.of(session, argv, proceed)
+        arrival = Arrival.from_request(session, argv, proceed)
         if arrival is not None:
             self._listeners.before_request(arrival)
             if self._listeners.must_postpone(arrival):

@@ -29,7 +29,7 @@ class Listeners:
         self._settled_states: tuple[Listener, ...] = ()
 
     def add(self, waiters: Iterable[Waiter]) -> None:
-        """Follow these clients, whose connections are about to break."""
+        """Track these clients, whose connections are about to break."""
         self._waiters.extend(waiters)
 
     @property

@@ -9,7 +9,7 @@ from typing import Final
 from pyredis_cluster.server.real_time import monotonic
 
 _PROBE_S: Final = 0.05
-_MOST_SLOWDOWN: Final = 10.0
+_MAX_SLOWDOWN: Final = 10.0
 
 
 class LoadAwareTimeout:
@@ -23,11 +23,11 @@ class LoadAwareTimeout:
 
     @cached_property
     def slowdown(self) -> float:
-        """The real seconds that pass for each second of processor time, from 1 to `_MOST_SLOWDOWN`."""
+        """The real seconds that pass for each second of processor time, from 1 to `_MAX_SLOWDOWN`."""
         began_s = monotonic()
         used_before_s = process_time()
         passed_s = 0.0
         while passed_s < _PROBE_S:
             passed_s = monotonic() - began_s
-        used_s = max(process_time() - used_before_s, passed_s / _MOST_SLOWDOWN)
+        used_s = max(process_time() - used_before_s, passed_s / _MAX_SLOWDOWN)
         return max(passed_s / used_s, 1.0)

@@ -79,21 +79,21 @@ def _reordered_page(name: str, argv: Request, scan: Callable[[Request], Any], *,
     cursor_position = _SCANS[name]
     width = _words_per_element(name, argv)
 
-    def true_page(cursor: bytes) -> tuple[bytes, list[Reply]]:
+    def real_page(cursor: bytes) -> tuple[bytes, list[Reply]]:
         request = list(argv)
         request[cursor_position] = cursor
         next_cursor, words = scan(request)
         return next_cursor, list(words)
 
     cursor = argv[cursor_position]
-    next_cursor, words = true_page(b"0" if cursor in (_FIRST, _AGAIN) else cursor)
+    next_cursor, words = real_page(b"0" if cursor in (_FIRST, _AGAIN) else cursor)
     if cursor == b"0":
         if next_cursor == b"0" and not words:  # There is nothing to scan.
             return [b"0", []]
         return [_FIRST, []]
     if cursor == _AGAIN:
         while not words and next_cursor != b"0":
-            next_cursor, words = true_page(next_cursor)
+            next_cursor, words = real_page(next_cursor)
         return [b"0", words[:width]]
     if next_cursor == b"0" and repeats:
         next_cursor = _AGAIN

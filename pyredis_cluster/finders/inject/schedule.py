@@ -26,7 +26,7 @@ class Abandoned(BaseException):
 
 @dataclass(slots=True)
 class Turn:
-    """One round trip of the call `actor`. `ready` are the calls that could have taken this turn."""
+    """One round trip of the call `actor`. `ready` lists the calls that could have run instead."""
 
     actor: int
     ready: list[int]

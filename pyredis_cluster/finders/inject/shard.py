@@ -32,9 +32,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
 
 _STEP_S: Final = 0.1
-_MOST_STEPS: Final = 3000
+_MAX_STEPS: Final = 3000
 _CAUGHT_UP_S: Final = 2.0
-_LEAST_VOTERS: Final = 3
+_MIN_VOTERS: Final = 3
 """With fewer primaries, the survivors of a kill are no majority, and cannot elect a replica."""
 
 
@@ -88,7 +88,7 @@ class Shard:
         """Return whether a replica takes over automatically if the node dies."""
         if not self.can_fail_over():
             return False
-        return not self._is_cluster or self._primary_count >= _LEAST_VOTERS
+        return not self._is_cluster or self._primary_count >= _MIN_VOTERS
 
     def is_standalone_with_aof(self) -> bool:
         """Return whether the node is a single server that gets its data back from an AOF after a kill."""
@@ -299,7 +299,7 @@ class Shard:
 
     async def _advance_clock_until(self, condition: Callable[[], bool]) -> None:
         """Advance the servers' clock in small steps until `condition` returns true."""
-        for _ in range(_MOST_STEPS):
+        for _ in range(_MAX_STEPS):
             self.require_running()
             await self.deployment.move_endpoint()
             if condition():

@@ -41,7 +41,7 @@ _ONE_LOOP: Final = Obstacle(
 
 
 class Actor:
-    """One call under a schedule, and the `Gate` for its requests."""
+    """Runs one call under a schedule, and acts as the `Gate` for its requests."""
 
     def __init__(self, number: int, function: Callable[[], Any], schedule: Schedule) -> None:
         self._number = number
@@ -113,7 +113,7 @@ class Actor:
         if self._outcome is None:
             return Call(tuple(own_requests), tuple(operations), ended=math.inf)
         result, error = self._outcome
-        failure = None if error is None else Failure.of(error)
+        failure = None if error is None else Failure.from_exception(error)
         return Call(tuple(own_requests), tuple(operations), result=result, error=failure)
 
 
@@ -130,7 +130,7 @@ def _find_current_caller() -> Caller:
 
 
 def _caller_below_actor(stack: Stack) -> Caller:
-    """Return the caller in the part of a stack that belongs to the scheduled call."""
+    """Return the caller of a request, using only the frames of the scheduled call."""
     actor_methods = (Actor.run.__code__, Actor.run_in_task.__code__)
     frames_of_call = list(takewhile(lambda frame: frame.f_code not in actor_methods, stack))
     return common_caller([frames_of_call])
@@ -154,7 +154,7 @@ class _CurrentRun(NamedTuple):
 
 
 class Stage:
-    """Runs `calls` repeatedly. It must be an `Interceptor` of the servers, and the default `Gate`.
+    """Runs `calls` concurrently in a given order. Install it as an `Interceptor` and as the default `Gate`.
 
     `reset` restores the state before each run. `usual` has the calls' records from a normal run, if any.
     `timeout_s` is the least wait for progress. It grows with the calls' duration and the machine's load.
@@ -226,7 +226,7 @@ class Stage:
 
     @property
     def _running(self) -> Actor | None:
-        """The call that has the turn, if any. A thread or task without a gate is working for that call."""
+        """The call whose turn it is, if any. Threads and tasks without a gate count as part of it."""
         current = self._current
         if current is None or not current.schedule.turns:
             return None
@@ -248,7 +248,7 @@ class Stage:
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
         """Execute a request, and add it to the latest turn."""
         current = self._current
-        arrival = Arrival.of(session, argv, proceed) if is_application(session) else None
+        arrival = Arrival.from_request(session, argv, proceed) if is_application(session) else None
         if arrival is None or current is None or not current.schedule.turns:
             proceed(session, argv)
             return

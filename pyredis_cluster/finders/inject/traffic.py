@@ -24,7 +24,7 @@ class Traffic:
     """Stops and resumes the requests to all servers. Use it only in their event loop."""
 
     def __init__(self, stopped: Callable[[asyncio.Event], object]) -> None:
-        """`stopped` is called at each `stop`, with an event that `resume` sets."""
+        """Create a running `Traffic`. Each `stop` calls `stopped` with an event that `resume` sets."""
         self._stopped = stopped
         self._resumed: asyncio.Event | None = None
         self._held: list[Session] = []

@@ -68,7 +68,7 @@ class Waiter:
         return arrival.may_write and not self.missing.isdisjoint(arrival.keys)
 
     def note_request(self, arrival: Arrival) -> None:
-        """After a request has run, remove the keys or channels for which it waits from `missing`."""
+        """Mark the keys or channels that this request waits for as no longer `missing`."""
         replies = arrival.session.out
         if replies and replies[-1].startswith(b"-"):  # A refused request waits for nothing.
             return

@@ -23,7 +23,7 @@ def looks_like_cache_fill(paused: PausedCall) -> bool:
     if success_indicator(hit) != success_indicator(paused.when_first[0]):
         return False  # A lock refuses the second caller.
     other_keys = set(paused.outcome.damaged) - paused.stale_keys
-    if _returns_value_of(hit, paused.stale_keys) or filter_writes_to(other_keys, hit.requests):
+    if _returns_stored_value(hit, paused.stale_keys) or filter_writes_to(other_keys, hit.requests):
         # A cache may count its hits and misses.
         return all(_increments_by_one(write) for write in filter_writes_to(other_keys, paused.run.requests))
     if other_keys:
@@ -46,8 +46,8 @@ def _ends_as_cache_entry(paused: PausedCall, key: bytes) -> bool:
     return paused.caches.is_cache(key, state) and paused.outcome.has_serial_value(key)
 
 
-def _returns_value_of(call: Call, keys: set[bytes]) -> bool:
-    """Return whether the result of a call contains a part of the replies about these keys."""
+def _returns_stored_value(call: Call, keys: set[bytes]) -> bool:
+    """Return whether a call's result contains data that it read from these keys."""
     replies = tuple(sent.reply for sent in call.requests if keys.intersection(sent.keys))
     return bool(_distinctive_parts(replies) & _distinctive_parts(call.result))
 

@@ -67,7 +67,7 @@ def _split_patterns(text: str) -> tuple[str, ...]:
 
 
 def _is_one_pattern(parts: Sequence[str]) -> bool:
-    """Return whether the parts belong together, as in `tile:*,*` or `top user:*`.
+    """Return whether the parts form a single pattern, as in `tile:*,*` or `top user:*`.
 
     As separate patterns, they would declare other keys as caches, and hide their bugs.
     """
@@ -77,5 +77,6 @@ def _is_one_pattern(parts: Sequence[str]) -> bool:
 
 
 def _matches(pattern: str, key: bytes) -> bool:
+    """Return whether a glob pattern matches a key, with or without Django's version prefix."""
     encoded = pattern.encode(errors="surrogateescape")
     return any(glob_match(encoded, name) for name in {key, _DJANGO_VERSION.sub(b"", key)})

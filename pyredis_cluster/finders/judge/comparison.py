@@ -1,4 +1,4 @@
-"""Compares values. What is random or depends on the time is learned from repeated runs, never guessed."""
+"""Compares values, ignoring the parts that repeated runs show to be random or time-dependent."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from typing import Any, Final
 
 from pyredis_cluster.finders.judge.binary import has_fixed_layout, is_binary, matches_fixed_bytes
 from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.values import MOST_BYTES, Composite, Response, Value, freeze_value
+from pyredis_cluster.finders.values import MAX_BYTES, Composite, Response, Value, freeze_value
 
 _WORD: Final = re.compile(r"[^\s<>,]+")
 _PICKLE_START: Final = b"\x80"
 _COMPRESSED_STARTS: Final = (b"\x78\x01", b"\x78\x5e", b"\x78\x9c", b"\x78\xda", b"\x1f\x8b")
 """The headers of zlib and gzip."""
 _SPREADS: Final = 20
-_LEAST_MARGIN: Final = 0.5
+_MIN_MARGIN: Final = 0.5
 """A number that varies may lie outside its samples by `_SPREADS` times their range, and at least by this."""
 
 
@@ -51,7 +51,7 @@ def _parts_match(value: Value, samples: list[Any]) -> bool:
     if len(set(samples)) == 1:
         return value in samples
     if isinstance(value, int | float):
-        margin = max(_SPREADS * (max(samples) - min(samples)), _LEAST_MARGIN)
+        margin = max(_SPREADS * (max(samples) - min(samples)), _MIN_MARGIN)
         return bool(abs(value - samples[0]) <= margin)
     if isinstance(value, bytes) and has_fixed_layout(samples):
         return matches_fixed_bytes(value, samples)
@@ -119,7 +119,7 @@ def _decompress(data: bytes) -> bytes:
     """Decompress zlib or gzip data. Return malformed or oversized data as it is."""
     stream = zlib.decompressobj(wbits=zlib.MAX_WBITS | 32)  # This accepts both headers.
     try:
-        content = stream.decompress(data, MOST_BYTES)
+        content = stream.decompress(data, MAX_BYTES)
     except zlib.error:
         return data
     return content if stream.eof else data

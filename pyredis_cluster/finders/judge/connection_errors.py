@@ -1,4 +1,4 @@
-"""Decides whether the application has told its caller of a connection error, or has swallowed it."""
+"""Decides whether the application reported a connection error to its caller, or swallowed it."""
 
 from __future__ import annotations
 
@@ -26,6 +26,7 @@ def has_error_reached_test(evidence: Evidence) -> bool:
 
 
 def _fails_with_connection_error(evidence: Evidence) -> bool:
+    """Return whether the test itself failed with a connection error."""
     failure = evidence.run.failure
     if failure is None or not failure.is_connection_error:
         return False

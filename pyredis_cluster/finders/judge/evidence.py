@@ -55,7 +55,7 @@ class Evidence:
 
     @property
     def later(self) -> Sequence[Sent]:
-        """The requests from the fault on, beginning with `hit`."""
+        """The faulted request and all requests after it."""
         return [sent for sent in self.run.requests if sent.number >= self.hit.number]
 
     @property
@@ -135,7 +135,7 @@ class Evidence:
 
     @property
     def is_cut_short(self) -> bool:
-        """Whether `call` could not finish, because the test or the time limit has stopped it."""
+        """Whether the test or the time limit stopped `call` before it finished."""
         return self.call.is_abandoned or self.ends_with(Verdict.NO_END)
 
     @property

@@ -1,4 +1,4 @@
-"""Finds the requests of a call whose loss matters, because the application cannot make up for it."""
+"""Finds the writes of a call that must not be lost, because the application cannot rebuild them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds the data that exists before and after a call, but nowhere if the application dies in between."""
+"""Finds the data that is lost if the application dies between two writes of a call."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from pyredis_cluster.finders.record.runs import Sent
 from pyredis_cluster.finders.values import Value
 
 _READABLE_TYPES: Final = ("string", "list", "set", "zset", "hash")
-_LEAST_VALUE: Final = 4
+_MIN_VALUE: Final = 4
 """A shorter value, such as that of a flag, may well be equal to another by chance."""
-_LEAST_PART: Final = 8
+_MIN_PART: Final = 8
 """An element of this length is also recognized within a longer one, as an id is within a message."""
-_LEAST_SIMILARITY: Final = 0.7
-_MOST_COMPARED_BYTES: Final = 500
+_MIN_SIMILARITY: Final = 0.7
+_MAX_COMPARED_BYTES: Final = 500
 
 
 class Loss(NamedTuple):
@@ -54,7 +54,7 @@ class Crash:
                 yield from self._lost_elements(key, old_state, remover)
 
     def _lost_key(self, key: bytes, remover: Sent) -> Iterator[Loss]:
-        """Yield the loss of a key that the call deletes in order to write it again."""
+        """Yield a loss if the call deleted a key, and crashed before writing it again."""
         if not self._evidence.knows_calls:
             return  # This is most likely the set-up of a test.
         if self._at_crash[key] is not None or self._after[key] is None:
@@ -66,8 +66,8 @@ class Crash:
                 yield Loss(remover, storer, key)
 
     def _lost_elements(self, key: bytes, old_state: KeyState, remover: Sent) -> Iterator[Loss]:
-        """Yield the loss of each element that has left a key, and has not reached its destination."""
-        present = {element for state in self._at_crash.values() for element in _elements_of(state)}
+        """Yield a loss for each element that was removed from a key, but not yet stored elsewhere."""
+        present = {element for state in self._at_crash.values() for element in _all_elements(state)}
         for element in sorted(_removed_elements(old_state, self._at_crash[key])):
             if _contains(present, element):
                 continue
@@ -83,7 +83,7 @@ class Crash:
         final_state = self._after[key]
         if final_state is None:
             return False
-        added = _elements_of(final_state) - _elements_of(self._at_crash[key])
+        added = _all_elements(final_state) - _all_elements(self._at_crash[key])
         if _contains(added, element):
             return True
         if final_state.type == "hash":
@@ -98,7 +98,7 @@ def _has_unrecorded_elements(state: KeyState | None) -> bool:
     return state.items is None or state.type not in _READABLE_TYPES
 
 
-def _elements_of(state: KeyState | None) -> set[bytes]:
+def _all_elements(state: KeyState | None) -> set[bytes]:
     """Return the members, fields and values of a key."""
     return {part for item in _recorded_items(state).items() for part in item if isinstance(part, bytes)}
 
@@ -108,13 +108,13 @@ def _removed_elements(old: KeyState, new: KeyState | None) -> set[bytes]:
     if old.type == "string":
         if new is not None:
             return set()
-        return {value for value in _elements_of(old) if len(value) >= _LEAST_VALUE}
+        return {value for value in _all_elements(old) if len(value) >= _MIN_VALUE}
     kept = _recorded_items(new)
     removed = set()
     for name, value in _recorded_items(old).items():
         if isinstance(name, bytes) and name not in kept:
             removed.add(name)
-            if isinstance(value, bytes) and len(value) >= _LEAST_VALUE:
+            if isinstance(value, bytes) and len(value) >= _MIN_VALUE:
                 removed.add(value)
     return removed - {b""}
 
@@ -128,7 +128,7 @@ def _recorded_items(state: KeyState | None) -> dict[Value, Value]:
 
 def _contains(elements: set[bytes], element: bytes) -> bool:
     """Return whether an element is one of these or, if it is long enough, a part of one."""
-    if len(element) < _LEAST_PART:
+    if len(element) < _MIN_PART:
         return element in elements
     return any(element in candidate for candidate in elements)
 
@@ -137,5 +137,5 @@ def _is_edited_copy(element: bytes, candidate: bytes) -> bool:
     """Return whether `candidate` is a slightly changed copy of a JSON object, such as a retried job."""
     if not element.startswith(b"{"):
         return False  # Two ids, such as job:17 and job:18, are similar, too.
-    matcher = SequenceMatcher(None, element[:_MOST_COMPARED_BYTES], candidate[:_MOST_COMPARED_BYTES])
-    return matcher.ratio() > _LEAST_SIMILARITY
+    matcher = SequenceMatcher(None, element[:_MAX_COMPARED_BYTES], candidate[:_MAX_COMPARED_BYTES])
+    return matcher.ratio() > _MIN_SIMILARITY

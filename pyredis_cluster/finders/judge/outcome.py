@@ -46,7 +46,7 @@ class Outcome:
 
     @cached_property
     def damaged(self) -> list[bytes]:
-        """The keys that end as in neither serial order; if there are none, those that fit only one."""
+        """The keys whose final state matches neither serial order, or else those that match only one."""
         keys = self._initial_states
         if wrong_keys := [key for key in keys if not self.has_serial_value(key)]:
             return wrong_keys
@@ -63,11 +63,13 @@ class Outcome:
         return matches_samples(_comparable_results(self._run), [_comparable_results(run) for run in order])
 
     def _data_matches(self, order: _Repetitions) -> bool:
+        """Return whether the final state of all keys matches that in one serial order."""
         if not self._key_count_matches(order):
             return False
         return all(self._value_matches(order, key) for key in self._initial_states)
 
     def _value_matches(self, order: _Repetitions, key: bytes) -> bool:
+        """Return whether a key's final state matches that in one serial order."""
         state = self.final_state(key)
         if state is None and self._is_refilled_cache(order[0], key):
             return True  # A cache may always lack an entry.

@@ -13,7 +13,7 @@ from pyredis_cluster.finders.values import Value
 
 
 class PausedCall:
-    """The paused call in `run`, which is one of the runs of `overlap`."""
+    """The analysis of one overlapping `run`, in which one call was paused while the other ran."""
 
     def __init__(self, overlap: Overlap, run: Run, caches: Caches) -> None:
         self.overlap = overlap

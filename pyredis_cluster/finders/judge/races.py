@@ -43,7 +43,7 @@ _EXIT_SUCCESS: Final = 0
 
 
 class Pattern(Enum):
-    """The ways in which a pause does harm."""
+    """The kinds of races."""
 
     STALE_WRITE = auto()
     TORN_READ = auto()
@@ -203,7 +203,7 @@ def _relevance(read: Sent, write: Sent, *, damaged: Sequence[bytes]) -> int:
 
 
 def _has_impossible_result(paused: PausedCall) -> bool:
-    """Return whether a call that only reads returns a value that it returns in neither serial order."""
+    """Return whether a read-only call returns a value that no serial order produces."""
     call = paused.call
     if any(sent.is_write for each in (call, *paused.when_first) for sent in each.requests):
         return False
@@ -276,7 +276,7 @@ def _succeeds_without_printing_reads(call: Call) -> bool:
 
 
 def _has_only_repeated_cleanup(paused: PausedCall) -> bool:
-    """Return whether the only difference is that keys are gone which one call alone deletes, too.
+    """Return whether the only difference is that both calls deleted the same keys.
 
     In a serial order, the second call leaves those keys behind. Here its writes came before the cleanup.
     """

@@ -13,7 +13,7 @@ from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.runs import Run, Sent
 
-_MOST_TESTS: Final = 3
+_MAX_TESTS: Final = 3
 """This many tests are traced for each path through the application."""
 
 
@@ -30,7 +30,7 @@ def select_tests_to_trace(tests: Iterable[Test]) -> Iterator[Test]:
             continue
         paths = {(test.allows_pairs, code_path_key(call), any(map(_may_remove_ttl, call))) for call in calls}
         test_counts.update(paths)
-        if any(test_counts[path] <= _MOST_TESTS for path in paths):
+        if any(test_counts[path] <= _MAX_TESTS for path in paths):
             yield test
 
 

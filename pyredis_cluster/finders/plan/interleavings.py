@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 
 class Exploration:
-    """An iterator of plans. Pass the turns of each to `add`, which derives further plans from it.
+    """Yields the orders to try. Pass each run's turns to `add`, which derives further orders.
 
     An *interruption* takes the turn from a call that could go on. A plan has at most `bound` of them.
     """

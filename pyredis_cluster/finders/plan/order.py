@@ -15,9 +15,9 @@ from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.record.runs import Run, Sent
 
 _MOMENTS: Final = (When.WAITING, When.BEFORE, When.AFTER)
-_MOST_QUICK: Final = 6
-_MOST_SLOW: Final = 2
-_MOST_ALIKE: Final = 3
+_MAX_QUICK: Final = 6
+_MAX_SLOW: Final = 2
+_MAX_ALIKE: Final = 3
 """One fault is tried so often at requests that are alike, in different tests if possible."""
 
 
@@ -67,7 +67,7 @@ def build_plan(steps: Iterable[Step], seed: int) -> list[Step]:
     """
     variants, *repetitions = _split_into_rounds(_sort_by_preference(steps, seed), variant_key)
     rounds = _split_into_rounds(variants, lambda step: (step.site, step.point.fault.kind))
-    rounds += repetitions[: _MOST_ALIKE - 1]
+    rounds += repetitions[: _MAX_ALIKE - 1]
     return [step for steps_in_round in rounds for step in steps_in_round]
 
 
@@ -92,7 +92,7 @@ def _sort_by_preference(steps: Iterable[Step], seed: int) -> list[Step]:
 
     rounds = _split_into_rounds(steps, lambda step: (step.test, variant_key(step)))
     preferred = []
-    for steps_in_round in rounds[:_MOST_ALIKE]:
+    for steps_in_round in rounds[:_MAX_ALIKE]:
         preferred += sorted(steps_in_round, key=preference)
     return preferred
 
@@ -133,8 +133,8 @@ def split_command_plan(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:
 def _is_worth_run(step: Step, turn: int) -> bool:
     """Return whether to run a command for a step. `turn` is its position among similar steps, from 1."""
     if step.point.fault.has(Trait.SLOW):
-        return turn <= _MOST_SLOW
-    return turn <= _MOST_QUICK or _can_prove_bug(step)
+        return turn <= _MAX_SLOW
+    return turn <= _MAX_QUICK or _can_prove_bug(step)
 
 
 def _can_prove_bug(step: Step) -> bool:

@@ -15,8 +15,8 @@ from pyredis_cluster.finders.project import Role
 from pyredis_cluster.finders.record.gates import CLIENTS
 from pyredis_cluster.finders.record.runs import Call, Run, filter_reads, keys_of, keys_written_by
 
-_MOST_ALIKE: Final = 3
-_MOST_WITH_ITSELF: Final = 6
+_MAX_ALIKE: Final = 3
+_MAX_WITH_ITSELF: Final = 6
 _BY_HAND: Final = "Check them with try_interleavings."
 _EXEMPT: Final = Obstacle("their tests have the marker redis_no_concurrent_calls", _BY_HAND)
 _GENERATOR: Final = Obstacle("they are generators or context managers", _BY_HAND)
@@ -35,7 +35,7 @@ def race_steps(runs: Sequence[tuple[Test, Run]]) -> list[Step]:
         for test, run in runs
         for call, earlier in _find_conflicting_pairs(test, run)
     ]
-    steps = [step for turn, step in enumerate_in_groups(steps, _code_paths_key) if turn <= _MOST_ALIKE]
+    steps = [step for turn, step in enumerate_in_groups(steps, _code_paths_key) if turn <= _MAX_ALIKE]
     steps = interleave_groups(steps, _code_paths_key)
     steps = [
         step for turn, step in enumerate_in_groups(steps, _functions_key) if turn <= _max_similar_steps(step)
@@ -50,7 +50,7 @@ def _is_paired_with_itself(step: Step) -> bool:
 
 def _max_similar_steps(step: Step) -> int:
     """Return the number of steps that are tried for the same pair of functions."""
-    return _MOST_WITH_ITSELF if _is_paired_with_itself(step) else _MOST_ALIKE
+    return _MAX_WITH_ITSELF if _is_paired_with_itself(step) else _MAX_ALIKE
 
 
 def _functions_key(step: Step) -> object:
@@ -120,7 +120,7 @@ def _representatives(calls: list[Call]) -> set[Call]:
         by_keys.setdefault(frozenset(call.after), []).append(call)
     groups = list(by_keys.values())
     chosen: set[Call] = set()
-    for group in (*groups[:_MOST_ALIKE], groups[-1]):
+    for group in (*groups[:_MAX_ALIKE], groups[-1]):
         chosen.update((group[0], group[-1]))
     return chosen
 

@@ -9,7 +9,7 @@ from pyredis_cluster.finders.plan.sampling import enumerate_in_groups
 from pyredis_cluster.finders.record.runs import Effect, Run, Sent, filter_changes, filter_reads, keys_of
 from pyredis_cluster.finders.values import Value
 
-_MOST_PAUSES: Final = 8
+_MAX_PAUSES: Final = 8
 
 
 def choose_pauses(paused: int, as_first: Run, as_second: Run) -> list[int]:
@@ -27,7 +27,7 @@ def choose_pauses(paused: int, as_first: Run, as_second: Run) -> list[int]:
     other_requests = as_first.calls[1 - paused].requests + as_second.calls[1 - paused].requests
     between_writes = _pauses_between_changes(keys_of(filter_reads(other_requests)), round_trips)
     pauses = dict.fromkeys(before_writes + after_reads + between_writes)
-    return list(pauses)[:_MOST_PAUSES]
+    return list(pauses)[:_MAX_PAUSES]
 
 
 def _delay_until_write(pause: int, round_trips: Sequence[Sequence[Sent]]) -> int:

@@ -23,20 +23,20 @@ OUT_OF_SHARE: Final = Obstacle(
 )
 _SHARES: Final = 12
 """With the teardown of its fixtures, a point then stays below a tenth of the search."""
-_LEAST_SHARE_S: Final = 5.0
+_MIN_SHARE_S: Final = 5.0
 """A short search should finish a few points, and not give up on all."""
-_LEAST_RUNS: Final = 3
+_MIN_RUNS: Final = 3
 """A share has time for so many normal runs, or a slow test could never be searched."""
-_MOST_HANGS: Final = 3
+_MAX_HANGS: Final = 3
 _RUN_S: Final = 30.0
 _HURRIED_RUN_S: Final = 10.0
 _SILENCE_S: Final = 30.0
 _UNNOTICED_SILENCE_S: Final = 2.0
 _WAIT_S: Final = 0.9
 """A run has really waited if it takes so much longer than its test may."""
-_MOST_WAITING_S: Final = 30.0
+_MAX_WAITING_S: Final = 30.0
 """A hurried search spends so long on the application's own waits, for each kind."""
-_MOST_PLAYS: Final = 100
+_MAX_PLAYS: Final = 100
 """About how often the calls of a pair may be repeated."""
 
 
@@ -58,7 +58,7 @@ class TimeBudget:
         """For each fault, the time that counts against its own limit."""
 
     def note_normal(self, test: Test, duration_s: float) -> None:
-        """Note how long a test has taken without a fault, with tracing and under the present load."""
+        """Record how long a test took without a fault, while it was traced."""
         self._normal_s[test] = duration_s
 
     def _usual_s(self, test: Test) -> float:
@@ -71,8 +71,8 @@ class TimeBudget:
             return math.inf
         share_count = min(max(self.point_count, 2), _SHARES)
         share_s = self._limit_s / share_count
-        least_s = _LEAST_RUNS * self._usual_s(step.test) + 2 * self._choice.waiting_s(step.point)
-        return max(share_s, least_s, _LEAST_SHARE_S)
+        least_s = _MIN_RUNS * self._usual_s(step.test) + 2 * self._choice.waiting_s(step.point)
+        return max(share_s, least_s, _MIN_SHARE_S)
 
     def note_cut_short(self, step: Step) -> None:
         """Note that a step has used up its share."""
@@ -102,7 +102,7 @@ class TimeBudget:
                 if _may_notice_silence(_caller_with_client_settings(step))
                 else _UNNOTICED_SILENCE_S
             )
-        return base_s + _MOST_PLAYS * sum(call.duration_s for call in step.calls)
+        return base_s + _MAX_PLAYS * sum(call.duration_s for call in step.calls)
 
     @property
     def left_s(self) -> float:
@@ -115,7 +115,7 @@ class TimeBudget:
         return self.left_s >= self._half_s
 
     def note(self, step: Step, run: Run) -> None:
-        """Charge a run's waiting time to its fault, or note that the client's wait need not be repeated."""
+        """Count a run's waiting time against its fault, or remember not to repeat the client's wait."""
         fault = step.point.fault
         if step.calls:
             self._spent_s[fault] += run.duration_s
@@ -131,20 +131,20 @@ class TimeBudget:
             self._waited_out.add(wait_key(step))
         else:
             # The wait cannot be ascribed to a client's settings, so allow three of them.
-            self._spent_s[fault] += _MOST_WAITING_S / 3
+            self._spent_s[fault] += _MAX_WAITING_S / 3
 
     def find_obstacle(self, step: Step, hangs: int) -> Obstacle | None:
         """Return why a step would take too long, or None. `hangs` counts the timeouts of similar steps."""
         if step.test.run.duration_s > self.left_s:
             return OUT_OF_TIME
-        most_hangs = 1 if self._is_hurried else _MOST_HANGS
+        most_hangs = 1 if self._is_hurried else _MAX_HANGS
         if hangs >= most_hangs:
             return Obstacle("after a similar hang", "Fix that hang first.")
         if not self._is_hurried:
             return None
         if wait_key(step) in self._waited_out:
             return Obstacle("because they would repeat a long wait", _LIFT)
-        share_s = self._half_s if step.calls else _MOST_WAITING_S
+        share_s = self._half_s if step.calls else _MAX_WAITING_S
         if self._spent_s[step.point.fault] >= share_s:
             return Obstacle("because their kinds take long", _LIFT)
         return None

@@ -33,7 +33,7 @@ class Arrival:
     proceed: Proceed
 
     @classmethod
-    def of(cls, session: Session, argv: Request, proceed: Proceed) -> Arrival | None:
+    def from_request(cls, session: Session, argv: Request, proceed: Proceed) -> Arrival | None:
         """Wrap a request. Return None for handshakes, topology queries and resharding commands."""
         entry = session.server.table.find(argv)
         if entry is None or not entry.takes(len(argv)) or entry.command.name in _OF_RESHARDING:

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.record.runs import Sent
     from pyredis_cluster.finders.record.tracer import Tracer
 
-_MOST_LOCATED: Final = 5000
+_MAX_LOCATED: Final = 5000
 """The later requests of a run are known only by their shape, because finding a caller takes long."""
 
 
@@ -23,9 +23,9 @@ class CallerFinder:
         self._locate = locate
         self._finds_lines = finds_callers
 
-    def is_wanted_for(self, arrival: Arrival, sent: Sent) -> bool:
-        """Return whether to look for the caller of a request that gets no fault."""
-        if not self._finds_lines or sent.number > _MOST_LOCATED:
+    def should_find(self, arrival: Arrival, sent: Sent) -> bool:
+        """Return whether to look up the caller of a request that gets no fault."""
+        if not self._finds_lines or sent.number > _MAX_LOCATED:
             return False
         # A client does not wait for the reply to SUBSCRIBE, so its line would vary.
         return not arrival.channels

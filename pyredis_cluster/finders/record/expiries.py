@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 class ExpiryWatch:
-    """Compares the expiry times at the moment of the fault with the time of the next request."""
+    """Detects the keys whose TTL runs out between the fault and the next request."""
 
     def __init__(self) -> None:
         self.expired: frozenset[bytes] = frozenset()

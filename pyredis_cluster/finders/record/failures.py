@@ -18,7 +18,7 @@ AllowedErrors = bool | type[BaseException] | tuple[type[BaseException], ...]
 """The exceptions that do not count as failures: True for all errors of client libraries, or their classes."""
 
 _CRASH_ERRORS: Final = (TypeError, AttributeError, LookupError, NameError)
-_MOST_LINES: Final = 12
+_MAX_LINES: Final = 12
 _CONNECTION_ERRORS: Final = frozenset({"ConnectionError", "TimeoutError", "ClusterDownError", "ClosingError"})
 """The names of base classes, in Python and in the client libraries."""
 _VARYING: Final = re.compile(
@@ -72,7 +72,7 @@ class Failure:
     """Whether a `raise` statement has raised it."""
 
     @classmethod
-    def of(cls, error: BaseException) -> Failure:
+    def from_exception(cls, error: BaseException) -> Failure:
         """Return the failure of a run that has ended with this exception."""
         innermost_first = list(traceback.walk_tb(error.__traceback__))[::-1]
         location = _first_calling_location(innermost_first)
@@ -132,14 +132,14 @@ def _format_error(error: BaseException) -> str:
     if isinstance(error, TookTooLong):
         return str(error)
     lines = "".join(traceback.format_exception_only(error)).strip().splitlines()
-    return "\n".join(lines[:_MOST_LINES])
+    return "\n".join(lines[:_MAX_LINES])
 
 
 def _first_calling_location(entries: list[tuple[FrameType, int]]) -> SourceLocation | None:
     """Return the first of these traceback entries that is in a test, a helper or the application."""
     for frame, line_number in entries:
         if Role.MACHINERY < PROJECT.role_of(frame) < Role.CLIENT:
-            return SourceLocation.of(frame, line_number)
+            return SourceLocation.from_frame(frame, line_number)
     return None
 
 

@@ -24,14 +24,14 @@ def find_handlers(error: BaseException, role: Role) -> tuple[SourceLocation | No
     entries = [(frame, line) for frame, line in all_entries if PROJECT.role_of(frame) is role]
     if not entries:
         return None, None
-    handler = SourceLocation.of(*entries[0])  # A traceback begins where the error was caught.
+    handler = SourceLocation.from_frame(*entries[0])  # A traceback begins where the error was caught.
     project_entries = [(frame, line) for frame, line in entries if PROJECT.file_of(frame).is_project_code]
     if project_entries:  # Otherwise an installed package is under test.
         entries = project_entries
     for frame, line in reversed(entries):
         missed_line = _find_missed_handler(frame, line, error)
         if missed_line is not None:
-            return handler, SourceLocation.of(frame, missed_line)
+            return handler, SourceLocation.from_frame(frame, missed_line)
     return handler, None
 
 

@@ -10,7 +10,7 @@ from pyredis_cluster.finders.record.runs import Sent
 
 
 class History:
-    """A position in the `requests` of a run. Ask about each request in turn, and then `advance` past it."""
+    """Looks up earlier and later requests of a run. Query each request in order, and then `advance`."""
 
     def __init__(self, requests: Sequence[Sent]) -> None:
         self._requests = requests

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from pyredis_cluster.finders.values import MOST_BYTES, Value, bytes_or_digest
+from pyredis_cluster.finders.values import MAX_BYTES, Value, bytes_or_digest
 from pyredis_cluster.persistence.rdb.dump import dump_payload
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.database import Database
 
-_MOST_ELEMENTS: Final = 200
+_MAX_ELEMENTS: Final = 200
 
 
 class KeyState(NamedTuple):
@@ -39,7 +39,7 @@ def _copy_key_state(db: Database, key: bytes, *, is_exact: bool) -> KeyState | N
         return None
     kind = value.type_name.decode()
     size = len(value)
-    size_limit = MOST_BYTES if kind == "string" else _MOST_ELEMENTS
+    size_limit = MAX_BYTES if kind == "string" else _MAX_ELEMENTS
     # If a value counts its own bytes, its length does not tell how large it is.
     is_small = not value.knows_size and size <= size_limit
     items = None

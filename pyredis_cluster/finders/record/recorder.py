@@ -15,7 +15,7 @@ from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.points import Moment
 from pyredis_cluster.finders.record.key_states import KeyState, copy_key_states
 from pyredis_cluster.finders.record.runs import Effect, Sent
-from pyredis_cluster.finders.values import MOST_BYTES, Digest, ErrorReply, Value
+from pyredis_cluster.finders.values import MAX_BYTES, Digest, ErrorReply, Value
 from pyredis_cluster.protocol.request import hiredis
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ class _Running(NamedTuple):
 
 
 class Recorder:
-    """Collects `requests` in the servers' loop. If it `is_detailed`, they get replies and key states."""
+    """Runs and records requests in the servers' loop. `is_detailed` adds replies and key states."""
 
     def __init__(self, *, is_detailed: bool) -> None:
         self.is_detailed = is_detailed
@@ -69,6 +69,7 @@ class Recorder:
         return sent
 
     def _next_moment(self, name: str) -> Moment:
+        """Count one more request with this name, and return its moment, such as `incr:2`."""
         self._occurrences[name] += 1
         return Moment(name, self._occurrences[name])
 
@@ -178,7 +179,7 @@ def _retry_identity(argv: list[bytes]) -> tuple[bytes, ...]:
 def _parse_reply(chunks: Sequence[bytes]) -> Value:
     """Parse an encoded reply. Return only the size and checksum of a large one."""
     size = sum(map(len, chunks))
-    if size > MOST_BYTES:
+    if size > MAX_BYTES:
         checksum = 0
         for chunk in chunks:
             checksum = zlib.crc32(chunk, checksum)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class Recording:
-    """The record of a run while it grows. `finish` turns it into a `Run`."""
+    """Collects the record of a run in progress. `finish` turns it into a `Run`."""
 
     def __init__(self, callers: CallerFinder, *, is_detailed: bool) -> None:
         self.recorder = Recorder(is_detailed=is_detailed)
@@ -36,7 +36,7 @@ class Recording:
 
         `is_hit` tells that the request is to get the fault, so that a report will show it.
         """
-        if is_hit or self._callers.is_wanted_for(arrival, sent):
+        if is_hit or self._callers.should_find(arrival, sent):
             previous = self.recorder.request_before(sent)
             caller = self._callers.find(arrival, sent, previous, self.tracer)
             self.recorder.update(sent.number, caller=caller)

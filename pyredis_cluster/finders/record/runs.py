@@ -37,7 +37,7 @@ class Effect(Enum):
 
 @dataclass(frozen=True, eq=False, slots=True)
 class Sent:
-    """A request of the application. `number` is its position in the run, from 1."""
+    """The record of one request of the application. `number` is its position in the run, from 1."""
 
     number: int
     moment: Moment
@@ -212,7 +212,7 @@ class Break(NamedTuple):
 
     @property
     def may_yet_be_raised(self) -> bool:
-        """Whether the time limit has ended the test's own call, which had sent nothing since the error."""
+        """Whether the time limit stopped the call before it could pass the error on."""
         call = self.call
         last_operation = max(call.operations, key=lambda operation: operation.began, default=call)
         if last_operation.error is None:
@@ -352,7 +352,7 @@ class Run:
         """Return a copy of this run that failed with `error`, and note whether `allowed` accepts it."""
         if self.failure is not None and not isinstance(error, TookTooLong):
             return self  # The time limit has ended the fault, which has caused this exception.
-        failure = Failure.of(error)
+        failure = Failure.from_exception(error)
         if isinstance(allowed, bool):
             is_allowed = allowed and failure.verdict is Verdict.CLIENT_ERROR
         else:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
 _IN_URL: Final = re.compile(r"(://[^\s:/@]*:)(?:[^\s/@]+(?=@)|[^\s/@\d][^\s/@]*(?=\.\.\.))")
 """pytest shortens long texts, so the `@` may be missing."""
-_LEAST_UNIQUE: Final = 8
+_MIN_UNIQUE: Final = 8
 """A shorter password is only masked as a whole word."""
 
 
@@ -71,7 +71,7 @@ def _mask_password(text: str, password: bytes) -> str:
     in_str_literal = repr(plain)[1:-1]
     in_bytes_literal = repr(password)[2:-1]
     in_url = quote(password, safe="")
-    is_short_word = password.isalnum() and len(password) < _LEAST_UNIQUE
+    is_short_word = password.isalnum() and len(password) < _MIN_UNIQUE
     for spelling in (plain, in_str_literal, in_bytes_literal, in_url):
         pattern = re.escape(spelling)
         if is_short_word:

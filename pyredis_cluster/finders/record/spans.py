@@ -140,7 +140,11 @@ def _build_break(operation: Span, error: BaseException, call: Call) -> Break:
     """Return the record of a connection error that an operation of `call` has raised."""
     handler, missed_handler = find_handlers(error, call.role)
     return Break(
-        call, Failure.of(error), handler=handler, missed_handler=missed_handler, is_fatal=_is_fatal(operation)
+        call,
+        Failure.from_exception(error),
+        handler=handler,
+        missed_handler=missed_handler,
+        is_fatal=_is_fatal(operation),
     )
 
 

@@ -33,14 +33,14 @@ from pyredis_cluster.server import real_time
 _CURRENT: Final[ContextVar[_Watch | None]] = ContextVar("span", default=None)
 """The innermost watched frame. Tasks inherit it, and so do the threads of anyio and asgiref."""
 _GENERATOR: Final = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
-_MOST_YIELDS: Final = 200
+_MAX_YIELDS: Final = 200
 
 
 class Tracer:
     """Records a `Span` for each frame at which control passes between test, application and client."""
 
     def __init__(self, on_swallowed: Callable[[], object] = lambda: None) -> None:
-        """`on_swallowed` is called when a call returns normally after a connection error."""
+        """Create a tracer. It calls `on_swallowed` when a call returns normally after a connection error."""
         self.on_swallowed = on_swallowed
         self.is_on = False
         self._thread = threading.get_ident()
@@ -117,7 +117,7 @@ class Tracer:
         return assemble_calls(senders, errors)
 
     def wait(self) -> None:
-        """As a `Gate`, begin to trace a thread that is older than the test. This never blocks."""
+        """Start tracing this thread if it is older than the test. This `Gate` method never blocks."""
         is_traced = sys.gettrace() == self._on_call
         if not self.is_on or is_traced or threading.get_ident() == self._thread:
             return
@@ -129,11 +129,11 @@ class Tracer:
         sys.settrace(self._on_call)
 
     async def wait_in_task(self) -> None:
-        """As a `Gate`, begin to trace the thread of the current task. This never suspends."""
+        """Start tracing the current task's thread. This `Gate` method never suspends."""
         self.wait()
 
     def _run_submitted_work(self, submitter: _Watch | None, work: Any, /, *args: Any, **options: Any) -> Any:
-        """In an executor's thread, trace `work` as a part of the frame that has submitted it."""
+        """Run `work` in an executor's thread, and trace it as part of the frame that submitted it."""
         _CURRENT.set(submitter)
         if self.is_on:
             sys.settrace(self._on_call)
@@ -195,7 +195,7 @@ class Tracer:
                 return None
             if role is Role.HELPER and parent.role >= Role.APPLICATION:
                 role = Role.APPLICATION  # A callback in a test file works for the application.
-        location = SourceLocation.of(frame)
+        location = SourceLocation.from_frame(frame)
         self._occurrences[location] += 1
         return Span(
             facts=self._initial_call_fields(frame, occurrence=self._occurrences[location]),
@@ -314,7 +314,7 @@ class _Watch:
             self.tracer.note_end(self.span, frame)
 
     def _suspend(self, value: object) -> None:
-        """At a `yield`, make the outer span current, and add a plain generator's value to its result."""
+        """Handle a `yield`: restore the outer span, and record the value of a synchronous generator."""
         facts = self.span.facts
         is_await = facts["is_async"] and type(value).__name__ != "async_generator_wrapped_value"
         if is_await:
@@ -324,12 +324,12 @@ class _Watch:
         if facts["is_async"] or not self._is_result_needed:
             return
         yielded = facts.get("result", ())
-        if len(yielded) < _MOST_YIELDS:
+        if len(yielded) < _MAX_YIELDS:
             facts["result"] = (*yielded, freeze_value(value))
 
     @property
     def _is_result_needed(self) -> bool:
-        """Whether the span may become a call, and Redis was used while it ran."""
+        """Whether to record the span's result: it may be a call, and it has used Redis."""
         if self._activity == self._first_activity:
             return False
         if self.span.role is not Role.CLIENT:
@@ -361,11 +361,11 @@ class _Watch:
         )
 
     def _note_error(self, error: BaseException) -> None:
-        """Record the span's exception. The tracer also gets it from a view, or if the connection broke."""
+        """Record the span's exception. Pass it to the tracer if it is a view's or a connection error."""
         span = self.span
         if span.role is Role.TEST or isinstance(error, GeneratorExit):
             return
-        span.facts["error"] = Failure.of(error)
+        span.facts["error"] = Failure.from_exception(error)
         if not self.tracer.notes_errors or not isinstance(error, Exception):
             return
         if span.role is Role.CLIENT:

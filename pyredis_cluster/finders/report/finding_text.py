@@ -11,8 +11,8 @@ from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.report.findings import Replay, SearchFinding
 from pyredis_cluster.finders.report.results import MatchedRun
 
-_MOST_LINES: Final = 6
-_MOST_LISTED: Final = 8
+_MAX_LINES: Final = 6
+_MAX_LISTED: Final = 8
 _WIDTH: Final = 200
 _HEADLINE_WIDTH: Final = 100
 _LABEL_WIDTH: Final = 11
@@ -20,16 +20,16 @@ _LABEL_WIDTH: Final = 11
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Style:
-    """The options that shape the text. `for_run` is true under `run`, and false under pytest."""
+    """The options that control the report's text. `for_run` is true under `run`, and false under pytest."""
 
     for_run: bool
     is_verbose: bool
 
     def abridge(self, texts: list[str]) -> list[str]:
         """Keep the first few texts, and count the others. A verbose report keeps all."""
-        if self.is_verbose or len(texts) <= _MOST_LISTED:
+        if self.is_verbose or len(texts) <= _MAX_LISTED:
             return texts
-        return [*texts[:_MOST_LISTED], f"and {len(texts) - _MOST_LISTED} more"]
+        return [*texts[:_MAX_LISTED], f"and {len(texts) - _MAX_LISTED} more"]
 
 
 def format_heading(finding: SearchFinding) -> str:
@@ -148,11 +148,11 @@ def _failure_text(matched: MatchedRun) -> str:
 
 
 def _elide_middle(lines: list[str]) -> list[str]:
-    """Return at most `_MOST_LINES` lines, with dots in place of the others."""
-    if len(lines) <= _MOST_LINES:
+    """Return at most `_MAX_LINES` lines, with dots in place of the others."""
+    if len(lines) <= _MAX_LINES:
         return lines
-    head_count = _MOST_LINES // 2
-    tail_count = _MOST_LINES - head_count - 1
+    head_count = _MAX_LINES // 2
+    tail_count = _MAX_LINES - head_count - 1
     return [*lines[:head_count], "...", *lines[-tail_count:]]
 
 

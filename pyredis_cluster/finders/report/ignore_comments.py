@@ -46,7 +46,7 @@ class IgnoreComments:
     """
 
     def __init__(self, results: Results) -> None:
-        """Return the comments that are read, used or wrong are noted in `results`."""
+        """Create a reader that records the found, used and invalid comments in `results`."""
         self._results = results
         self._files: dict[str, list[_Comment]] = {}
 

@@ -14,8 +14,8 @@ from pyredis_cluster.finders.record.runs import Call, Effect, Run, Sent
 from pyredis_cluster.finders.report.texts import reply_text, result_text
 from pyredis_cluster.finders.values import Value
 
-_MOST_ROWS: Final = 14
-_MOST_KEYS: Final = 2
+_MAX_ROWS: Final = 14
+_MAX_KEYS: Final = 2
 _WIDTH: Final = 50
 _COLUMN_GAP: Final = 3
 
@@ -49,11 +49,11 @@ def format_race(race: Race) -> str:
 def _select_rows(race: Race, keys: set[bytes]) -> Sequence[Sent]:
     """Return the requests to show. For a long run, keep only those with `keys` near the pause."""
     rows: Sequence[Sent] = race.overlap.runs[0].requests
-    if len(rows) > _MOST_ROWS:
+    if len(rows) > _MAX_ROWS:
         rows = [sent for sent in rows if sent.command != "exec" and not keys.isdisjoint(sent.keys)]
     before = [sent for sent in rows if sent.number < race.first.number]
     up_to_second = [sent for sent in rows if sent.number <= race.second.number]
-    margin = _MOST_ROWS // 2
+    margin = _MAX_ROWS // 2
     start = max(len(before) - margin, 0)
     return rows[start : len(up_to_second) + margin]
 
@@ -148,7 +148,7 @@ def format_outcomes(
         for results, text in zip(results_by_run, texts, strict=True):
             results.append(f"{_letter(column)} {text}")
     lines = [", ".join(results) for results in results_by_run]
-    for key in keys[:_MOST_KEYS]:
+    for key in keys[:_MAX_KEYS]:
         texts = _truncate_keeping_difference([_final_state_text(run, key, varying) for run in runs])
         lines = [f"{line}; {word_text(key)} {text}" for line, text in zip(lines, texts, strict=True)]
     yield from lines

@@ -13,7 +13,7 @@ from pyredis_cluster.finders.judge.rules.rule import Match, Rule
 from pyredis_cluster.finders.plan.steps import Step
 from pyredis_cluster.finders.record.runs import keys_of
 
-_MOST_REQUESTS: Final = 300
+_MAX_REQUESTS: Final = 300
 
 
 def baseline_entry(step: Step, rule: Rule, match: Match) -> str:
@@ -55,7 +55,7 @@ def legacy_entry(step: Step) -> str:
 def _was_findable(rule: Rule, evidence: Evidence) -> bool:
     """Return whether the version that wrote baselines in the first format would have made this finding."""
     fault = evidence.fault
-    if fault.has(Trait.SLOW) or fault.has(Trait.OF_SEARCH) or evidence.hit.number > _MOST_REQUESTS:
+    if fault.has(Trait.SLOW) or fault.has(Trait.OF_SEARCH) or evidence.hit.number > _MAX_REQUESTS:
         return False  # It tried few or none of these.
     if rule in (ttls.lost_ttl, ttls.stuck_lock):
         return _leaves_keys_until_end(evidence)

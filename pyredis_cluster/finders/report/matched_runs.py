@@ -37,7 +37,7 @@ class _RankedMatch(NamedTuple):
 
 
 class Describer:
-    """Describes the runs of one search, given the findings that the user has accepted."""
+    """Builds the `MatchedRun` of each run, applying the baseline and the ignore comments."""
 
     def __init__(self, baseline: Baseline, comments: IgnoreComments, *, fails_on_warnings: bool) -> None:
         self._baseline = baseline

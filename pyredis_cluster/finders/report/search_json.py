@@ -7,7 +7,7 @@ from typing import Any
 from pyredis_cluster.finders.report.findings import Replay, SearchFinding, SearchFindings
 from pyredis_cluster.finders.report.results import Results
 from pyredis_cluster.finders.report.search_summary import ineffective_declarations
-from pyredis_cluster.finders.report.unchecked import Functions, is_out_of_time
+from pyredis_cluster.finders.report.unchecked import FunctionCoverage, is_out_of_time
 
 
 def search_json(results: Results, findings: SearchFindings, replay: Replay) -> dict[str, Any]:
@@ -30,7 +30,7 @@ def search_json(results: Results, findings: SearchFindings, replay: Replay) -> d
         "errors": results.errors,
         "unrepeatable": results.unrepeatable,
         "unchecked": [missed._asdict() for missed in results.unchecked],
-        "functions": Functions.of(results)._asdict(),
+        "functions": FunctionCoverage.from_results(results)._asdict(),
         "out_of_time": is_out_of_time(results),
         "without_effect": ineffective_declarations(results),
         "not_applicable": [kind for kind in chosen_kinds if kind not in results.possible],

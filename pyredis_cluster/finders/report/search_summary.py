@@ -13,9 +13,14 @@ from pyredis_cluster.finders.report.finding_text import Style
 from pyredis_cluster.finders.report.findings import SearchFindings
 from pyredis_cluster.finders.report.results import Results
 from pyredis_cluster.finders.report.texts import CACHED_RESULTS, NO_REQUESTS, untried_kinds_notes
-from pyredis_cluster.finders.report.unchecked import Functions, full_listing, is_out_of_time, short_listing
+from pyredis_cluster.finders.report.unchecked import (
+    FunctionCoverage,
+    full_listing,
+    is_out_of_time,
+    short_listing,
+)
 
-_MOST_LEFT_OUT: Final = 3
+_MAX_LEFT_OUT: Final = 3
 _WIDTH: Final = 400
 _NO_POINT: Final = "No fault was tried, because the options have left no injection point."
 _NONE_PASSED: Final = "No fault was tried, because none of the tests that send requests has passed."
@@ -46,6 +51,7 @@ def search_notes(results: Results, findings: SearchFindings, style: Style) -> It
 
 
 def _nothing_tried_note(results: Results, style: Style) -> str:
+    """Return a sentence that explains why no fault was tried."""
     if is_out_of_time(results):
         return "No fault was tried, because the time ran out."
     if not results.not_reached:
@@ -105,7 +111,7 @@ def summary_line(results: Results, findings: SearchFindings, style: Style) -> st
     """Return the report's last line: the counts of findings, points and functions, and the status."""
     sentences = [_findings_text(findings), _points_text(results, style)]
     if results.functions:
-        sentences.append(str(Functions.of(results)))
+        sentences.append(str(FunctionCoverage.from_results(results)))
     if is_out_of_time(results):
         sentences.append("The time ran out")
     elif results.is_interrupted:
@@ -134,7 +140,7 @@ def _points_text(results: Results, style: Style) -> str:
         text += f"; {results.not_reached.total()} not reached"
     if not results.left_out:
         return text
-    shown = results.left_out.most_common(None if style.is_verbose else _MOST_LEFT_OUT)
+    shown = results.left_out.most_common(None if style.is_verbose else _MAX_LEFT_OUT)
     reasons = [f"{count} {reason}" for reason, count in shown]
     other_count = results.left_out.total() - sum(count for _, count in shown)
     if other_count:

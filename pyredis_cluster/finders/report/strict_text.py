@@ -19,7 +19,7 @@ from pyredis_cluster.finders.report.texts import (
 )
 from pyredis_cluster.finders.report.timeline import summarize_timeline
 
-_MOST_LISTED: Final = 5
+_MAX_LISTED: Final = 5
 _UNREPEATABLE: Final = (
     "It also fails when it is repeated without a fault, so the runs with faults prove nothing. Does it keep"
     " state outside of Redis and its fixtures?"
@@ -68,16 +68,16 @@ def _group_lines(
     if first.is_flaky:
         yield "  flaky: it passed when this run was repeated"
     yield from _failure_lines(first.failure, first.run)
-    for listener in first.run.injection.listeners[:_MOST_LISTED]:
+    for listener in first.run.injection.listeners[:_MAX_LISTED]:
         yield f"  {listener_text(listener)}"
     if timeline := summarize_timeline(first.run.injection.events):
         yield "  timeline:"
         yield from (f"  {line}" for line in timeline)
     yield f"  replay: {replay(_point_to_replay(first, results))}"
-    for other in others[:_MOST_LISTED]:
+    for other in others[:_MAX_LISTED]:
         yield f"  and in the same way {other.condition} [{_point_to_replay(other, results)}]"
-    if len(others) > _MOST_LISTED:
-        yield f"  and at {counted(len(others) - _MOST_LISTED, 'more point')}"
+    if len(others) > _MAX_LISTED:
+        yield f"  and at {counted(len(others) - _MAX_LISTED, 'more point')}"
 
 
 def _point_to_replay(failed: FailedRun, results: StrictResults) -> Point:

@@ -12,23 +12,23 @@ from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME
 from pyredis_cluster.finders.report.results import Results
 
-_MOST_REASONS: Final = 6
-_MOST_KINDS: Final = 2
+_MAX_REASONS: Final = 6
+_MAX_KINDS: Final = 2
 _REASON_WIDTH: Final = 120
 _NAMES_WIDTH: Final = 60
 _PAIR: Final = re.compile(r"(.+::\S+) with (.+::\S+)")
 _ADDRESS_OR_NAME: Final = re.compile(r"\S*[\d./\\`]\S*")
 
 
-class Functions(NamedTuple):
-    """The application's functions that have sent requests. Each is in one of these lists."""
+class FunctionCoverage(NamedTuple):
+    """The application's functions that sent requests, grouped by how fully they were checked."""
 
     checked: list[str]
     partly_checked: list[str]
     not_checked: list[str]
 
     @classmethod
-    def of(cls, results: Results) -> Functions:
+    def from_results(cls, results: Results) -> FunctionCoverage:
         """Sort the functions by coverage.
 
         A partly checked one got some faults, but missed a kind or a pair.
@@ -93,7 +93,7 @@ def short_listing(results: Results) -> Iterator[str]:
         return
     yield "Not checked (-v lists all functions, and what you can do):"
     # Only variants of a reason are cut, so that a rare reason is never hidden.
-    shown = max(_MOST_REASONS, len({_generic_reason(gap) for gap in gaps}))
+    shown = max(_MAX_REASONS, len({_generic_reason(gap) for gap in gaps}))
     for gap in gaps[:shown]:
         yield f"  {_shorten(gap.reason)}: {_kinds_text(gap.kinds)} in {_names_text(gap.names)}"
     if len(gaps) > shown:
@@ -104,16 +104,18 @@ def short_listing(results: Results) -> Iterator[str]:
 
 def _unexplained_functions(results: Results) -> set[str]:
     """Return the unchecked functions for which no reason was recorded."""
-    return set(Functions.of(results).not_checked) - {missed.function for missed in results.unchecked}
+    return set(FunctionCoverage.from_results(results).not_checked) - {
+        missed.function for missed in results.unchecked
+    }
 
 
 def _short_not_reached_lines(results: Results, *, except_for: set[str]) -> Iterator[str]:
     """Yield a line for each of the most common reasons, and one for all others."""
     counts = results.not_reached
     reasons = [reason for reason, _ in counts.most_common() if reason not in except_for]
-    for reason in reasons[:_MOST_REASONS]:
+    for reason in reasons[:_MAX_REASONS]:
         yield _not_reached_line(_shorten(reason), counts[reason])
-    if rare_reasons := reasons[_MOST_REASONS:]:
+    if rare_reasons := reasons[_MAX_REASONS:]:
         total = sum(counts[reason] for reason in rare_reasons)
         yield f"{total} not reached for other reasons (-v lists them)."
 
@@ -157,7 +159,7 @@ def _shorten(reason: str) -> str:
 
 
 def _kinds_text(kinds: set[str]) -> str:
-    if len(kinds) > _MOST_KINDS:
+    if len(kinds) > _MAX_KINDS:
         return f"{len(kinds)} kinds of faults"
     return " and ".join(sorted(kinds))
 
@@ -172,6 +174,7 @@ def _names_text(names: set[str]) -> str:
 
 
 def _classify_name(name: str) -> str:
+    """Return whether a name stands for a pair, a function or a request shape, as a noun."""
     if _PAIR.fullmatch(name):
         return "pair"
     if "::" in name:

@@ -20,12 +20,12 @@ from typing import Any, ClassVar, Final
 
 import pytest
 
-_MOST_ROUNDS: Final = 5
+_MAX_ROUNDS: Final = 5
 """A process may fork once more before it is killed."""
 
 
 class ChildProcesses:
-    """The processes that this thread and new threads start from now on. Older threads may serve a pool."""
+    """Tracks the processes that this thread and new threads start. Older threads may serve a pool."""
 
     newest: ClassVar[ChildProcesses | None] = None
 
@@ -77,7 +77,7 @@ class ChildProcesses:
 
     def kill(self, only: set[int] | None = None) -> None:
         """Kill the processes, or those among `only`, with their descendants. Then `close`."""
-        for _ in range(_MOST_ROUNDS):
+        for _ in range(_MAX_ROUNDS):
             living = self.living_ids()
             if only is not None:
                 living &= only
@@ -180,6 +180,7 @@ def _own_children() -> set[int]:
 
 
 def _kill_tree(process_id: int) -> None:
+    """Kill a process and all its descendants."""
     children = _children(process_id)
     known = {child.pid: child for child in multiprocessing.active_children()}
     with contextlib.suppress(OSError):  # It has ended, or is the child of another process.

@@ -229,7 +229,7 @@ class PairTracer(Tracer):
         self._starts[call].rewind()  # Objects that both calls use must end up as this call found them.
 
     async def _search(self, *, in_tasks: bool) -> None:
-        """Search for races under the guard. Then restore the data and arguments, so the test can go on."""
+        """Search for races under the guard, and then restore the data and arguments for the test."""
         stage = Stage(
             [partial(self._repeat_call, call) for call in self._pair],
             _TIMEOUT_S,

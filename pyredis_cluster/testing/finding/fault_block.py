@@ -1,4 +1,4 @@
-"""Runs with a fault for tests in this process, and `try_faults` for those without pytest."""
+"""Injects faults into tests in this process, and provides `try_faults` for tests without pytest."""
 
 from __future__ import annotations
 

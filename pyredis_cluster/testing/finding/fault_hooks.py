@@ -1,4 +1,4 @@
-"""A fault at every request in a run of pytest: repeats a test with fresh fixtures, and reports it once."""
+"""The pytest plugin for strict fault runs. It repeats a test with fresh fixtures, and reports it once."""
 
 from __future__ import annotations
 

@@ -181,7 +181,7 @@ def _format_failure(failure: _FailingOrder, calls: Sequence[Callable[[], Any]]) 
         *format_columns(run, order, names, run.requests),
         "",
         *format_outcomes([run], order, changed_keys),
-        Failure.of(failure.error).text,
+        Failure.from_exception(failure.error).text,
     ]
     return printable("\n".join(lines))
 

@@ -25,7 +25,7 @@ from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 Watch = Callable[[Injector, Callable[[], BaseException | None]], contextlib.AbstractContextManager[None]]
 """Makes a context for the call of a test. At its end, the given function returns the test's exception."""
-_LEAST_FIXTURE_S: Final = 10.0
+_MIN_FIXTURE_S: Final = 10.0
 _DECIDING_PLUGINS: Final = (pytest_internals.BUILT_IN_PLUGINS, "pyredis_cluster.", "pytest_check.")
 """These plugins decide the outcome of a test when its report is made."""
 
@@ -125,7 +125,7 @@ class ItemRunner(ChildProcessHooks):
             return contextlib.nullcontext()
         limit_s = active.choice.timeout_s
         if limit_s is None:
-            least_s = _LEAST_FIXTURE_S + 2 * self._fixtures_s.get(item.path, 0)
+            least_s = _MIN_FIXTURE_S + 2 * self._fixtures_s.get(item.path, 0)
             limit_s = max(active.limit_s, least_s)
         return raise_after(limit_s, lambda text: None, FixtureTookTooLongError)
 
@@ -138,13 +138,13 @@ class ItemRunner(ChildProcessHooks):
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, Any, None]:
-        """End fixtures that hang."""
+        """Apply the time limit to the setup of the fixtures."""
         with self.limit_fixture_time(item, self.current):
             yield
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_teardown(self, item: pytest.Item) -> Generator[None, Any, None]:
-        """End fixtures that hang, for example because they wait for a worker."""
+        """Apply the time limit, and any guard, to the teardown of the fixtures."""
         watch = contextlib.nullcontext if self.current is None else self.current.watch_teardown
         with self.limit_fixture_time(item, self.current), watch():
             yield
@@ -162,7 +162,7 @@ class ItemRunner(ChildProcessHooks):
                 with limit_run_time(injector, active.limit_s):
                     outcome = yield
                 if outcome.excinfo is not None:
-                    active.error = _exception_of(outcome)
+                    active.error = _get_exception(outcome)
                 elif (stored_error := pytest_internals.unittest_error(item)) is not None:
                     active.error = stored_error
                 self.exit_if_forked(active.error)
@@ -212,7 +212,7 @@ class _SilentHooks:
         return getattr(self._hooks, name)
 
 
-def _exception_of(outcome: Any) -> BaseException:
+def _get_exception(outcome: Any) -> BaseException:
     """Return the exception of a failed hook call. Old releases of pluggy have no attribute for it."""
     error: BaseException
     _, error, _ = outcome.excinfo

@@ -143,6 +143,7 @@ def _require_known_versions() -> None:
 
 
 def _refuse_shared_port(config: pytest.Config) -> None:
+    """Raise UsageError if several xdist workers would share a fixed port."""
     has_workers = getattr(config.option, "dist", "no") != "no" and config.option.tx
     if has_workers and any(read_fixed_port(config, fixture) for fixture in FIXTURES):
         raise pytest.UsageError(
@@ -167,6 +168,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 
 
 def _start_faults(config: pytest.Config, *, is_for_all: bool = False) -> None:
+    """Register the plugin for strict fault runs, unless it is registered already."""
     _require_known_versions()
     from pyredis_cluster.testing.finding.fault_hooks import FaultHooks
 

@@ -11,7 +11,7 @@ from pyredis_cluster.testing.finding import pytest_internals
 
 
 class Progress:
-    """In a terminal, a counter at the cursor, which leaves no trace. Elsewhere, a line now and then."""
+    """Shows progress: as a temporary counter in a terminal, and as occasional lines in a log."""
 
     def __init__(self, config: pytest.Config, total: int) -> None:
         self._terminal = config.pluginmanager.get_plugin("terminalreporter")

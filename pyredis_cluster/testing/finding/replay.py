@@ -66,6 +66,7 @@ def _kept_arguments(config: pytest.Config) -> Iterator[str]:
 
 
 def _arguments_without_test_paths(config: pytest.Config) -> list[str]:
+    """Return pytest's arguments without the paths that select tests."""
     words = [str(argument) for argument in config.invocation_params.args]
     for path in config.option.file_or_dir:
         if path in words:

@@ -39,7 +39,7 @@ from pyredis_cluster.testing.finding.search_runs import SearchRuns
 from pyredis_cluster.testing.loop_thread import SHARED
 
 _BUDGET: Final = 1000
-_LEAST_LIMIT_S: Final = 280.0
+_MIN_LIMIT_S: Final = 280.0
 """With the start and the end of pytest, that is five minutes."""
 _LIMIT_IN_SUITES: Final = 4.7
 """The time limit for a slow suite, as a multiple of its own duration. Both limits include the suite."""
@@ -128,13 +128,13 @@ class SearchHooks:
         try:
             pytest_internals.tear_down_except(session, kept=None)
         except (Exception, pytest.fail.Exception) as error:
-            failure = Failure.of(error)
+            failure = Failure.from_exception(error)
             self._results.errors.append(f"The teardown of a fixture fails at {failure.line}:\n{failure.text}")
 
     def _time_budget(self, suite_s: float) -> TimeBudget:
         """Return the time for the search, after a suite that took `suite_s`."""
         request = self._request
-        total_s = max(_LEAST_LIMIT_S, _LIMIT_IN_SUITES * suite_s)
+        total_s = max(_MIN_LIMIT_S, _LIMIT_IN_SUITES * suite_s)
         return TimeBudget(
             request.choice, request.limit_s(total_s - suite_s), is_hurried=not request.has_budget
         )

@@ -203,7 +203,7 @@ def _build_failed_setup_run(spec: RunSpec, error: BaseException) -> Run:
 
     Raises RuntimeError if our own fixture has failed.
     """
-    failure = Failure.of(error)
+    failure = Failure.from_exception(error)
     if isinstance(error, TookTooLong):
         obstacle = _SLOW_FIXTURE
     elif _is_from_our_fixture(error):
@@ -247,7 +247,7 @@ def _call_test_again(item: pytest.Item, checkpoints: list[Checkpoint], spec: Run
             with raise_after(min(spec.limit_s, left_s), lambda text: None):
                 call_again(item)
         except (Exception, TookTooLong, pytest.fail.Exception, pytest.skip.Exception) as error:
-            failure = Failure.of(error)
+            failure = Failure.from_exception(error)
             if not failure.is_connection_error:
                 break
         else:

@@ -20,7 +20,7 @@ else:
     _SIGNAL: Final = signal.SIGURG
     """Workers handle SIGINT and SIGTERM themselves, and pytest-timeout needs SIGALRM."""
 _AGAIN_S: Final = 0.5
-_LEAST_S: Final = 0.1
+_MIN_S: Final = 0.1
 """An earlier signal could arrive before the context has been entered."""
 _PLAIN_SIGNALS: Final = 2
 """A test that survives this many signals catches even BaseException, and is stopped by a trace function."""
@@ -35,8 +35,8 @@ class FixtureTookTooLongError(TookTooLong, Exception):
 def _wait_for_limit(has_run_ended: threading.Event, limit_s: float, excused_s: Callable[[], float]) -> None:
     """Wait until the run is over, or `limit_s` plus the excused time (at most twice that) has passed."""
     granted_s = 0.0
-    wait_s = max(limit_s, _LEAST_S)
-    while wait_s >= _LEAST_S and not has_run_ended.wait(min(wait_s, threading.TIMEOUT_MAX)):
+    wait_s = max(limit_s, _MIN_S)
+    while wait_s >= _MIN_S and not has_run_ended.wait(min(wait_s, threading.TIMEOUT_MAX)):
         wait_s = min(excused_s(), 2 * limit_s) - granted_s
         granted_s += wait_s
 

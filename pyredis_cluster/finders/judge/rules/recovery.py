@@ -94,7 +94,7 @@ def _is_partly_traced(run: Run) -> bool:
 
 
 def _has_given_up(broken: Break) -> bool:
-    """Return whether a listener that has met this error will neither come back nor report it."""
+    """Return whether a listener will neither reconnect after this error nor report it."""
     if broken.is_fatal:
         return True
     if broken.call.is_root:

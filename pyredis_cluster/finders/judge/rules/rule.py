@@ -17,7 +17,7 @@ from pyredis_cluster.finders.record.runs import Sent
 
 
 class Level(Enum):
-    """What the match of a rule means."""
+    """The severity of a rule's match."""
 
     ERROR = "error"
     """A defect whose damage or mistake the rule can name. It fails the run."""

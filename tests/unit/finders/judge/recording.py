@@ -25,7 +25,9 @@ class Recording:
         if connection not in self._clients:
             self._clients[connection] = self.server.connect()
         client = self._clients[connection]
-        arrival = Arrival.of(client.session, request.encode().split(), lambda _, argv: client.send(*argv))
+        arrival = Arrival.from_request(
+            client.session, request.encode().split(), lambda _, argv: client.send(*argv)
+        )
         number = self._recorder.add(arrival, Fault).number
         if is_executed:
             self._recorder.execute(arrival, number, is_exact=False)
