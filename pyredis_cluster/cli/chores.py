@@ -36,6 +36,7 @@ class SlicedChores(Chores):
             self._server.call_later(0, self._run_slice)
 
     def _run_slice(self) -> None:
+        """Run steps of the tasks for about a millisecond, and schedule the rest."""
         clock_ns = self._server.state.monotonic_ns
         end_ns = clock_ns() + _SLICE_NS
         self._is_scheduled = False

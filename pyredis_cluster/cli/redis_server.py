@@ -172,6 +172,7 @@ async def _run_server(
     supervisor: Supervisor,
     start_again: Callable[[float], None],
 ) -> int:
+    """Start the server, notify the supervisor, and wait until it stops. Return its exit code."""
     from pyredis_cluster.server.logo import is_logo_wanted
     from pyredis_cluster.server.server import Server
 

@@ -147,6 +147,7 @@ def _poll_status(observer: Observer) -> Status | SentinelStatus | str:
 
 
 def _explain_error(error: AdminError) -> str:
+    """Return the message of an error, with a hint if the cause is a common one."""
     if isinstance(error, ReplyError) and error.text.startswith("NOAUTH"):
         return f"{error}\nGive the password with --askpass, -a or {PASSWORD_VARIABLE}."
     if isinstance(error, NotRedisError) and sys.platform == "darwin":

@@ -93,15 +93,17 @@ def test_every_program_and_subcommand_has_a_test():
     programs = distribution("pyredis-cluster").entry_points.select(group="console_scripts").names
     names = {*programs, *SUBCOMMANDS, *program.commands} - {"cluster"}
     names |= {f"cluster-{name}" for name in cluster_group.commands}
-    assert not {f"test_{name.replace('-', '_')}" for name in names} - globals().keys()
+    for name in names:
+        prefix = f"test_{name.replace('-', '_')}_"
+        assert any(each.startswith(prefix) for each in globals()), name
 
 
-def test_logs(detached):
+def test_logs_shows_that_a_node_stopped(detached):
     run(f"pyredis-cli -p {detached} shutdown nosave")
     wait_until(lambda: f"127.0.0.1:{detached} is stopped" in run("pyredis-cluster logs"))
 
 
-def test_pyredis_cluster(tmp_path):
+def test_pyredis_cluster_runs_a_server_that_saves_at_shutdown(tmp_path):
     port = free_port()
     server = Program("server", (str(SCRIPTS / "pyredis-cluster"), "--bind", "127.0.0.1"), "7.2")
     with started(server, "--port", str(port), directory=tmp_path) as process:
@@ -112,7 +114,7 @@ def test_pyredis_cluster(tmp_path):
 
 
 @pytest.mark.parametrize("line", ["pyredis-sentinel my.conf", "pyredis-cluster my.conf --sentinel"])
-def test_pyredis_sentinel(line, redis_server, tmp_path):
+def test_pyredis_sentinel_monitors_the_configured_primary(line, redis_server, tmp_path):
     port = free_port()
     monitor = f"sentinel monitor shop 127.0.0.1 {redis_server.port} 1"
     Path("my.conf").write_text(f"bind 127.0.0.1\nport {port}\n{monitor}\n")
@@ -123,71 +125,71 @@ def test_pyredis_sentinel(line, redis_server, tmp_path):
         wait_until(lambda: run_id.encode() in client.call("SENTINEL", "MASTER", "shop"))
 
 
-def test_pyredis_cli(redis_server):
+def test_pyredis_cli_sends_a_command(redis_server):
     assert run(f"pyredis-cli -p {redis_server.port} set key value") == "OK\n"
     assert redis_server.client().get("key") == b"value"
 
 
-def test_cli(cluster):
+def test_cli_follows_a_redirection(cluster):
     assert run(f"pyredis-cluster cli -c -p {cluster.nodes[1].port} get b") == "value\n"
 
 
-def test_up(detached):
+def test_up_starts_a_working_cluster(detached):
     with RawClient(detached) as client:
         assert b"cluster_state:ok" in client.call("CLUSTER", "INFO")
 
 
-def test_down(detached):
+def test_down_closes_client_connections(detached):
     with RawClient(detached) as client:
         run("pyredis-cluster down")
         with pytest.raises((ConnectionError, ConnectionClosedError)):
             client.call("PING")
 
 
-def test_run():
+def test_run_returns_the_exit_code_of_the_command():
     script = "import os, socket; socket.create_connection(('127.0.0.1', os.environ['REDIS_PORT'])); exit(7)"
     run("pyredis-cluster run --", sys.executable, "-c", script, code=7)
 
 
-def test_status(cluster, startup_address):
+def test_status_lists_every_node(cluster, startup_address):
     shown = run(f"pyredis-cluster status {startup_address}")
     assert all(str(node.port) in shown for node in cluster.nodes)
 
 
-def test_cluster_help(admin):
+def test_cluster_help_lists_every_command(admin):
     assert set(cluster_group.commands) <= set(admin("help").split())
 
 
-def test_cluster_create(admin, empty_node):
+def test_cluster_create_assigns_all_slots(admin, empty_node):
     nodes = [empty_node() for _ in range(3)]
     admin("create " + " ".join(node.address for node in nodes), "--cluster-replicas 0 --cluster-yes")
     assert {node.client().cluster("info")["cluster_slots_assigned"] for node in nodes} == {"16384"}
 
 
-def test_cluster_check(admin, cluster, startup_address):
+def test_cluster_check_reports_an_open_slot(admin, cluster, startup_address):
     cluster.half_migrate(5)
     shown = admin(f"check {startup_address}", code=1)
     assert "The following slots are open: 5." in shown
 
 
-def test_cluster_info(admin, startup_address):
+def test_cluster_info_counts_keys_and_primaries(admin, startup_address):
     assert "[OK] 1 keys in 2 masters." in admin(f"info {startup_address}")
 
 
-def test_cluster_fix(admin, cluster, startup_address):
+def test_cluster_fix_finishes_a_migration(admin, cluster, startup_address):
     cluster.half_migrate("b", moved=0)
     admin(f"fix {startup_address}", "--cluster-pipeline 5")
     assert cluster.nodes[1].client().get("b") == b"value"
 
 
-def test_cluster_reshard(admin, cluster, startup_address):
+def test_cluster_reshard_moves_slots_to_the_target(admin, cluster, startup_address):
     target = cluster.nodes[1]
     options = f"--cluster-from all --cluster-to {target.node_id} --cluster-slots 2 --cluster-yes"
     admin(f"reshard {startup_address}", options)
     assert target.slots == [(0, 1), (8192, 16383)]
 
 
-def test_cluster_rebalance(admin, cluster, startup_address):
+def test_cluster_rebalance_follows_the_weights(admin, cluster, startup_address):
     first, second = cluster.primaries
     admin(
         f"rebalance {startup_address}",
@@ -196,7 +198,7 @@ def test_cluster_rebalance(admin, cluster, startup_address):
     assert second.slots == [(0, 1), (8192, 16383)]
 
 
-def test_cluster_add_node(admin, cluster, startup_address, empty_node):
+def test_cluster_add_node_adds_a_replica(admin, cluster, startup_address, empty_node):
     new, primary = empty_node(), cluster.nodes[1]
     admin(
         f"add-node {new.address} {startup_address}", f"--cluster-slave --cluster-master-id {primary.node_id}"
@@ -204,25 +206,25 @@ def test_cluster_add_node(admin, cluster, startup_address, empty_node):
     assert new.client().info()["master_port"] == primary.port
 
 
-def test_cluster_del_node(admin, cluster, startup_address):
+def test_cluster_del_node_makes_the_others_forget_the_node(admin, cluster, startup_address):
     *others, last = cluster.nodes
     admin(f"del-node {startup_address} {last.node_id}")
     assert set(others[0].client().cluster("nodes")) == {node.address for node in others}
 
 
 @pytest.mark.parametrize("admin", CLUSTER_SPELLINGS, indirect=True)
-def test_cluster_call(admin, cluster, startup_address):
+def test_cluster_call_runs_only_on_primaries_if_asked(admin, cluster, startup_address):
     admin(f"call {startup_address} config set maxmemory 1gb", "--cluster-only-masters")
     assert [node.client().info()["maxmemory"] for node in cluster.nodes] == [1 << 30, 1 << 30, 0, 0]
 
 
-def test_cluster_set_timeout(admin, cluster, startup_address):
+def test_cluster_set_timeout_changes_every_node(admin, cluster, startup_address):
     admin(f"set-timeout {startup_address} 12345")
     for node in cluster.nodes:
         assert node.client().config_get("cluster-node-timeout") == {"cluster-node-timeout": "12345"}
 
 
-def test_cluster_import(admin, cluster, startup_address, redis_server):
+def test_cluster_import_copies_and_replaces_keys(admin, cluster, startup_address, redis_server):
     redis_server.client().set("b", "new")
     admin(
         f"import {startup_address}", f"--cluster-from {redis_server.address} --cluster-copy --cluster-replace"
@@ -230,7 +232,7 @@ def test_cluster_import(admin, cluster, startup_address, redis_server):
     assert cluster.client().get("b") == redis_server.client().get("b") == b"new"
 
 
-def test_cluster_backup(admin, startup_address):
+def test_cluster_backup_saves_each_primary_and_the_layout(admin, startup_address):
     admin(f"backup {startup_address} .")
     assert sorted(b"value" in path.read_bytes() for path in Path().glob("*.rdb")) == [False, True]
     assert len(json.loads(Path("nodes.json").read_text())) == 4
@@ -244,5 +246,5 @@ def test_unknown_options_are_refused_before_cluster():
     run("pyredis-cli --cluster-nosuch --cluster help", code=2)
 
 
-def test_help_before_cluster():
+def test_help_option_before_cluster_prints_the_usage():
     assert run("pyredis-cli --help --cluster call").startswith("Usage: ")

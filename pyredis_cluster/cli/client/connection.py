@@ -131,6 +131,7 @@ class Connection:
 def _connect_preferred_family_first(
     endpoint: ServerAddress, connect_options: ConnectOptions
 ) -> socket.socket:
+    """Try each address of the host, those of the preferred family first. Raises OSError."""
     found = socket.getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
     *hosts, last = [
         str(each[4][0]) for each in sorted(found, key=lambda each: each[0] != connect_options.family)
@@ -142,6 +143,7 @@ def _connect_preferred_family_first(
 
 
 def _open_socket(endpoint: ServerAddress, connect_options: ConnectOptions) -> socket.socket:
+    """Connect to a TCP address or a Unix socket. Raises OSError and ValueError."""
     if endpoint.path is None:
         connection = (
             _connect_preferred_family_first(endpoint, connect_options)

@@ -41,6 +41,7 @@ def _send_replconf(session: Session, option: str, value: str) -> bool:
 
 
 def _request_transfer(session: Session) -> Transfer:
+    """Send SYNC, and read the header that announces the snapshot. Raises RefusedError."""
     try:
         with _show_progress("Waiting for the snapshot", None):
             session.connection.send(encode_request(b"SYNC"))

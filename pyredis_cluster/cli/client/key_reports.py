@@ -168,6 +168,7 @@ class BigKeys:
         return sizes
 
     def _add(self, key_scan: _KeyScan, tally: _Tally, key: bytes, size: int) -> None:
+        """Count a key in the tally of its type, and print it if it is the biggest so far."""
         tally.keys += 1
         tally.total_size += size
         self._name_bytes += len(key)

@@ -87,6 +87,7 @@ class Interpreter:
             complain(f"Invalid port: {decode_text(port)}")
 
     def _run_command(self, request: list[bytes], times: int) -> None:
+        """Run a command `times` times. On a terminal, print the duration if it was slow."""
         if times <= 0:
             say("Invalid redis-cli repeat command option value.")
             return

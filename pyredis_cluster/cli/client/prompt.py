@@ -53,6 +53,7 @@ class Prompt:
                 say("")
 
     def _read_line(self) -> bytes | None:
+        """Return the next typed or pasted line, or None if the user wants to quit."""
         while not self._pasted:
             try:
                 self._pasted += self._edit().splitlines()

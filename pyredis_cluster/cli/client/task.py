@@ -73,6 +73,7 @@ def run_task(task: Task, session: Session) -> bool:
 
 
 def _run_command(task: Task, session: Session, words: list[bytes], source: io.BufferedIOBase) -> None:
+    """Run the command or script of the command line, with standard input for -x or -X."""
     if task.reads_last_word:
         words.append(source.read())
     elif task.tag is not None:

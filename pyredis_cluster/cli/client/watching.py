@@ -139,6 +139,7 @@ def _poll(session: Session, command: bytes, pause_s: float) -> Iterator[tuple[Re
 
 
 def _ask_after_reconnecting(session: Session, command: bytes) -> Reply:
+    """Reconnect once a second until the server answers `command`, and return the reply."""
     attempt = 0
     while True:
         attempt += 1

@@ -13,16 +13,11 @@ from pyredis_cluster.cli.redis_server import run_loop
 from pyredis_cluster.cli.up.config.directives import has_secrets
 from pyredis_cluster.cli.up.config.layers import foreign_address_notes, node_config
 from pyredis_cluster.cli.up.config.sentinels import rename_master
-from pyredis_cluster.cli.up.directory.initial_data import (
-    finish_load,
-)
+from pyredis_cluster.cli.up.directory.initial_data import finish_load
 from pyredis_cluster.cli.up.directory.last_start import LastStart, read_last_start, save_last_start
 from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
 from pyredis_cluster.cli.up.directory.saved_nodes import begin_first_start, end_first_start, find_saved_nodes
-from pyredis_cluster.cli.up.directory.sentinel_backup import (
-    back_up_sentinels,
-    discard_sentinel_backup,
-)
+from pyredis_cluster.cli.up.directory.sentinel_backup import back_up_sentinels, discard_sentinel_backup
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.request.notes import option_notes
@@ -110,11 +105,10 @@ def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None
 
             def run(loop: asyncio.AbstractEventLoop) -> Coroutine[None, None, int]:
                 fleet = make_fleet(loop)
-                return use(
-                    PreparedNodes(
-                        fleet, options, settled.directory, notes, settled.to_remember, settled.unloaded
-                    )
+                nodes = PreparedNodes(
+                    fleet, options, settled.directory, notes, settled.to_remember, settled.unloaded
                 )
+                return use(nodes)
 
             return run_loop(run)
     except UpError as error:

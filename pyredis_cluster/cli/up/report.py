@@ -247,6 +247,7 @@ def _format_count(number: int, one: str, many: str) -> str:
 
 
 def _node_table_lines(options: UpOptions, reports: Sequence[NodeReport], *, shows_pids: bool) -> list[str]:
+    """Return the table of primaries, slots and replicas, followed by the endpoint and the sentinels."""
     host = options.host
 
     def name(report: NodeReport) -> str:

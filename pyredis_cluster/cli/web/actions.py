@@ -74,6 +74,7 @@ class Actions:
         return ActionRequest(fields, self._survey(), own, self._watched.master_name)
 
     async def _plan(self, fields: Mapping[str, object]) -> Plan:
+        """Return the commands for the requested action. Raise RefusalError if it is not allowed."""
         name, action = str(fields.get("action")), self._parse_request(fields)
         if name not in allowed_actions(self._watched) or name not in (*_PLANS, "step", "add"):
             raise RefusalError(f"This page has no action {name}. {self._watched.note}".rstrip())

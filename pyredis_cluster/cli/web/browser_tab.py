@@ -83,6 +83,7 @@ class BrowserTab:
             self._has_frame.clear()
 
     async def _answer(self, message: bytes) -> None:
+        """Pass a request to the handler of its kind, and send the result or the refusal to the page."""
         request = _parse_request(message)
         kind = str(request.get("kind"))
         answer: Json = {"id": request.get("id")}

@@ -72,6 +72,7 @@ class NodeClient:
             self._drop(address)
 
     def _call(self, address: str, request: Sequence[bytes]) -> Reply:
+        """Send a request and return the reply. Record the requests that a transaction queues."""
         try:
             reply = self._exchange(self._open(address), request)
         except NoConnectionError as error:
@@ -91,6 +92,7 @@ class NodeClient:
         return connection.reply()
 
     def _open(self, address: str) -> Connection:
+        """Return the idle connection to `address`, or else connect and sign in."""
         if address in self._connections and _is_idle(self._connections[address]):
             return self._connections[address]
         self._drop(address)

@@ -31,6 +31,7 @@ class ClockSpeed:
             self._task = asyncio.create_task(self._run())
 
     async def _run(self) -> None:
+        """Advance the frozen clock at each tick, and unfreeze it when the speed is 1 again."""
         last_s = time.monotonic()
         while True:
             now_s = time.monotonic()

@@ -57,6 +57,6 @@ async def serve_live_page(watched: WatchedNodes) -> AsyncIterator[str]:
 
 
 def _report_failure(task: asyncio.Task[None]) -> None:
-    """Have the event loop log the exception that has ended a task. The nodes go on without their page."""
+    """Re-raise the exception of a failed task, so that the event loop logs it."""
     if not task.cancelled():
         task.result()

@@ -84,6 +84,7 @@ class _Site:
             del self._streams[name]
 
     def _post(self, name: str, tab: str, verb: str, body: bytes) -> None:
+        """Open a tab, close it, or deliver its request, as `verb` says. Raises HttpError."""
         stream = self._streams.get(name)
         if stream is None:
             raise HttpError(HTTPStatus.NOT_FOUND, "This stream is not open.")

@@ -76,6 +76,7 @@ class Surveyor:
             return Facts(str(address), state="unreachable", failure=error.cause)
 
     def _dial(self, address: Address) -> Link:
+        """Connect to a node. Retry without the password if the node has none."""
         credentials = self._watched.credentials(str(address))
         try:
             return NodeLink(address, credentials, _LIMIT_S)

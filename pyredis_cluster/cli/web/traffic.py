@@ -65,6 +65,7 @@ class Traffic:
             await asyncio.sleep(_PAUSE_S)
 
     async def _write(self, key: bytes) -> None:
+        """Increment one counter, and count the write as acknowledged or failed. Detect lost writes."""
         # Like a real client, keep to a node until it fails or redirects. That is how writes get lost.
         address = self._routes.pop(key, None) or self._find_primary(key)
         hops, reply = await self._client.follow(address, [b"INCR", key])
@@ -81,6 +82,7 @@ class Traffic:
             self._on_loss(lost)
 
     def _find_primary(self, key: bytes) -> str:
+        """Return the address of the primary that serves `key`, or an empty text."""
         survey = self._survey()
         beliefs = survey.viewer.beliefs.values() if survey.viewer is not None else ()
         for each in beliefs:

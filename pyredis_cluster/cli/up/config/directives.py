@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from pyredis_cluster.cli.up.options import (
-    UpOptions,
-)
+from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.directives import find
 from pyredis_cluster.config.loader import ConfigFileError, SourceLine

@@ -25,10 +25,7 @@ from pyredis_cluster.cli.up.config.directives import (
 from pyredis_cluster.cli.up.config.files import current_directory, locate_files, share_files
 from pyredis_cluster.cli.up.config.login import REPLICAS, choose_login, include_acl_file
 from pyredis_cluster.cli.up.config.own_file import has_only_changes
-from pyredis_cluster.cli.up.options import (
-    NodePlan,
-    UpOptions,
-)
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.bind import ALL_ADDRESSES
 from pyredis_cluster.config.command_line import CommandLine

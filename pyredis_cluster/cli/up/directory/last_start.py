@@ -56,6 +56,7 @@ def read_last_start(directory: str | None) -> LastStart | None:
 
 
 def _parse_last_start(found: Any) -> LastStart:
+    """Build a `LastStart` from the parsed cluster.json of any release."""
     primaries, replicas, sentinels, port = map(
         int, itemgetter("primaries", "replicas", "sentinels", "port")(found)
     )

@@ -5,11 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from pyredis_cluster.cli.up.options import (
-    LOG_FILE,
-    NodePlan,
-    UpOptions,
-)
+from pyredis_cluster.cli.up.options import LOG_FILE, NodePlan, UpOptions
 
 
 def create_node_directories(options: UpOptions, directory: str, ports: Sequence[int] = ()) -> list[NodePlan]:

@@ -92,6 +92,7 @@ def spawn(name: str) -> Launched:
 
 
 def _fork(name: str, others: Sequence[Launched]) -> Launched:
+    """Fork a node process. `others` are the earlier forks, whose pipes it must close."""
     from pyredis_cluster.deployment.processes.node import Launched
 
     requests, answers = os.pipe(), os.pipe()

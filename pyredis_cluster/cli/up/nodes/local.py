@@ -76,6 +76,7 @@ class LocalFleet(Fleet):
         return node
 
     def _new_server(self, config: Config, log: Log) -> UpServer:
+        """Create a server that shares the network, the clock and the interceptors of this fleet."""
         if self.is_stopped:
             raise StateError("the nodes are ending")
         # All nodes share the limit of open files of this process, so only the first node logs the limit.

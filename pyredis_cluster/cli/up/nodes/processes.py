@@ -49,6 +49,7 @@ class ProcessFleet(Fleet):
         )
 
     def _launch(self, plan: NodePlan) -> Launched:
+        """Take the node's waiting process, or spawn a new one, and send it the options."""
         if self.is_stopped:
             raise StateError("the nodes are ending")
         process = self._launched.pop(plan.port, None) or spawn(f"{self.options.host}:{plan.port}")
@@ -91,6 +92,7 @@ class ProcessFleet(Fleet):
         self._ending = asyncio.ensure_future(self._stop_in_order(signal_name, force))
 
     async def _stop_in_order(self, signal_name: str, force: bool) -> None:
+        """Stop the nodes group by group, and report those that lose data or keep running."""
         groups = await self._groups_in_stop_order()
         if self.is_kept:
             _, non_replicas, _ = groups

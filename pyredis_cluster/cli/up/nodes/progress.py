@@ -28,7 +28,7 @@ _JOBS: Final = {
 
 
 class Work(NamedTuple):
-    """What a node is doing with its data. `done` and `total` count bytes or keys; an unknown total is 0."""
+    """A node's progress with its data. `done` and `total` count bytes or keys. An unknown total is 0."""
 
     text: str
     done: int

@@ -63,6 +63,7 @@ class UpNode(LocalNode):
         self._may_save = True
 
     def _new_server(self) -> UpServer:
+        """Load the node's configuration, open its log, and create its server."""
         options, plan = relocate_paths(self._options, self._plan, self.locate)
         config = (sentinel_config if plan.is_sentinel else node_config)(options, plan)
         log, self._warnings = start_log(config, plan, self._lines, self._clock)
@@ -164,6 +165,7 @@ class UpNode(LocalNode):
         return self._save_and_end(save, force=force or is_forced)
 
     def _save_and_end(self, save: bool | None, *, force: bool) -> SaveFailure | None:
+        """Shut the server down. Return the failure if its data could not be saved."""
         server = self.server
         # Redis exits even if its AOF lacks some writes, which the next start would then miss.
         aof_error = None if save is False else server.append_only.write_buffered()

@@ -6,10 +6,7 @@ import os
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.directory.last_start import LastStart
-from pyredis_cluster.cli.up.options import (
-    READY_S,
-    UpOptions,
-)
+from pyredis_cluster.cli.up.options import READY_S, UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.directives import names_of
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET

@@ -5,11 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from pyredis_cluster.cli.up.config.directives import (
-    SET_BY_UP,
-    directive_name,
-    explain_config_error,
-)
+from pyredis_cluster.cli.up.config.directives import SET_BY_UP, directive_name, explain_config_error
 from pyredis_cluster.cli.up.config.files import INPUT_FILES
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.command_line import parse_command_line

@@ -13,13 +13,9 @@ from pyredis_cluster.cli.up.config.directives import (
     RefusedLineError,
     directive_name,
 )
-from pyredis_cluster.cli.up.config.layers import (
-    shared_config,
-)
+from pyredis_cluster.cli.up.config.layers import shared_config
 from pyredis_cluster.cli.up.directory.last_start import LastStart
-from pyredis_cluster.cli.up.options import (
-    UpOptions,
-)
+from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 
 if TYPE_CHECKING:

@@ -14,10 +14,7 @@ from click.core import ParameterSource
 
 from pyredis_cluster.cli.up.directory.last_start import read_last_start, require_same_shape
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, UpOptions, UpRequest
-from pyredis_cluster.cli.up.request.arguments import (
-    REPLICAS_OF_A_CLUSTER,
-    REPLICAS_OF_A_GROUP,
-)
+from pyredis_cluster.cli.up.request.arguments import REPLICAS_OF_A_CLUSTER, REPLICAS_OF_A_GROUP
 from pyredis_cluster.cli.up.request.directives import parse_directives
 from pyredis_cluster.cli.up.shape import MASTER_NAME, Monitoring, Shape, UpError, option_name
 from pyredis_cluster.config.image_tags import Emulated, emulated_for

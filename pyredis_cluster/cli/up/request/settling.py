@@ -20,9 +20,7 @@ from pyredis_cluster.cli.up.directory.initial_data import (
 )
 from pyredis_cluster.cli.up.directory.last_start import LastStart, read_last_start
 from pyredis_cluster.cli.up.directory.scratch import scratch_directory
-from pyredis_cluster.cli.up.directory.sentinel_backup import (
-    restore_sentinels,
-)
+from pyredis_cluster.cli.up.directory.sentinel_backup import restore_sentinels
 from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.request.checks import require_same_data, require_workable_config
