@@ -51,7 +51,11 @@ def record(count, time):
             b"\xa5count\x01\xa3a1f",
         ),
         ([zlib.compress(b"x 2"), zlib.compress(b"yy 2")], zlib.compress(b"z 2"), zlib.compress(b"x 1")),
-        ([gzip.compress(b"2", mtime=x) for x in (1, 2)], gzip.compress(b"2"), gzip.compress(b"1")),
+        (
+            [gzip.compress(b"2", mtime=x) for x in (1, 2)],
+            gzip.compress(b"2", mtime=0),
+            gzip.compress(b"1", mtime=0),
+        ),
     ],
 )
 def test_comparison_ignores_only_the_parts_that_vary(samples, like, unlike):
