@@ -38,9 +38,13 @@ Inside a running event loop, use `async with` and `await`. Elsewhere, use `with`
 when they are done, without `await`. Fixtures give blocking objects unless their name begins with `async_`.
 Blocking objects make blocking clients of redis-py, and the others asynchronous clients.
 
-Import the functions, classes and exceptions from `pyredis_cluster`. For annotations,
+Import the functions, classes and [exceptions](#exceptions) from `pyredis_cluster`. For annotations,
 `pyredis_cluster.testing` has the types that fixtures give,
 such as `BlockingServer`, `BlockingCluster` and `AwaitableCluster`."""
+
+_ABOUT_EXCEPTIONS = """\
+Import the first four from `pyredis_cluster`. The last four are Python's own. `except redis.RedisError`
+catches none of these."""
 
 _EXCEPTIONS = {
     "StartError": "Servers cannot start, for example because a port is taken, or initial data is malformed."
@@ -49,10 +53,12 @@ _EXCEPTIONS = {
     " its error reply, and `code` is the first word of that, as bytes.",
     "DeadlockError": "A test in virtual time waits for something that never happens, or exceeds its time"
     " limit. The message says where each task waits. It is a `RuntimeError`.",
+    "ConfigFileError": "`SimulatedWorld.configured_host` gets an invalid configuration file.",
     "hiredis.ReplyError": "A command that `run` has sent gets an error reply. Clients from `client()` raise"
     " the errors of redis-py.",
     "ValueError": "An option or argument is wrong, or does not fit these servers or their version.",
-    "LookupError": "No running node fits, for example as the owner of a slot.",
+    "LookupError": "No running node fits, for example as the owner of a slot. Tracebacks show its"
+    " subclass `MissingError`.",
     "RuntimeError": "An operation is not possible now, for example on a node that is down.",
     "TimeoutError": "The nodes have not reached the awaited state in time.",
 }
@@ -112,7 +118,7 @@ def reference() -> str:
     parts += ["## `Event`", _text(Event), _event_kinds()]
     parts += _simulated_world()
     rows = ((f"`{name}`", text) for name, text in _EXCEPTIONS.items())
-    parts += ["## Exceptions", table(("exception", "when it is raised"), rows)]
+    parts += ["## Exceptions", _ABOUT_EXCEPTIONS, table(("exception", "when it is raised"), rows)]
     return "\n\n".join(parts) + "\n"
 
 

@@ -10,6 +10,7 @@ PYTEST_DONT_REWRITE
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from pyredis_cluster.config.errors import ConfigFileError as ConfigFileError
     from pyredis_cluster.protocol.errors import CommandError as CommandError
     from pyredis_cluster.server.errors import StartError as StartError
     from pyredis_cluster.testing.handles.awaitable import AwaitableCluster as AwaitableCluster
@@ -46,6 +47,7 @@ _MODULES = {
     "Node": "testing.servers.node",
     "SimulatedWorld": "testing.simulation.world",
     "CommandError": "protocol.errors",
+    "ConfigFileError": "config.errors",
     "DeadlockError": "testing.simulation.loop",
     "StartError": "server.errors",
 }

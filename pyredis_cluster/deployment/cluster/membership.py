@@ -113,12 +113,11 @@ async def _fail_over_with_retries(replica: LocalNode, force: bool, limit_s: floa
 
     attempts = max(1, round(limit_s / _FAIL_OVER_S))
     for attempts_left in reversed(range(attempts)):
-        get_cluster_driver(
-            replica
-        ).announce()  # The primary ignores a node that it does not know as its replica yet.
-        get_cluster_driver(replica).fail_over(force=force, takeover=False)
+        driver = get_cluster_driver(replica)
+        driver.announce()  # The primary ignores a node that it does not know as its replica yet.
+        driver.fail_over(force=force, takeover=False)
         try:
-            return await until(is_primary, limit_s / attempts, "the replica is a primary")
+            return await until(is_primary, limit_s / attempts, "the replica takes over")
         except TimeoutError:
             # The replica gives up if the votes come too late, as on a busy machine: try again.
             if not attempts_left:

@@ -262,7 +262,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         """Promote `replica` with CLUSTER FAILOVER, and wait until it is a primary.
 
         With `force`, the replica does not wait for its primary, which may be down; writes that were not
-        replicated are lost.
+        replicated are lost. The replica always needs the votes of a majority of the primaries.
 
         Raises CommandError if the node refuses, for example because it is a primary, RuntimeError if it is
         down, and TimeoutError after `limit_s` seconds.
@@ -332,10 +332,11 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
     # `python -m tests.support.handles` generates the rest of this class.
 
     async def fail_over(self, limit_s: float = 60.0) -> None:
-        """Make a sentinel fail over to a replica (SENTINEL FAILOVER), and wait until all servers follow it.
+        """Promote a replica, and wait until all servers follow it. You cannot choose the replica.
 
-        Raises LookupError if no primary runs, `hiredis.ReplyError` if the sentinel refuses, and TimeoutError
-        after `limit_s` seconds.
+        If there are sentinels, one of them gets SENTINEL FAILOVER. Raises LookupError if no primary runs, or
+        without sentinels no replica; `hiredis.ReplyError` if the sentinel refuses; and TimeoutError after
+        `limit_s` seconds.
         """
         await self._thread.wait(self._group.fail_over(limit_s))
 

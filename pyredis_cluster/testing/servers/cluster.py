@@ -351,7 +351,7 @@ class Cluster(ServerGroup[ClusterNode]):
         """Promote `replica` with CLUSTER FAILOVER, and wait until it is a primary.
 
         With `force`, the replica does not wait for its primary, which may be down; writes that were not
-        replicated are lost.
+        replicated are lost. The replica always needs the votes of a majority of the primaries.
 
         Raises CommandError if the node refuses, for example because it is a primary, RuntimeError if it is
         down, and TimeoutError after `limit_s` seconds.

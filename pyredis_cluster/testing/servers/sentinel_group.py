@@ -104,9 +104,9 @@ class SentinelGroup(ServerGroup[Node]):
     second, so that failovers are fast.
 
     Raises ValueError for a wrong number of ports, for a directive that does not exist, and for the directives
-    `dir` and `port`. The `with` block raises ValueError for a refused value of a directive, ConfigFileError
-    for one in a `sentinel` line, StartError if a node cannot start, and TimeoutError if the nodes are not
-    ready in time. A `seed` that names a file raises TypeError: use `load`.
+    `dir` and `port`. The `with` block raises ValueError for a refused value of a directive, StartError if a
+    node cannot start or a `sentinel` line is refused, and TimeoutError if the nodes are not ready in time.
+    A `seed` that names a file raises TypeError: use `load`.
     """
 
     def __init__(
@@ -352,10 +352,11 @@ class SentinelGroup(ServerGroup[Node]):
         at_once(self._group.partition(list(some), list(others), one_way=one_way))
 
     async def fail_over(self, limit_s: float = 60.0) -> None:
-        """Make a sentinel fail over to a replica (SENTINEL FAILOVER), and wait until all servers follow it.
+        """Promote a replica, and wait until all servers follow it. You cannot choose the replica.
 
-        Raises LookupError if no primary runs, `hiredis.ReplyError` if the sentinel refuses, and TimeoutError
-        after `limit_s` seconds.
+        If there are sentinels, one of them gets SENTINEL FAILOVER. Raises LookupError if no primary runs, or
+        without sentinels no replica; `hiredis.ReplyError` if the sentinel refuses; and TimeoutError after
+        `limit_s` seconds.
         """
         await self._group.fail_over(None, force=False, limit_s=limit_s)
 
