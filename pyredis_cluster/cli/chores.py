@@ -15,7 +15,10 @@ _SLICE_NS: Final = 1_000_000
 
 
 class SlicedChores(Chores):
-    """Runs one step of each long task in turn, from a timer. No step runs while the server is frozen."""
+    """Runs a server's long tasks in slices of about a millisecond, so that clients are not blocked.
+
+    The tasks take turns, one step each. No step runs while the server is paused.
+    """
 
     def __init__(self, server: Server, exempt_from_collection: Callable[[], None]) -> None:
         self._server = server

@@ -178,7 +178,10 @@ def reshard_command(
 
 
 def spread_weights(arguments: list[str]) -> list[str]:
-    """Repeat `--cluster-weight` before each of its values. Raises click.BadOptionUsage if it has none."""
+    """Rewrite `--cluster-weight a=1 b=2` as `--cluster-weight a=1 --cluster-weight b=2` for click.
+
+    Raises click.BadOptionUsage if the option has no value.
+    """
     words = []
     is_weight = False
     for word in arguments:

@@ -53,7 +53,10 @@ The timer repeats as long as there are at least `_MANY_CHANGES` changes of keys 
 
 
 class ShortCollections:
-    """Exempts the objects of servers from garbage collection, from `begin` until the event loop is closed."""
+    """Keeps garbage collection pauses short by excluding long-lived objects from them with `gc.freeze`.
+
+    It is active from `begin` until the event loop is closed.
+    """
 
     def __init__(self, loop: asyncio.AbstractEventLoop, servers: Sequence[Server]) -> None:
         self._loop = loop
@@ -88,7 +91,10 @@ class ShortCollections:
         server.cron.every(0, _ChangeWatch(server, self._collect_new).check)
 
     def _collect_new(self) -> None:
-        """Collect the young generations, or all if the earlier calls have taken long."""
+        """Collect the young generations.
+
+        If such collections have added up to 0.5 ms, run a full one instead.
+        """
         # Garbage collection is disabled while a server loads its data.
         if not gc.isenabled():
             return
@@ -112,7 +118,10 @@ class ShortCollections:
             self._exempt_all()
 
     def _exempt_all(self) -> None:
-        """Exempt all objects from collections. Schedule a full one if too many of them are garbage."""
+        """Exclude all existing objects from future collections with `gc.freeze`.
+
+        If that has kept too many disconnected clients in memory, schedule one collection of everything.
+        """
         gc.freeze()
         connected = 0
         for server in self._servers:

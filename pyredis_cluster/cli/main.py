@@ -93,7 +93,10 @@ def _open_standard_streams() -> None:
 
 
 def _keep_exit_codes() -> None:
-    """Stop ignoring SIGCHLD, if the parent did. The system would discard the exit codes of our children."""
+    """Restore the default handling of SIGCHLD if this process inherited it as ignored.
+
+    While it is ignored, the system discards the exit codes of child processes.
+    """
     if sys.platform != "win32" and signal.getsignal(signal.SIGCHLD) is signal.SIG_IGN:
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
 

@@ -151,7 +151,10 @@ class DataDistributor:
 
 
 async def _require_links_within_slots(shards: Sequence[Shard]) -> None:
-    """Raise InitialDataError for a compaction rule between two slots, which a cluster would ignore."""
+    """Raise InitialDataError if a time series compaction rule links two keys in different slots.
+
+    A cluster would silently ignore such a rule.
+    """
     links: set[tuple[bytes, bytes]] = set()
     for shard in shards:
         links |= await shard.primary.call(_find_links_between_slots)
@@ -197,7 +200,7 @@ def _list_own_slots(node: LocalNode) -> list[int]:
 
 
 def _create_keeper(node: LocalNode, part: InitialData, keeps_expiry_times: bool) -> None:
-    """Give a node the `DataKeeper` for its shard's part of the data."""
+    """Give a node a `DataKeeper`, which writes `part` (its shard's initial data) and restores it on reset."""
     node.server.state.update_time()
     now_ms = part.time_ms if keeps_expiry_times else node.server.state.keyspace.now_ms
     set_data_keeper(node, DataKeeper(part, now_ms, node.server.state.keyspace.limits))
@@ -216,6 +219,7 @@ def _finish_filling(node: LocalNode) -> None:
 
 
 def _can_adopt_previous_data(node: LocalNode) -> bool:
+    """Return whether a restarted node can reuse the keys that it had in memory, and skip loading."""
     if node.server.config.flag("appendonly"):  # A new AOF needs all keys.
         return False
     data = get_data_keeper(node)
@@ -223,6 +227,7 @@ def _can_adopt_previous_data(node: LocalNode) -> bool:
 
 
 def _adopt_previous_data(node: LocalNode) -> None:
+    """Give a restarted node the keys that it had in memory before the restart, and delete its RDB file."""
     _get_keeper(node).adopt_previous_data(node.server)
     delete_snapshot(node)  # With the empty file of its first sync, a restarted replica would lack the keys.
 

@@ -77,7 +77,10 @@ class Endpoint(Generic[MemberT]):
         await new.call(_open_endpoint, self.port)
 
     def follow(self, choose: Callable[[], Awaitable[MemberT | None]]) -> None:
-        """Call `move` ten times a second of the servers' time, until `stop_following`."""
+        """Start a task that keeps the endpoint on the node that `choose` returns, until `stop_following`.
+
+        The task checks every 0.1 seconds of the servers' clock.
+        """
 
         async def move_repeatedly() -> None:
             while True:

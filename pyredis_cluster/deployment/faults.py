@@ -34,8 +34,8 @@ class Requests(TypedDict, total=False):
     * `key`: a glob pattern for the key
     * `slots`: a `range` of slots, one of which the key must be in
     * `after`: how many of these requests pass first
-    * `times`: how often the fault happens at most
-    * `probability`: how likely it happens, above 0 and at most 1
+    * `times`: the maximum number of requests that the fault hits
+    * `probability`: the chance that it hits a request, above 0 and at most 1
     """
 
     commands: str | Iterable[str]
@@ -85,9 +85,12 @@ class NodeFaults:
         return faults
 
     def error(self, message: str, **requests: Unpack[Requests]) -> int:
-        """Make the server reply with an error such as `LOADING …` or `BUSY …` instead of running requests.
+        """Make the server reply with the error `message`, such as `BUSY later`, instead of running requests.
 
-        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
+        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
+        one with the given `probability`, and ends after `times` hits.
+
         Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._begin_reply_fault(Action.ERROR, message, **requests)
@@ -95,7 +98,10 @@ class NodeFaults:
     def moved(self, address: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply to requests with MOVED to `address` (`host:port`), whoever owns the slot.
 
-        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
+        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
+        one with the given `probability`, and ends after `times` hits.
+
         Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._begin_reply_fault(Action.MOVED, address, **requests)
@@ -103,7 +109,10 @@ class NodeFaults:
     def ask(self, address: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply to requests with ASK to `address` (`host:port`), whoever owns the slot.
 
-        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
+        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
+        one with the given `probability`, and ends after `times` hits.
+
         Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._begin_reply_fault(Action.ASK, address, **requests)
@@ -111,7 +120,10 @@ class NodeFaults:
     def cut(self, **requests: Unpack[Requests]) -> int:
         """Make the server run a request, send half of the reply, and close the connection.
 
-        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
+        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
+        one with the given `probability`, and ends after `times` hits.
+
         Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._begin_reply_fault(Action.CUT, **requests)
@@ -119,7 +131,10 @@ class NodeFaults:
     def silence(self, **requests: Unpack[Requests]) -> int:
         """Make the server run a request, but send neither this reply nor any later one on the connection.
 
-        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
+        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
+        one with the given `probability`, and ends after `times` hits.
+
         Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._begin_reply_fault(Action.SILENCE, **requests)
@@ -127,7 +142,10 @@ class NodeFaults:
     def close(self, **requests: Unpack[Requests]) -> int:
         """Make the server close the connection when a request arrives, without running the request.
 
-        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
+        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
+        one with the given `probability`, and ends after `times` hits.
+
         Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._begin_reply_fault(Action.CLOSE, **requests)
@@ -166,7 +184,7 @@ class NodeFaults:
         * `held_bytes`: hold back this many of the latest bytes until more data follows
         * `only`: apply the faults above to only one direction, `in` or `out`
         * `blocks_in`, `blocks_out`: let no data pass in that direction
-        * `drop_probability`: how likely the connection is closed whenever data passes
+        * `drop_probability`: the chance (0 to 1) that the connection is closed whenever data passes
         * `peer`: disturb only connections that this server opens to `host:port`
 
         Returns the number of the fault. Raises ValueError for impossible values.
@@ -184,7 +202,7 @@ class NodeFaults:
         return self._begin_fault(self._faults.wire_fault(WireTrouble(wires=names, peer=address, **fields)))
 
     def black_hole(self, seconds: float = math.inf, *, client_id: int | None = None) -> int:
-        """Lose all packets of the server and its ports, or only those of the client with that CLIENT ID.
+        """Drop all packets of the server, or only those of the client whose CLIENT ID is `client_id`.
 
         The fault ends after `seconds` of the servers' clock, or at `heal`. On Linux, `connect` hangs, and the
         keepalive and TCP_USER_TIMEOUT of clients fire. Elsewhere only the data is held back, and the server's
@@ -231,7 +249,7 @@ class NodeFaults:
         * `slots`: ranges of slots, as `(first, last)`, each with the address to show as their owner
         * `without`: addresses of nodes that are left out
         * `no_hosts`: leave the host of every node empty
-        * `times`, `probability`: how often the fault happens at most, and how likely it happens
+        * `times`, `probability`: the maximum number of false replies, and the chance of each (0 to 1)
 
         Returns the number of the fault. Raises ValueError if none of the first four is given, and
         RuntimeError for a server that is not a cluster node.
@@ -250,8 +268,9 @@ class NodeFaults:
     def notify(self, name: str, *arguments: str | int) -> int:
         """Send a maintenance notification, such as `notify("MOVING", 15)`, and do nothing else.
 
-        The arguments are those of FAULT NOTIFY. Returns the number of clients that got it. Raises ValueError
-        for invalid arguments, and without the directive `maint-notifications`.
+        `name` is the type of the notification, and `arguments` are its values, as for FAULT NOTIFY. Returns
+        the number of clients that got it. Raises ValueError for invalid arguments, or if the directive
+        `maint-notifications` is off.
         """
         from pyredis_cluster.commands.fault.notify import notify
 
@@ -286,7 +305,7 @@ class NodeFaults:
         return active
 
     def heal(self, number: int | None = None) -> None:
-        """End the fault with this number, or all faults. An unknown number is ignored.
+        """End the fault with this `number`, or all faults if it is None. An unknown number is ignored.
 
         Connections that `silence` has silenced stay silent until all faults are ended, which closes them.
         """

@@ -35,10 +35,10 @@ _QUIET_TURNS = 3
 
 
 class Member(Protocol):
-    """A node of a deployment: a `LocalNode`, or a `ProcessNode` that stands for a node in another process.
+    """The interface of a node: a `LocalNode` in this process, or a `ProcessNode` in another process.
 
-    The life cycle accesses a node only by passing a function to `call`. For another process, the function
-    must be importable by name, and its arguments and result must be picklable.
+    A `Deployment` works with a node only by passing functions to `call` or `query`. For another process, the
+    function must be importable by name, and its arguments and result must be picklable.
     """
 
     host: str
@@ -105,20 +105,20 @@ class LocalNode(ABC):
         self._delete_files(only_snapshot=True)
 
     def _rewind_random(self) -> None:  # noqa: B027
-        """Restart the node's random numbers, if it has a random seed."""
+        """Reseed the node's random number generator, if the node has a seed."""
 
     def _require_own_files(self) -> None:  # noqa: B027
         """Raise RuntimeError if the node's files belong to the user, and so must not be deleted."""
 
     def _started(self) -> None:  # noqa: B027
-        """Run a subclass's steps after the server has begun to accept clients."""
+        """Hook for subclasses, called when the server has begun to accept clients."""
 
     def _explain_start(self) -> str:
-        """Return the message for the StartError of a failed start, or an empty text."""
+        """Return why the last start failed, as the message for StartError, or an empty string if unknown."""
         return ""
 
     def _before_kill(self) -> None:  # noqa: B027
-        """Run a subclass's steps before a running server is killed."""
+        """Hook for subclasses, called just before a running server is killed."""
 
     def _hurry(self, on: bool) -> None:  # noqa: B027
         """Make a sentinel poll the other nodes more often than Redis does, or return to the normal rate."""
@@ -417,9 +417,9 @@ def kill_keeping_data(node: LocalNode) -> None:
 
 
 async def prepare_clearing(node: LocalNode) -> bool:
-    """End the faults of a running node, and let it run the requests that have waited.
+    """Prepare a running node for a reset: end its faults, and let it run the requests that they delayed.
 
-    Returns False if it has changed in a way that only a start without files can undo.
+    Returns whether the node can be reset while it runs. If False, it must be restarted without its files.
     """
     server = node.server
     node.end_faults()

@@ -19,7 +19,10 @@ MemberT = TypeVar("MemberT", bound=Member)
 
 
 class NodeHost(ABC, Generic[MemberT]):
-    """The environment of a deployment's nodes. It creates nodes, and provides the clock and the timeline."""
+    """Creates the nodes of a deployment, and provides the clock and the event timeline that they share.
+
+    Subclasses decide where the nodes run: in this process, or each in its own.
+    """
 
     timeline: Timeline
     random: Random

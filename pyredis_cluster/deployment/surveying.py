@@ -144,7 +144,7 @@ def _add_cluster_facts(facts: Facts, state: ClusterState, now_ms: int) -> Facts:
 
 
 def _describe_known_node(node: KnownNode, now_ms: int, is_tls: bool) -> Belief:
-    """Return what a cluster node believes about `node`, one of the nodes that it knows."""
+    """Convert a cluster node's record of `node` (role, slots, failure flags) to a `Belief`."""
     flags = node.flags
     is_awaited = node.ping_sent_ms and node.ping_sent_ms >= node.data_received_ms
     doubt: Doubt = ""
@@ -181,7 +181,7 @@ def _add_sentinel_facts(facts: Facts, state: SentinelState, now_ms: int) -> Fact
 
 
 def _describe_watched_instance(watched: instance.Instance, now_ms: int) -> Belief:
-    """Return what a sentinel believes about a server or another sentinel."""
+    """Convert a sentinel's record of a server or another sentinel to a `Belief` for the diagnosis."""
     address, flags, awaited_ms = _format_address(watched), watched.flags, watched.link.awaited_ping_ms
     server = watched if isinstance(watched, instance.DataInstance) else None
     doubt: Doubt = ""

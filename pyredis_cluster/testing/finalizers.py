@@ -38,10 +38,10 @@ _GROWTH: Final = 1.25
 
 
 class _Callback(_ThreadLocal):
-    """An entry of `gc.callbacks` that calls what `next_hook` of the present thread returns.
+    """An entry of `gc.callbacks` that calls a different hook in each thread, as given by `next_hook`.
 
-    By itself it runs no Python code. There, the exception of a signal's handler would get lost, and another
-    thread could call `gc.collect`, which does nothing during a collection.
+    By default it runs no Python code. In Python code, an exception from a signal handler would be lost, and
+    another thread could call `gc.collect`, which does nothing during a collection.
     """
 
     next_hook: Callable[[], Callable[[str, dict[str, int]], object]] = repeat(operator.is_).__next__
@@ -49,9 +49,10 @@ class _Callback(_ThreadLocal):
 
 
 class FinalizerGuard:
-    """A context in which the garbage collector frees nothing in threads that are between `enter` and `leave`.
+    """Keeps the garbage collector from running finalizers (`__del__`) in the middle of server code.
 
-    `loop` is that of the servers.
+    Use it as a context manager. Within it, a thread calls `enter` before it runs server code, and `leave`
+    afterwards. `loop` is the servers' event loop.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:

@@ -84,7 +84,7 @@ class LoopThread:
         return loop is self._loop and not self._is_inherited
 
     def has_inherited(self, servers: object) -> bool:
-        """Return whether `servers` run in a process that this one was forked from."""
+        """Return whether `servers` were started before a fork, and so run in the parent process."""
         return self._starters.get(id(servers), self._process_id) != os.getpid()
 
     def hold(self) -> None:
@@ -206,7 +206,10 @@ class LoopThread:
         return loop if isinstance(loop, OpenLoop) and has_plain_sockets() and not self._is_inherited else None
 
     def run_inline(self, function: Callable[[], _T]) -> _T | None:
-        """Call `function` in the caller's thread, as `OpenLoop.run_inline` does. None if it cannot."""
+        """Call `function` in the caller's thread while the loop is idle, and return its result.
+
+        If that is not possible now (see `OpenLoop.run_inline`), return None without calling it.
+        """
         self.call_count += 1
         loop = self.open_loop
         return loop.run_inline(function) if loop is not None else None
@@ -268,7 +271,7 @@ class LoopThread:
                     network.move_to_real_sockets()
 
     def _after_fork_in_child(self) -> None:
-        """Drop the lock and the reservation, which only threads of the parent could release."""
+        """In a forked child, drop the lock and `reserved_until`, which no thread there would release."""
         self._lock, self.reserved_until, self.before_stop = threading.Lock(), None, None
 
 

@@ -51,7 +51,7 @@ def with_version(
     valkey_version: str | None,
     modules: str | None = None,
 ) -> dict[str, DirectiveValue]:
-    """Return `directives` spelled as in redis.conf, plus the version and the modules if they are given.
+    """Return `directives` named as in redis.conf, plus directives for any given version and modules.
 
     Raises ValueError for an unknown directive or version, and if two different versions are asked for.
     """

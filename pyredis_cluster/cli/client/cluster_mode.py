@@ -68,7 +68,11 @@ def run_cluster_command(client: click.Command, words: list[str], program: str) -
 
 
 def _replace_tag(words: list[str], at: int, value: str) -> list[str]:
-    """Replace the word at an index by `value`, after a `--` so that it cannot pass for an option."""
+    """Return `words` with the placeholder of `-X` at index `at` replaced by `value`, the text from stdin.
+
+    The value is put after a `--`, so that it is not parsed as an option. Options that followed the
+    placeholder are moved in front of that `--`.
+    """
     before, after = words[:at], words[at + 1 :]
     if "--" in before:
         return [*before, value, *after]

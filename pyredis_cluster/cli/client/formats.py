@@ -30,7 +30,7 @@ _REPORTS: Final = frozenset(
 
 
 def is_report(request: Sequence[bytes]) -> bool:
-    """Whether the reply to this request is human-readable text, which no format changes."""
+    """Return whether the reply to `request` is plain text, like that of INFO, and is printed unformatted."""
     return request[0].lower() in _REPORTS or b" ".join(request[:2]).lower() in _REPORTS
 
 

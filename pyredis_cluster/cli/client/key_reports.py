@@ -67,7 +67,11 @@ class _KeyScan:
         self._is_complete = True
 
     def ask(self, subject: str, requests: Sequence[tuple[bytes, list[bytes]]]) -> list[Reply]:
-        """Send a pipeline and return its replies. Each request is paired with its key's name, for errors."""
+        """Send requests as a pipeline and return the replies.
+
+        Each item of `requests` is a (key name, request) pair. The key name and `subject` (such as "size")
+        appear in the error message if the connection fails.
+        """
         replies: list[Reply] = []
         try:
             for reply in self._session.ask_all([request for _, request in requests]):
@@ -86,7 +90,7 @@ class _KeyScan:
             self.note(f"Sampled {self.sampled} keys so far")
 
     def note(self, text: str) -> None:
-        """Print a line after the percentage of keys that are done."""
+        """Print `text`, prefixed with the percentage of keys scanned so far."""
         say(f"[{self._percent:05.2f}%] {text}")
 
     def begin_summary(self) -> None:
@@ -98,7 +102,7 @@ class _KeyScan:
 
 @dataclass(slots=True)
 class _Tally:
-    """The keys of one type."""
+    """The totals for one key type: the number of keys, their combined size, and the biggest key."""
 
     name: str
     command: str | None

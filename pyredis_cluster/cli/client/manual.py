@@ -20,7 +20,7 @@ _GENERAL_HELP: Final = """\
 
 @dataclass(frozen=True, slots=True)
 class Argument:
-    """An argument of a command: a value, a token, a token with a value, or a group of `parts`."""
+    """One argument in a command's syntax: a value, a keyword (`token`), both, or a group of `parts`."""
 
     name: str = ""
     """Empty for a token alone and for a group."""
@@ -60,7 +60,7 @@ class Entry:
 
 
 class Manual:
-    """The commands in a reply to COMMAND DOCS, in either version of the protocol."""
+    """Command documentation for help, hints and completion, parsed from a reply to COMMAND DOCS."""
 
     def __init__(self, docs: Reply) -> None:
         self._entries = {
@@ -81,7 +81,7 @@ class Manual:
         return "".join(found) or f"There is no such command or group: {' '.join(topic)}"
 
     def hint(self, words: Sequence[str]) -> str:
-        """Return the grammar of what may follow these words."""
+        """Return the syntax of the arguments that may follow `words`, or "" for an unknown command."""
         entry, given = self._find(words)
         return " ".join(map(str, _remaining_arguments(entry.arguments, given))) if entry else ""
 
@@ -135,6 +135,7 @@ def _remaining_arguments(arguments: Sequence[Argument], given: list[str]) -> lis
 
 
 def _unused_arguments(arguments: Sequence[Argument], given: Sequence[str]) -> list[Argument]:
+    """Return the arguments whose keywords are not among the `given` words yet, or may be repeated."""
     return [each for each in arguments if each.repeats_token or not set(each.tokens) & set(given)]
 
 

@@ -50,9 +50,10 @@ def list_keys(session: Session, scan: Scan) -> None:
 
 
 def pipe(session: Session, source: io.BufferedIOBase, limit_s: float) -> bool:
-    """Send `source` as it is, and print the errors and the number of replies. Returns whether all went well.
+    """Run `--pipe`: send the bytes of `source` unchanged, then print the errors and the number of replies.
 
-    After the last request, each reply may take `limit_s`, or any time if that is 0.
+    Once everything is sent, wait up to `limit_s` seconds for each reply (0 for no limit). Returns True if
+    there was no error or timeout.
     """
     connection = session.connection
     replies = errors = 0

@@ -37,9 +37,10 @@ _EXCLUSIVE: Final = (
 
 
 class LastOptionWins(click.Command):
-    """A command whose options apply in order, and whose URLs set other options.
+    """A click command in which a later option overrides an earlier one, as in redis-cli.
 
-    Its function also gets the arguments `format` and `mode`.
+    A `-u URL` counts as the options that it contains, such as host and port. The command's function gets two
+    extra arguments: the output `format`, and the `mode` (such as `--stat`), if any.
     """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:

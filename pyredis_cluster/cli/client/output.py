@@ -1,4 +1,4 @@
-"""Prints replies in the chosen format: byte for byte into a pipe, and as harmless text on a terminal."""
+"""Prints replies in the chosen format: unchanged into a pipe, without control characters on a terminal."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Signing in, and following a cluster's redirections: for `pyredis-cli`, and for the page."""
+"""Builds the AUTH request and follows MOVED and ASK redirections, for `pyredis-cli` and the web page."""
 
 from __future__ import annotations
 
@@ -39,9 +39,10 @@ def follow_redirections(
     ask: Callable[[Sequence[bytes]], Reply],
     accepts: Callable[[Redirection], bool],
 ) -> Reply:
-    """Send a request to a node at `host`, follow the redirections, and return the last reply.
+    """Send a request, follow MOVED and ASK redirections, and return the final reply.
 
-    `ask` sends to the current node. `accepts` makes the target the current node, or returns False.
+    `ask` sends a request to the current node, which at first is on `host`. `accepts` is called with each
+    redirection: it must switch to the target node and return True, or return False to stop.
     """
     reply = ask(request)
     for _ in range(_MOST_REDIRECTIONS):

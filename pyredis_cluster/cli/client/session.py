@@ -81,7 +81,7 @@ class Session:
 
     @property
     def is_idle(self) -> bool:
-        """Whether there is a connection on which a request would get its usual reply."""
+        """Whether the session is connected, and is neither in a transaction nor subscribed."""
         return self._connection is not None and self._database_before_multi is None and not self.is_subscribed
 
     @property
@@ -242,4 +242,5 @@ class Session:
             self._forget_modes()
 
     def _forget_modes(self) -> None:
+        """Reset the tracked state to that of a new connection: database 0, no MULTI, no subscription."""
         self._database, self._database_before_multi, self.is_subscribed = 0, None, False

@@ -18,7 +18,7 @@ from pyredis_cluster.cli.client.watching import show_latency, show_statistics
 
 @dataclass(frozen=True, slots=True)
 class Task:
-    """The options that say what to do."""
+    """The parsed `pyredis-cli` options that select the work to do, such as a command or `--scan`."""
 
     words: tuple[str, ...]
     times: int

@@ -78,7 +78,7 @@ def _format_size(size: int) -> str:
 
 @dataclass(slots=True)
 class _Latencies:
-    """The round trips since `start_ms`."""
+    """The minimum, maximum and total of the PING round-trip times measured since `start_ms`."""
 
     start_ms: int
     min_ms: int = sys.maxsize
@@ -156,7 +156,7 @@ def _ask_after_reconnecting(session: Session, command: bytes) -> Reply:
 
 
 def _draw(text: str) -> None:
-    """Print text with its control characters. It must not come from the server."""
+    """Write `text` to stdout without escaping control characters. Never pass it text from the server."""
     sys.stdout.write(text)
     sys.stdout.flush()
 

@@ -34,7 +34,10 @@ class Command:
         """The running processes, and whether each leads a process group."""
 
     def pass_on_signals(self, otherwise: Callable[[], object]) -> None:
-        """From now on, send signals on to the running command. Between runs, they call `otherwise`."""
+        """From now on, forward signals to the running command.
+
+        If none is running, call `otherwise` instead.
+        """
 
         def received(name: str) -> None:
             number = signal.Signals[name]

@@ -63,7 +63,11 @@ class Runner:
         *,
         is_follow_up: bool = False,
     ) -> tuple[Run, int]:
-        """Await `start` with the fault at `point`. Returns the run and the exit code. Raises UpError."""
+        """Run the command by awaiting `start(suite)`, and inject the fault at `point` (None for no fault).
+
+        Returns the record of the run's requests, and the exit code. `locate` finds the call site of a
+        request. Raises UpError if faults are disabled.
+        """
         fleet = cast("LocalFleet", suite.nodes.fleet)
         if fleet.clock is None:
             raise UpError("Faults cannot be injected with enable-fault-command no.")
@@ -87,9 +91,10 @@ class Runner:
         return injector.record(), exit_code
 
     async def run_quietly(self, suite: Suite, spec: RunSpec, usual: Collection[str] | None = None) -> Run:
-        """Reset the nodes, and run the command without the terminal. Raises InterruptedRunError.
+        """Reset the nodes, run the command with the fault in `spec` and captured output, and return the run.
 
-        A failure has the end of the output, or if `usual` lines are given, the lines that differ.
+        If the command fails, the run's failure quotes the end of the output or, if `usual` (the lines of the
+        normal run) is given, the lines that are new. Raises InterruptedRunError after a signal.
         """
         try:
             await suite.nodes.fleet.perform("reset", ())
@@ -146,7 +151,10 @@ def _describe_failure(
 
 
 def _find_logged_error(run: Run, output: CapturedOutput, usual: Collection[str] | None) -> str:
-    """Return the last unusual line that names an exception or an error reply, or an empty text."""
+    """Return the last output line that mentions an exception or one of the run's error replies, or "".
+
+    Lines in `usual`, which the normal run printed too, are skipped.
+    """
     lines = output.lines
     if usual is not None:
         lines = [line for line in lines if _strip_varying_parts(line) not in usual]
@@ -192,17 +200,24 @@ class CapturedOutput:
 
     @property
     def steady_lines(self) -> set[str]:
-        """The lines without times and other parts that vary, as `usual` lines for other runs."""
+        """The output lines without timestamps and other varying parts, for comparison with other runs."""
         return {_strip_varying_parts(line) for line in self.lines}
 
     def excerpt(self, usual: Collection[str] | None) -> list[str]:
-        """Return the lines for a report: the last ones, or with `usual` those that differ from it."""
+        """Return the output lines to quote in a report.
+
+        These are the last lines or, if `usual` (the lines of the normal run) is given, those that are not in
+        it.
+        """
         if usual is None:
             return self.lines[-_OUTPUT_LINES:]
         return self.unusual_lines(usual)
 
     def unusual_lines(self, usual: Collection[str]) -> list[str]:
-        """Return the distinct lines that are not among the `usual` ones, without their timestamps."""
+        """Return up to ten distinct output lines that are not in `usual`, the lines of the normal run.
+
+        Timestamps are removed.
+        """
         different: dict[str, str] = {}
         for line in self.lines:
             steady = _strip_varying_parts(line)

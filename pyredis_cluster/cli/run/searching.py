@@ -24,7 +24,7 @@ _LIMIT_IN_RUNS: Final = 50
 
 @dataclass(frozen=True, slots=True)
 class BugSearch:
-    """The search that the options ask for."""
+    """Runs `--find-bugs` for a command: one normal run, then the runs with faults, then the report."""
 
     runner: Runner
     request: SearchRequest
@@ -85,7 +85,10 @@ class BugSearch:
 
 
 def _replay_text(matched: MatchedRun) -> str:
-    """Say how to replay a run. If the command itself fails in it, the replay needs no search."""
+    """Return the instruction for replaying a run.
+
+    If the fault makes the command itself fail, `--fault-at` is enough; otherwise `--find-bugs` is needed too.
+    """
     if matched.shows_in_test:
         return f"the same command line with --fault-at {matched.point} instead of --find-bugs"
     return f"the same command line with --fault-at {matched.point}"

@@ -27,7 +27,10 @@ _EVENTS_SHOWN = 200
 
 @dataclass(frozen=True, slots=True)
 class Suite:
-    """A command, the nodes that are ready for it, and the templates of further environment variables."""
+    """The user's command together with the running nodes that it uses.
+
+    `templates` defines the extra environment variables from `--env`.
+    """
 
     command: Command
     nodes: PreparedNodes
@@ -42,7 +45,10 @@ class Suite:
 
 @contextlib.contextmanager
 def enable_call_sites(suite: Suite) -> Iterator[tuple[Suite, Locate]]:
-    """Yield a suite in which pytest reports call sites, and the function that asks it for one."""
+    """Make it possible to ask the command, if it is pytest, which line of code sent a request.
+
+    Yields a copy of `suite` with the environment variables for that, and the function that asks.
+    """
     from pyredis_cluster.finders.remote_callers import RemoteCallers
 
     with contextlib.closing(RemoteCallers()) as callers:

@@ -22,7 +22,7 @@ Tool = Callable[["Suite"], Awaitable[int]]
 
 
 def tool_options(function: Callable[..., int]) -> Callable[..., int]:
-    """A decorator that adds the options to a command. `choose_tool` reads them."""
+    """Add the bug finders' options, such as `--faults`, to a click command. `choose_tool` reads them."""
     for option in reversed(options_in(FrontEnd.RUN)):
         settings: dict[str, Any] = {"metavar": option.metavar, "multiple": option.is_repeatable}
         if option.is_flag:

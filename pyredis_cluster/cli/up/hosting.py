@@ -37,9 +37,10 @@ Launch = Callable[[UpOptions, Sequence[NodePlan]], MakeFleet]
 
 @dataclass(frozen=True, slots=True)
 class PreparedNodes:
-    """Nodes that are ready to be started. Their files are in `directory`, temporary without --dir.
+    """The nodes of `up` or `run` with their files in place, ready to be started.
 
-    `notes` tell the user the effect of the options. `to_remember` is stored in --dir after the start.
+    `directory` holds the files; it is temporary unless --dir was given. `notes` explain the effect of the
+    options to the user. `to_remember` holds the options to save in --dir after a successful start.
     """
 
     fleet: Fleet
@@ -57,9 +58,10 @@ class PreparedNodes:
         return [*loaded, *self.fleet.dropped_notes]
 
     async def start(self) -> None:
-        """Start all nodes, and wait until they are ready, were stopped, or run with `fleet.problems`.
+        """Start all nodes, and wait until they are ready or the user has stopped them.
 
-        If they cannot be started, ends them and raises UpError. Raises OSError.
+        Nodes restarted from --dir may also be left running without being ready; `fleet.problems` then says
+        why. If the start fails, stop all nodes and raise UpError. May also raise OSError.
         """
         self.fleet.is_restart = read_last_start(self.options.directory) is not None
         try:

@@ -95,7 +95,7 @@ class UpRequest:
 
 @dataclass(frozen=True, slots=True)
 class NodePlan:
-    """A node to start. `log_file` is empty if it logs to the terminal."""
+    """The port, directory and kind of one node to start. `log_file` is empty if it logs to the terminal."""
 
     port: int
     directory: str

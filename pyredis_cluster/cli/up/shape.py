@@ -90,7 +90,10 @@ class Shape:
 
     @property
     def consecutive_ports(self) -> range:
-        """The ports from `port` on: of the endpoint, the servers, and sentinels that follow the servers."""
+        """The unbroken range of ports that starts at `port`.
+
+        It covers the endpoint, the servers, and the sentinels unless these have their own `sentinel_port`.
+        """
         last = self.server_ports if self.sentinel_port else self.sentinel_ports
         return range(self.port, last.stop)
 

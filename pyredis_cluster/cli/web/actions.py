@@ -1,4 +1,4 @@
-"""Carries out the actions of the page."""
+"""Carries out the actions that a user triggers on the web page, such as killing a node or moving slots."""
 
 from __future__ import annotations
 
@@ -41,7 +41,10 @@ def allowed_actions(watched: WatchedNodes) -> list[str]:
 
 
 class Actions:
-    """Plans and runs actions, one at a time. `survey` returns the present facts of the nodes."""
+    """Turns the page's action requests into Redis commands, and runs them, one action at a time.
+
+    `survey` returns the current state of all nodes.
+    """
 
     def __init__(self, watched: WatchedNodes, survey: Callable[[], Survey], client: NodeClient) -> None:
         self._watched = watched
@@ -94,9 +97,9 @@ class Actions:
         return plan.title, self._commands_to_add(fields) if is_add else list(map(str, plan.steps))
 
     def _commands_to_add(self, fields: Mapping[str, object]) -> list[str]:
-        """Return the commands that add a node in a process of its own.
+        """Return the shell commands with which a user could add a node by hand, for display on the page.
 
-        The page starts its node in this process.
+        They are not run: the page starts its new node in this process instead.
         """
         action, last = self._parse_request(fields), max(self._watched.members(), key=lambda each: each.port)
         port, known = last.port + 1, action.fault().address

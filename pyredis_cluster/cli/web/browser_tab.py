@@ -1,4 +1,4 @@
-"""One open page: sends it frames, and answers its requests."""
+"""Serves one browser tab: sends it frames (JSON snapshots of the cluster), and answers its requests."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _MOST_REQUESTS: Final = 32
 
 
 class BrowserTab:
-    """A page that is connected. `hurry` asks for the next frame at once."""
+    """The server side of one open browser tab. Calling `hurry` triggers the next frame without delay."""
 
     def __init__(self, state: PageState, channel: Channel, hurry: Callable[[], None]) -> None:
         self._state = state
@@ -46,7 +46,7 @@ class BrowserTab:
         }
 
     def draw(self) -> None:
-        """Prepare the next frame, unless the previous one has not been sent yet."""
+        """Build the next frame (the JSON that the tab displays), unless the last one is still unsent."""
         if self._has_frame.is_set():
             return
         entries = self._state.timeline.entries
@@ -63,7 +63,7 @@ class BrowserTab:
         self._has_frame.set()
 
     async def attend(self) -> None:
-        """Serve the page until this is cancelled."""
+        """Send frames to the tab and answer its requests, until this task is cancelled."""
         tasks = {asyncio.create_task(self._send_frames())}
         try:
             while True:

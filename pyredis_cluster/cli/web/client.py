@@ -17,7 +17,7 @@ _QUEUED: Final = Reply(Kind.STATUS, b"QUEUED")
 
 
 class Hop(NamedTuple):
-    """A node that was sent a request, and its redirection: `MOVED`, `ASK`, or empty for the last node."""
+    """One node on a request's path, and its reply: `MOVED` or `ASK`, or empty for the final node."""
 
     address: str
     redirection: str

@@ -24,7 +24,7 @@ _TAGGED: Final = re.compile(rb"([^{]*\{)([^}]+)(\}.*)", re.DOTALL)
 
 
 class Key(TypedDict):
-    """A key in three parts, of which the middle one is hashed, and its slot."""
+    """A key and its slot. `parts` is the text before the hash tag, the part that is hashed, and the rest."""
 
     parts: list[str]
     slot: int
@@ -87,7 +87,10 @@ def _find_keys(request: list[bytes]) -> Sequence[bytes]:
 
 
 def _censor_reply(request: Sequence[bytes], reply: Reply) -> Reply:
-    """Hide passwords unless the reply is user data. An unknown command may be a renamed CONFIG."""
+    """Hide passwords in the reply to a command that can reveal them, such as CONFIG or ACL.
+
+    Unknown commands are treated the same way, because one may be a renamed CONFIG.
+    """
     from pyredis_cluster.commands.registry import COMMANDS
 
     name = request[0].lower()

@@ -34,7 +34,7 @@ Attend = Callable[[Channel], Coroutine[None, None, None]]
 
 
 class EventStream:
-    """A response that never ends, and the tabs that it serves."""
+    """One browser's server-sent events response, which stays open and serves all its tabs."""
 
     def __init__(self, exchange: Exchange, attend: Attend) -> None:
         self._exchange = exchange

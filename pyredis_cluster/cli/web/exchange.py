@@ -47,7 +47,10 @@ class Request:
 
 
 class Exchange:
-    """A connection to the local `port`. What is written after the client has left is dropped."""
+    """One HTTP request and its response, on a connection to the local `port`.
+
+    Data that is written after the client has disconnected is dropped.
+    """
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader

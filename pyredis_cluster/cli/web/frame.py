@@ -1,4 +1,4 @@
-"""What the page draws at one moment, as JSON. `static/types.js` describes the fields."""
+"""Builds frames: JSON snapshots of the cluster for the web page. `static/types.js` describes the fields."""
 
 from __future__ import annotations
 
@@ -17,7 +17,11 @@ _MOST_TOLD = 4
 
 
 class FrameBuilder:
-    """Makes frames. Remembers the number of each node, for its letter and colour, and its last role."""
+    """Builds the JSON snapshots that the page draws.
+
+    Between snapshots, it remembers each node's number (which decides its letter and colour) and its last
+    known role.
+    """
 
     def __init__(self) -> None:
         self._numbers: dict[str, int] = {}
@@ -60,7 +64,10 @@ def _build_frame(
 
 
 def _merge_beliefs(survey: Survey, last: Mapping[str, Belief]) -> dict[str, Belief]:
-    """Return one belief for each node: that of the best informed node, its own, or the `last` one."""
+    """Return the role and slots to show for each node, by address, as a `Belief`.
+
+    The view of the best-informed node is preferred, then the node's own view, then the `last` result.
+    """
     viewer = survey.viewer or Facts("")
     beliefs = {survey.name(each): each for each in viewer.beliefs.values() if each.doubt != "joining"}
     for node in survey.nodes:
@@ -79,7 +86,11 @@ def _merge_beliefs(survey: Survey, last: Mapping[str, Belief]) -> dict[str, Beli
 def _describe_node(
     outlook: Outlook, name: str, belief: Belief, witnesses: Sequence[Facts], *, is_own_view: bool
 ) -> Json:
-    """Describe one node for the page. It counts as suspected if any of the `witnesses` suspects it."""
+    """Return the JSON with which the page draws one node.
+
+    The node is shown as suspected if any of `witnesses` (the nodes whose views count) suspects that it has
+    failed.
+    """
     survey = outlook.survey
     facts = survey.facts_of(belief) or Facts(name, state="unreachable")
     seen = [(each, known) for each in witnesses if (known := each.beliefs.get(belief.node_id))]

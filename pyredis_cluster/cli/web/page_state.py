@@ -1,4 +1,4 @@
-"""What all open pages share: the survey, the timeline, the traffic and the pace of the clock."""
+"""The state that all browser tabs share: node states, timeline, test traffic and clock speed."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _ONE_LOSS_S: Final = 5.0
 
 
 class PageState:
-    """Follows the watched nodes. Its memory is bounded, however long it runs."""
+    """Tracks the watched nodes for all open browser tabs. Its memory use is bounded."""
 
     def __init__(self, watched: WatchedNodes) -> None:
         self.watched = watched
@@ -51,7 +51,10 @@ class PageState:
         )
 
     def look(self, *, is_watched: bool) -> None:
-        """Take a new survey. The messages between nodes are only collected while a page is open."""
+        """Refresh the state of all nodes, and add the changes to the timeline.
+
+        Messages between nodes are only collected if `is_watched`, which means that a tab is open.
+        """
         members = self.watched.members()
         self.survey = survey = self._source.survey()
         reporting = [f"{each.host}:{each.port}" for each in members]

@@ -17,7 +17,10 @@ _WORDS_SHOWN: Final = 12
 
 
 class Step(NamedTuple):
-    """A command for the node at `address`. `secret` is a word of it that is not shown."""
+    """One command of an action, for the node at `address`.
+
+    `secret` is a password to mask when it is shown.
+    """
 
     address: str
     words: Sequence[str | int | bytes]
@@ -48,7 +51,10 @@ class Plan(NamedTuple):
 
 
 class ActionRequest:
-    """A request of the page for an action. All methods raise RefusalError if it does not fit the nodes."""
+    """An action request from the page, with methods that read and validate its fields.
+
+    They raise RefusalError if a field names no suitable node or slot.
+    """
 
     def __init__(
         self, fields: Mapping[str, object], survey: Survey, own: Sequence[str], master_name: str
@@ -97,7 +103,10 @@ class ActionRequest:
         return node.address.rpartition(":")[2]
 
     def fault(self, *words: str | int, other_than: Facts | None = None) -> Step:
-        """Return a FAULT command for the first running server. Sentinels do not have that command."""
+        """Return a step that sends `FAULT words...` to the first running server apart from `other_than`.
+
+        Sentinels are skipped, because they lack that command.
+        """
         for node in self.survey.running:
             if node.address in self._own and node is not other_than and node.role != "sentinel":
                 return Step(node.address, ("FAULT", *words))

@@ -1,4 +1,4 @@
-"""The facts of all nodes: read directly from those in this process, and polled from the others."""
+"""Collects the state of all nodes: directly from those in this process, and by polling from the others."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _AT_ONCE: Final = 32
 
 
 class Surveyor:
-    """Makes surveys without waiting for any node."""
+    """Collects the state of all nodes as a `Survey`. It never blocks: remote nodes are polled in threads."""
 
     def __init__(self, watched: WatchedNodes) -> None:
         self._watched = watched
@@ -29,7 +29,10 @@ class Surveyor:
         self._polled: dict[str, Facts] = {}
 
     def survey(self) -> Survey:
-        """Return the present facts of the nodes in this process, and the latest of the others."""
+        """Return the current state of the nodes in this process, and the last polled state of the others.
+
+        This also starts polling newly discovered nodes, and stops polling those that have left.
+        """
         own = self._local_facts()
         nodes = [*own.values(), *self._polled.values()]
         asked = [node for node in nodes if node.beliefs]

@@ -25,7 +25,7 @@ _KINDS: Final[dict[int, str]] = {
 
 
 class Flight(NamedTuple):
-    """A message: the id or address of its sender, the address of its receiver, and its kind."""
+    """A message between two nodes, for the page to animate. `sender` is a node id or an address."""
 
     sender: str
     receiver: str
@@ -33,7 +33,10 @@ class Flight(NamedTuple):
 
 
 class MessageTaps:
-    """Keeps the latest messages until `take`. Gossip cannot push the rare ones out."""
+    """Records the latest messages between nodes until `take` is called.
+
+    Gossip has its own buffer, so that it cannot crowd out rare messages such as votes.
+    """
 
     def __init__(self) -> None:
         self._gossip: deque[Flight] = deque(maxlen=_MOST_GOSSIP)

@@ -20,7 +20,7 @@ class RefusalError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class WatchedNodes:
-    """The nodes of a page.
+    """The nodes that the web page shows, and the ways in which it may control them.
 
     `members` returns those in this process. All others are polled: the `startup_addresses`, and the nodes
     that any node knows. `credentials` gives the login for an address.

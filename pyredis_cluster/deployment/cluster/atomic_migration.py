@@ -162,7 +162,11 @@ def _get_owner_id(node: LocalNode, slot: int) -> str:
 
 
 def _has_reached_phase(node: LocalNode, name: str, phases: Collection[Phase], are_up: bool) -> bool:
-    """Return whether a migration is in one of these phases. Raises CommandError if it has failed."""
+    """Return whether the migration `name` is in one of `phases`.
+
+    `are_up` says whether both source and target are running. If the migration has failed, or cannot finish
+    because a node is down, raise CommandError.
+    """
     driver = _get_migration_driver(node)
     migrations = driver.migrations
     job = driver.watched.get(name)

@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 
 
 def describe_new_node(node: LocalNode) -> NewNode:
-    """Return the addresses of a prepared node, for the nodes.conf of the other nodes."""
+    """Return the host and ports that a node will announce, for the nodes.conf files of a new cluster.
+
+    Call this after `LocalNode.prepare`.
+    """
     config = node.server.config
     settings = cluster_settings(config)
     return NewNode(
@@ -28,9 +31,10 @@ def describe_new_node(node: LocalNode) -> NewNode:
 
 
 def is_new(node: LocalNode) -> bool:
-    """Return whether a prepared node's nodes.conf is empty.
+    """Return whether the node has never been part of a cluster, which means that its nodes.conf is empty.
 
-    An unreadable file is reported later, at start.
+    Call this after `LocalNode.prepare`. For an unreadable file, return False: the start will report the
+    error.
     """
     with contextlib.suppress(OSError), _open_nodes_conf(node) as file:
         return not file.read()
@@ -38,7 +42,7 @@ def is_new(node: LocalNode) -> bool:
 
 
 def write_nodes_conf(node: LocalNode, text: str) -> None:
-    """Write the nodes.conf of a prepared node. Raises OSError."""
+    """Write `text` to the node's nodes.conf. Call this after `LocalNode.prepare`. Raises OSError."""
     with _open_nodes_conf(node) as file:
         file.replace(text.encode(), sync=False)
 
@@ -50,8 +54,8 @@ def _open_nodes_conf(node: LocalNode) -> contextlib.closing[LockedFile]:
 async def start_without_failure_detection(node: LocalNode, is_founded: bool) -> None:
     """Start a node with failure detection turned off, because the other nodes may not have started yet.
 
-    A primary normally refuses writes for a while after its start, in case it was replaced. If the cluster
-    `is_founded` just now, that delay is skipped.
+    A primary normally refuses writes for a while after its start, in case a replica has replaced it. Pass
+    `is_founded=True` for a newly created cluster, to skip that delay.
     """
     await node.start()
     if (driver := node.server.cluster) is not None:

@@ -40,7 +40,10 @@ def get_node_id(node: LocalNode) -> str:
 
 
 async def introduce(node: Member, others: Sequence[Member]) -> None:
-    """Let a new node meet the others, and wait until it serves clients. Raises TimeoutError."""
+    """Join a new node to the cluster of `others` with CLUSTER MEET.
+
+    Wait until all nodes are connected to each other and the new one serves clients. Raises TimeoutError.
+    """
     await node.call(_meet, [(other.host, other.port, await other.call(_get_bus_port)) for other in others])
     everyone = {await each.call(get_node_id) for each in (node, *others)}
 
@@ -66,7 +69,10 @@ def _meet(node: LocalNode, addresses: Sequence[tuple[str, int, int]]) -> None:
 
 
 def _get_linked_ids(node: LocalNode) -> set[str]:
-    """Return the ids of `node` and of the nodes to which it has a link. Only these can get its vote."""
+    """Return the ids of `node` and of all nodes to which it has a cluster bus connection.
+
+    A node can only vote for a replica to which it is connected.
+    """
     state = get_cluster_driver(node).core.state
     return {name for name, known in state.nodes.items() if known.link is not None or known is state.myself}
 
@@ -159,7 +165,9 @@ async def replace_standalone(node: LocalNode, schedule: Schedule) -> int:
 async def replace_in_cluster(
     old: Member, nodes: Sequence[Member], add_node: Callable[[], Awaitable[_MemberT]], schedule: Schedule
 ) -> tuple[_MemberT, int]:
-    """Give the role and data of `old`, one of `nodes`, to a node from `add_node`, and end `old`.
+    """Replace the cluster node `old` with a new node from `add_node`, as a hosted service does.
+
+    The new node syncs the shard's data and takes over the role of `old`, which is then killed.
 
     Returns the new node and the number of client connections that had to be closed. Raises CommandError,
     RuntimeError if one of the two nodes ends, and TimeoutError. After an error, neither node is removed.
@@ -185,7 +193,10 @@ def require_notifications(node: LocalNode) -> None:
 
 
 def _begin_replacement(node: LocalNode) -> tuple[str, str]:
-    """Mark a node as being replaced. Return its id, and the id of its shard's primary."""
+    """Mark a node as being replaced, and return its id and the id of its shard's primary.
+
+    Raises CommandError if the shard has no slots.
+    """
     myself = get_cluster_driver(node).core.state.myself
     if not myself.slot_owner.slot_count:
         raise _NO_SLOTS

@@ -129,7 +129,10 @@ class MigrationSteps(Generic[_MemberT]):
 
 
 def _set_slot(node: LocalNode, slot: int, action: str, node_id: str) -> None:
-    """Do what CLUSTER SETSLOT does. A Valkey primary passes that on to its replicas."""
+    """Apply CLUSTER SETSLOT on a node.
+
+    `action` is IMPORTING, MIGRATING or NODE. A Valkey primary also sends the command to its replicas.
+    """
     server, driver = node.server, get_cluster_driver(node)
     steps = {
         "IMPORTING": driver.mark_importing,
@@ -143,7 +146,10 @@ def _set_slot(node: LocalNode, slot: int, action: str, node_id: str) -> None:
 
 
 def _choose_keys_in_slot(node: LocalNode, slot: int, part: float) -> dict[int, list[bytes]]:
-    """Return the first `part` (0 to 1) of a slot's sorted keys, by database."""
+    """Return the keys of a slot that should move, by database number.
+
+    `part` is the fraction of the keys to take, from 0 to 1. Keys are taken in sorted order.
+    """
     chosen = {}
     for database in node.server.state.keyspace.databases:
         count = database.count_keys_in_slot(slot)

@@ -17,9 +17,10 @@ if TYPE_CHECKING:
 
 
 class KeptConnection:
-    """Keeps the connection of `session` open if `server` is killed, until `release` is called.
+    """Keeps a client connected across a server restart, so that it can get the reply to its FAULT command.
 
-    Both servers must allow faults.
+    If `server` is killed, the connection of `session` stays open until `release` attaches it to the new
+    server. Both servers must have faults enabled.
     """
 
     def __init__(self, server: Server, session: Session) -> None:

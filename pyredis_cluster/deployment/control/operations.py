@@ -52,9 +52,9 @@ class Operations:
             raise CommandError(f"ERR {error}") from None
 
     def _find_node(self, port: int, *, is_up: bool | None = True) -> Member:
-        """Return the node on a port.
+        """Return the node on `port`. Raises MissingError if there is none, or if it is in the wrong state.
 
-        Raises MissingError if there is none, or if it is not in the state `is_up`. None accepts both.
+        With `is_up=True` the node must be running, with False it must be down, and with None either is fine.
         """
         for node in self._deployment.nodes:
             if node.port == port:

@@ -13,7 +13,11 @@ if TYPE_CHECKING:
 
 
 def clear(server: Server, settings: Mapping[str, object], reset_data: Callable[[Server], None]) -> None:
-    """Reset a server's directives to `settings`, its scripts, users and statistics, and call `reset_data`."""
+    """Undo a test's changes to a running server.
+
+    This restores the directives in `settings` and the ACL users, flushes the script cache, calls `reset_data`
+    to empty or restore the keys, and resets the statistics.
+    """
     config, state = server.config, server.state
     settings = _add_current_role(settings, server)
     if config.values != settings:
@@ -31,7 +35,10 @@ def clear(server: Server, settings: Mapping[str, object], reset_data: Callable[[
 
 
 def was_used(server: Server, settings: Mapping[str, object]) -> bool:
-    """Return whether a server has had clients or commands since `clear`, which zeroes its statistics."""
+    """Return whether a server has had connections, commands or configuration changes since its last `clear`.
+
+    `settings` holds the directives that `clear` restored.
+    """
     state, statistics = server.state, server.state.statistics
     return bool(
         statistics.connections_received

@@ -1,6 +1,7 @@
-"""The state of a server that `clearing` cannot undo. If it has changed, a reset starts new servers.
+"""Detects changes to a server that can only be undone by restarting it, such as a new cluster epoch.
 
-Every administrative command counts as such a change, unless it is listed here.
+Such state is called "lasting" here. Every administrative command counts as a lasting change, unless it is
+listed in this module.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ class LastingState:
 
 
 def _read_lasting_values(server: Server) -> list[object]:
-    """Return the values that must be unchanged for a reset without a restart."""
+    """Return the parts of a server's state that only a restart can reset, to be compared later."""
     called = server.state.table.called_administrative()
     found: list[object] = [
         {name for name in called - _HARMLESS if name.partition("|")[0] not in _HARMLESS},

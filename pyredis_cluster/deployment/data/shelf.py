@@ -1,4 +1,4 @@
-"""A temporary file for old values that are seldom read."""
+"""A temporary file (a "shelf") that keeps rarely read copies of values out of memory."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ class Shelf:
         self._extents: dict[bytes, Extent] = {}
 
     def put(self, content: bytes) -> Extent:
-        """Store a value. O(size)."""
+        """Write a value to the file, unless an equal one is there already, and return its position.
+
+        O(size).
+        """
         digest = hashlib.sha256(content).digest()
         if digest not in self._extents:
             offset = self._file.seek(0, os.SEEK_END)

@@ -22,10 +22,10 @@ _SESSION_ID = 0
 
 @dataclass(frozen=True, slots=True)
 class Data:
-    """The keys of a server by database: each with its value in the format of DUMP, and its TTL.
+    """A snapshot of one server's keys, functions and module state.
 
-    The TTL is in milliseconds, 0 for keys that do not expire. It does not run down while the copy is
-    kept.
+    `databases` maps each database number to a list of (key, DUMP payload, TTL). The TTL is in milliseconds,
+    or 0 for keys that do not expire. It does not decrease while the snapshot is kept.
     """
 
     databases: Mapping[int, Sequence[tuple[bytes, bytes, int]]]

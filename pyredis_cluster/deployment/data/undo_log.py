@@ -55,7 +55,7 @@ Copies = dict[Location, Copy | None]
 
 
 class Shelved(NamedTuple):
-    """A copy whose content is in a file."""
+    """A copy of a key whose value was moved to a temporary file (a `Shelf`) to save memory."""
 
     shelf: Shelf
     extent: Extent
@@ -67,7 +67,7 @@ Kept = dict[Location, Copy | Shelved | None]
 
 
 def shelve(copies: Kept, shelf: Shelf) -> None:
-    """Move the large values to `shelf`. Raises OSError."""
+    """Move the large values in `copies` to the temporary file `shelf`, to save memory. Raises OSError."""
     for location, copy in copies.items():
         if not isinstance(copy, Copy) or not isinstance(copy.content, bytes):
             continue
@@ -83,7 +83,10 @@ def unshelve(copy: Copy | Shelved | None) -> Copy | None:
 
 
 def note_use(db: Database, key: bytes) -> None:
-    """Mark a key as changed if it or its fields expire, because a reader can see its TTL run down."""
+    """Record a key that is being used as changed, if it or one of its hash fields has a TTL.
+
+    The reader may see the TTL, which keeps decreasing, so the key must be restored like one that was written.
+    """
     value = db.values.get(key)
     if value is not None and (key in db.expires or value.has_field_times):
         _save_originals(db, key)
@@ -109,7 +112,10 @@ def copy_key(db: Database, key: bytes) -> Copy | None:
 
 
 class View:
-    """A copy-on-write view of a keyspace at one moment. Creating it is O(1), and any thread may drop it."""
+    """A snapshot of a keyspace that copies a key only when the key is about to change.
+
+    Creating a view is O(1). Any thread may release the last reference to it.
+    """
 
     def __init__(self, keyspace: Keyspace) -> None:
         self._log = cast("UndoLog | None", keyspace.undo_log) or UndoLog(keyspace)
@@ -150,9 +156,10 @@ class View:
 
 
 class UndoLog:
-    """Stores the original values of changed keys, in one layer for each view of a keyspace.
+    """Stores the old values of changed keys for all `View` snapshots of a keyspace.
 
-    The log detaches itself at the first write after its last view was dropped.
+    Each view has one layer: a dictionary of the keys that changed while it was the newest view. When all
+    views have been garbage-collected, the next write detaches the log from the keyspace.
     """
 
     def __init__(self, keyspace: Keyspace) -> None:
@@ -165,7 +172,7 @@ class UndoLog:
     def attach(self, keyspace: Keyspace) -> None:
         """Start logging the writes to a keyspace.
 
-        Only its databases change class, so that others stay fast.
+        This switches its databases to a logging subclass, so that keyspaces without a log pay nothing for it.
         """
         self.keyspace = keyspace
         self._plain_class = type(keyspace.databases[0])
@@ -203,7 +210,10 @@ class UndoLog:
         return originals
 
     def save(self, db: Database, key: bytes) -> None:
-        """Copy a key that is about to change, unless the newest view has its original."""
+        """Store the old value of a key that is about to change, unless the newest view has it already.
+
+        If no view is left, stop logging instead.
+        """
         if self._dropped:
             self._merge_dropped()
         if not self._layers:

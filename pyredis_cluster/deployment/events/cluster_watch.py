@@ -51,10 +51,10 @@ class ClusterWatch:
 
     def detect_changes(self) -> Iterator[Happening]:
         """Yield the event kind and the fields of each change since the previous call."""
-        glimpse = _make_fingerprint(self._state)
-        if glimpse == self._fingerprint:
+        fingerprint = _make_fingerprint(self._state)
+        if fingerprint == self._fingerprint:
             return
-        self._fingerprint = glimpse
+        self._fingerprint = fingerprint
         old, new = self._last_view, _capture_view(self._state)
         self._last_view = new
         yield from _diff_peers(old.others, new.others, self._state.current_epoch)
@@ -111,7 +111,11 @@ def _format_address(node: KnownNode) -> str:
 
 
 def _diff_peers(old: Mapping[str, _Peer], new: Mapping[str, _Peer], epoch: int) -> Iterator[Happening]:
-    """Yield an event for each node that was met, forgotten, suspected, failed, heard again or voted for."""
+    """Compare two views of the other nodes, and yield an event for each difference.
+
+    The events say that a node was added, removed, suspected, marked as failed or reachable again, or that
+    this node voted in its failover.
+    """
     for node_id, known in new.items():
         before = old.get(node_id)
         if before is None:

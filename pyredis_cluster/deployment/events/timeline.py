@@ -78,8 +78,8 @@ class Timeline:
     def add(self, node: str, kind: str, /, **fields: str | float) -> None:
         """Add an event of the server at the address `node`. `diagnosis/event_kinds.py` lists the kinds.
 
-        An error reply only counts as one more repetition if the server had one with the same command and code
-        before, and all events since that one were error replies, too.
+        Repeated error replies (same server, command and error code) are merged into one event with a count.
+        Any event other than an error reply ends the merging.
         """
         if kind == "error_reply":
             self._add_error(node, f"{fields['command']} {fields['code']}", kind, fields)
@@ -92,7 +92,10 @@ class Timeline:
         self.add(node, "note", text=what)
 
     def note_error(self, node: str, kind: str, what: str) -> None:
-        """Add an error reply that is only a text. Those with the same `kind` count as repetitions."""
+        """Add an error reply with the free-form text `what`.
+
+        Errors with the same `kind` are merged and counted.
+        """
         self._add_error(node, kind, "note", {"text": what})
 
     def _add_error(self, node: str, key: str, kind: str, fields: Fields) -> None:

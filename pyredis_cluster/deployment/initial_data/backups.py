@@ -28,10 +28,11 @@ _DEEPEST_LEVEL: Final = 2
 
 @dataclass(frozen=True, slots=True)
 class Backup:
-    """The files of one server: a single file, or the files of an AOF in their order.
+    """The files that hold one server's data: a single file, or the files of an AOF in load order.
 
-    If `is_aof` is false, the file's content decides how it is read. `slots` are the slots that the node
-    owned. `imports` are the files of its `ImportLog`, oldest first; a new node may have only these.
+    If `is_aof` is false, the format is detected from the content. `slots` are the slots that the node owned,
+    if known. `imports` are the files in which the node logged keys that it received in a slot migration,
+    oldest first; a new node may have only these.
     """
 
     paths: tuple[str, ...]
@@ -46,7 +47,10 @@ def has_aof_name(path: str) -> bool:
 
 
 def find_backups(paths: Sequence[str], note: Callable[[str], None]) -> list[Backup]:
-    """Return the backups in these paths, and pass skipped files to `note`. Raises InitialDataError."""
+    """Group the files and folders in `paths` into one `Backup` for each server.
+
+    `note` is called with a message about files that are skipped. Raises InitialDataError.
+    """
     backups: list[Backup] = []
     for path in paths:
         if os.path.isdir(path):
@@ -160,9 +164,10 @@ def _list_folder(folder: Path) -> tuple[list[Path], list[Path]]:
 
 
 def _find_aof_folder(subfolders: Sequence[Path]) -> Path | None:
-    """Return the subfolder with the server's AOF.
+    """Return the subfolder that holds the server's AOF, or None.
 
-    If several have a manifest, they are shards: return None.
+    That is `appendonlydir`, or else the only subfolder with a manifest. Several subfolders with a manifest
+    are taken to be the folders of different shards.
     """
     for each in subfolders:
         if each.name == _AOF_FOLDER:

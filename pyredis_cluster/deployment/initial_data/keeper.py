@@ -52,7 +52,7 @@ class DataKeeper:
 
     @cached_property
     def _ranks(self) -> dict[int, dict[bytes, int]]:
-        """The position of each key in the initial data, by database."""
+        """For each database, the position of each key in the order of the initial data."""
         ranks: dict[int, dict[bytes, int]] = {0: {}}
         for number, key in self._data.keys:
             of_database = ranks.setdefault(number, {})
@@ -95,7 +95,10 @@ class DataKeeper:
         return self._view is not None
 
     def take_changes(self) -> set[Location]:
-        """Return the keys that may differ from the initial data, and stop tracking until `restore`."""
+        """Return the keys that may differ from the initial data, and stop tracking changes until `restore`.
+
+        If changes were not being tracked, return all initial keys.
+        """
         changed = self._view.written() if self._view is not None else set(self._data.keys)
         self._view = None
         return changed
@@ -122,7 +125,10 @@ class DataKeeper:
         self.remove_traces(server)
 
     def remove_traces(self, server: Server) -> None:
-        """Reset the state outside of the keys that replies reveal: key order, module state, Lua variables."""
+        """Reset hidden state through which one test could affect the replies in the next.
+
+        That is the order in which keys are listed, the state of modules, and the Lua variables of functions.
+        """
         state = server.state
         state.update_time()
         for number, ranks in self._ranks.items():
@@ -149,7 +155,10 @@ class DataKeeper:
         _apply_writes(server, self._make_writes(sorted(awaited), now_ms))
 
     def _sort_by_rank(self, locations: set[Location]) -> list[Location]:
-        """Sort keys as in the initial data, with unknown keys first. This saves an index a second pass."""
+        """Sort keys in the order of the initial data, with keys that are not part of it first.
+
+        Writing them in this order spares search indexes a second pass.
+        """
 
         def place(location: Location) -> tuple[int, int, bytes]:
             number, key = location
@@ -175,7 +184,10 @@ class DataKeeper:
         return keeps_keys
 
     def _find_extra_keys(self, server: Server) -> list[Location]:
-        """Return the keys that are not initial data. The view misses keys from a file or a full sync."""
+        """Return the server's keys that are not part of the initial data.
+
+        Change tracking alone would miss keys that were loaded from a file or by a full sync.
+        """
         keyspace, initial_keys = server.state.keyspace, self._data.keys
         if keyspace.key_count() <= len(initial_keys):
             return []
@@ -202,7 +214,7 @@ class DataKeeper:
         return copy.request(location[1], delay_ms)
 
     def _make_renewals(self, now_ms: int) -> Iterator[Write]:
-        """Yield the requests that restore the TTLs and idle times of the keys that are due."""
+        """Yield the requests that restore TTLs and stream consumers' idle times that have drifted too far."""
         delay_ms = now_ms - self._data.time_ms
         for number, key in self._renewal.take_due(now_ms):
             copy = self._data.keys[number, key]

@@ -159,7 +159,10 @@ class Loader:
         return [f"{failure[2].upper()}: {failure[1]}" for failure in failures]
 
     def load_imports(self, path: str) -> None:
-        """Restore the keys of an `ImportLog` file, unless the dump has them. Raises InitialDataError."""
+        """Load a file of keys that a node received in a slot migration (see `ImportLog`).
+
+        The file is skipped if the dump already contains these keys. Raises InitialDataError.
+        """
         if os.path.basename(path) in self.server.loading.covered_imports:
             return
         try:

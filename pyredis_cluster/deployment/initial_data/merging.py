@@ -29,9 +29,10 @@ class Merger:
         """The names of libraries and indexes of which a different definition was dropped."""
 
     def add(self, data: InitialData, slots: frozenset[int] | None = None) -> None:
-        """Merge the data of one shard.
+        """Add the keys, functions, scripts and indexes of one shard. O(keys).
 
-        If its `slots` are known, only keys in them replace earlier keys. O(keys).
+        A key replaces an earlier key of the same name, unless `slots` (the slots that the shard owned) is
+        given and the key is in none of them.
         """
         keys = dict(data.keys)
         if delay_ms := self._time_ms - data.time_ms:

@@ -112,7 +112,7 @@ class InitialDataReader:
         self._finish_backup(backup, is_first=is_first)
 
     def _finish_backup(self, backup: Backup, *, is_first: bool) -> None:
-        """Add the imported keys to the data that a server has just loaded, and note its slots."""
+        """After loading a backup, add the keys that its node got in slot migrations, and note its slots."""
         assert self._loader is not None
         for path in backup.imports:
             self._loader.load_imports(path)
@@ -131,6 +131,7 @@ class InitialDataReader:
             raise load_error(f"{path}, line {error.number}", str(error)) from None
 
     async def _looks_like_aof(self, content: bytes) -> bool:
+        """Return whether `content` seems to be an AOF from a server, rather than a user's command file."""
         server = (await self._get_loader_with_all_data()).server
         return formats.is_written_by_server(content, lambda argv: is_data_command(argv, server))
 
@@ -145,7 +146,11 @@ class InitialDataReader:
             self._notes.append(f"Ignored {counted(len(content) - end, 'byte')} after the end of {path}.")
 
     async def _read_aof(self, contents: dict[str, bytes], *, is_certain: bool = True) -> None:
-        """Load an AOF. Unless the file is certain to be an AOF, a failing command is an error."""
+        """Load the files of an AOF, given as a mapping from path to content.
+
+        Failing commands are listed in the summary. If the format was only guessed (`is_certain` is false),
+        they raise InitialDataError instead, unless the user chose to skip errors.
+        """
         name = next(reversed(contents))
         errors = await self._start_new_loader(self._find_ttl_start_ms(contents)).load_aof(contents)
         if errors and not is_certain and not self._choices.skip_errors:

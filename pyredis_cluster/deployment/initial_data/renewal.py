@@ -30,9 +30,10 @@ class _Group:
 
 
 class RenewalSchedule:
-    """Tracks which keys of `data` are due for renewal. All keys have their full TTL at `now_ms`.
+    """Decides when a reset must renew a key, which means restoring its full TTL or its consumers' idle times.
 
-    `stream_bytes` has the size of each stream with consumers.
+    All keys of `data` have their full TTL at `now_ms`. `stream_bytes` has the size of each stream with
+    consumers.
     """
 
     def __init__(self, data: InitialData, now_ms: int, stream_bytes: Mapping[Location, int]) -> None:

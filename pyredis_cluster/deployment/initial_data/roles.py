@@ -33,9 +33,10 @@ def is_directory_of_up(root: Path) -> bool:
 
 
 def find_current_folders(root: Path, folders: Sequence[Path]) -> dict[Path, frozenset[int] | None]:
-    """Choose one of `folders` for each shard, and return it with the shard's slots, or None if unknown.
+    """Choose the folder with the current data of each shard from the node folders `folders` in `root`.
 
-    That is the primary's folder. A replica stands in for a primary whose data is missing. Raises OSError.
+    That is the primary's folder, or a replica's if the primary's data is missing. Returns a mapping from each
+    chosen folder to the shard's slots, or to None if these are unknown. Raises OSError.
     """
     nodes = [node for folder in folders if (node := _read_cluster_node(folder))]
     if nodes:

@@ -61,9 +61,8 @@ class Channel:
     def _send(self, number: int, function: Callable[..., Any] | None, content: object) -> None:
         """Send a call with its arguments, or, if `function` is None, the outcome of call `number`."""
         data = pickle.dumps((number, function, content))
-        with contextlib.suppress(
-            OSError, ValueError
-        ):  # The other process has ended, as `_read_messages` notices.
+        # Writing fails if the other process has ended, which `_read_messages` notices and reports.
+        with contextlib.suppress(OSError, ValueError):
             self._outgoing.write(data)
             self._outgoing.flush()
 

@@ -34,11 +34,11 @@ class Launched(NamedTuple):
 
 
 class ProcessNode:
-    """A `Member` that runs in a separate process. Each start calls `launch` for a new process.
+    """A proxy for a node that runs in a separate process. Each start calls `launch` for a new process.
 
-    The process must serve a `Channel` on its standard streams, with a `LocalNode` as the subject. `subject`
-    is the subject of our end. When the process exits, `ended` is called with this node and with whether
-    `kill` was the cause.
+    Calls travel through a `Channel` on the standard streams of the process, and get its `LocalNode` as their
+    first argument. Calls from the process to us get `subject`. When the process exits, `ended(node,
+    was_killed)` is called.
     """
 
     def __init__(
@@ -88,9 +88,10 @@ class ProcessNode:
         return f"signal {-self.exit_code}" if self.exit_code < 0 else f"exit code {self.exit_code}"
 
     async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
-        """Call a function in the node's process.
+        """Call `function(node, *arguments)` in the node's process, and return the result.
 
-        Resume the process first, in case a signal has stopped it.
+        `LocalNode.kill` kills the process itself. Starting a node that is down launches a new process. A
+        process that a signal has suspended is resumed first.
         """
         if function is LocalNode.kill:
             self.kill()

@@ -24,7 +24,11 @@ _CONTAINERS: Final = frozenset(
 
 
 class Breach(NamedTuple):
-    """A violation of a rule. `kind` is its name in reports, and `keys` are the keys of a slot violation."""
+    """A request's violation of a profile rule.
+
+    `kind` names the violation in reports. `keys` are the offending keys if the rule is about slots, and
+    `error` is the reply of an older version, if known.
+    """
 
     kind: Literal[
         "refused_command",
@@ -95,7 +99,10 @@ def find_in_request(profile: Profile, session: Session, entry: Entry, argv: Requ
 def find_in_script_call(
     profile: Profile, caller: Session, script: Request, entry: Entry, argv: Request
 ) -> Breach | None:
-    """Return the first rule that `argv` breaks, or None. `script` is the request that started its script."""
+    """Return the first profile rule that a script breaks by calling the command `argv`, or None.
+
+    `script` is the EVAL or FCALL request that started the script.
+    """
     name = full_name(entry, argv)
     if rule := profile.find_refusing_rule(name):
         return Breach("refused_command", rule)

@@ -25,7 +25,10 @@ _Matcher = Callable[["Request"], bool]
 
 
 class Form(NamedTuple):
-    """A form of `commands` that was added in the releases `since`. Older versions reply with `error`."""
+    """A syntax variant of `commands`, such as a new option, that exists only from the versions in `since`.
+
+    `is_used` tells whether a request uses it. Older versions reply with `error`.
+    """
 
     since: str
     commands: str
@@ -120,7 +123,10 @@ _BY_COMMAND: Final = {
 
 
 def find_form_error(of: Version, command: str, argv: Request) -> CommandError | None:
-    """Return the error for a request whose form version `of` lacks, or None. Its arity must be valid."""
+    """Return the error that the version `of` gives if a request uses syntax that was added later, or None.
+
+    The caller must have checked the number of arguments.
+    """
     for form in _BY_COMMAND.get(command, ()):
         if not has(of, form.since) and form.is_used(argv):
             return form.error(argv) if callable(form.error) else form.error

@@ -39,7 +39,8 @@ class ProfileError(ValueError):
 class Rule:
     """One `[[rule]]` of a profile. `kind` is its main key, such as `refuse`, and `value` is that key's value.
 
-    Commands are named as in COMMAND INFO: `client|kill`. `but` has those that `one_slot` leaves out.
+    Commands are named as in COMMAND INFO: `client|kill`. `but` lists the commands that are exempt from a
+    `one_slot` rule.
     """
 
     kind: str
@@ -52,7 +53,10 @@ class Rule:
 
 
 class Profile:
-    """The rules of a service. A later rule replaces an earlier one on the same subject."""
+    """The restrictions of a hosted Redis service, as a list of rules.
+
+    If two rules concern the same command or setting, the later one wins.
+    """
 
     def __init__(self, title: str, rules: Iterable[Rule]) -> None:
         self.title = title
@@ -110,7 +114,7 @@ class Profile:
         return rule if rule is not None and rule.kind == "refuse" else None
 
     def find_fixing_rule(self, directive: str) -> Rule | None:
-        """Return the rule that forbids changing a directive, if any."""
+        """Return the rule that forbids changing `directive`, or None if the service lets users change it."""
         rule = self._settings.get(directive)
         return rule if rule is not None and rule.kind == "fixed" else None
 
@@ -132,7 +136,10 @@ class Profile:
 
     @property
     def additions(self) -> dict[str, str]:
-        """The modules and the version that the check's servers need to have all the service's commands."""
+        """The directives for modules and version that a server needs to offer all of the service's commands.
+
+        The provider check applies these to its servers.
+        """
         names = {"modules"}
         if self.version is not None and self.version > DEFAULT:
             names |= _VERSION_DIRECTIVES
@@ -154,14 +161,14 @@ class Profile:
 
     @property
     def shapes(self) -> tuple[str, ...]:
-        """The keys of `SHAPES` that the service offers, the usual one first."""
+        """The topologies that the service offers, as keys of `SHAPES`, with the default one first."""
         rule = self.rule("shapes")
         return tuple(rule.value) if rule is not None else ("replicated",)
 
     def require_shape(self, *wanted: str) -> str:
-        """Return the first of the `wanted` shapes that the service offers.
+        """Return the first of the `wanted` topologies (keys of `SHAPES`) that the service offers.
 
-        Raise ProfileError if it offers none.
+        Raises ProfileError if it offers none of them.
         """
         if offered := [shape for shape in wanted if shape in self.shapes]:
             return offered[0]

@@ -105,6 +105,7 @@ class ProfiledService:
 
 
 def _is_internal_client(session: Session) -> bool:
+    """Return whether a session is exempt from the profile, as replication and our own tools are."""
     return session.obeys or type(session.connection) is LocalClient or session.name == TOOL_NAME
 
 

@@ -1,1 +1,1 @@
-"""The life cycle of a deployment, with one class for each shape: single server, replicated and cluster."""
+"""Starts, resets and changes deployments, with one class for each topology: single, replicated, cluster."""

@@ -1,4 +1,4 @@
-"""The life cycle of a cluster."""
+"""Starts, resets and changes the nodes of a cluster."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ _ANNOUNCE_S: Final = 1.0
 
 
 class Clustered(Deployment[MemberT]):
-    """A cluster.
+    """The nodes of a cluster, with operations such as failover and slot migration.
 
-    At first, `primary_count` nodes are primaries, and the rest are spread evenly as replicas.
+    At the start, `primary_count` nodes are primaries, and the rest are spread evenly among them as replicas.
     """
 
     def __init__(self, node_host: NodeHost[MemberT], nodes: Sequence[MemberT], primary_count: int) -> None:
@@ -59,9 +59,10 @@ class Clustered(Deployment[MemberT]):
         self._initial_view = copy.deepcopy((await self.nodes[0].call(read_state)).view)
 
     async def _launch(self, nodes_conf: Sequence[str] = ()) -> None:
-        """Start the nodes.
+        """Start all nodes, and wait until they serve clients and list all replicas.
 
-        If none has a nodes.conf yet, write `nodes_conf`, or the files of a new cluster.
+        If no node has a nodes.conf yet, first write the texts in `nodes_conf`, or by default those of a new
+        cluster.
         """
         self._held_migrations.clear()
         await self._call_each(self.nodes, _prepare)
@@ -81,7 +82,10 @@ class Clustered(Deployment[MemberT]):
         await until(self._announce_replicas, self.node_host.start_limit_s, "CLUSTER SLOTS shows all replicas")
 
     async def _announce_replicas(self) -> bool:
-        """Give the replicas an offset above 0, and announce it. Return whether all nodes now list them."""
+        """Try to make CLUSTER SLOTS list all replicas on all nodes, and return whether it does.
+
+        A replica is only listed once the nodes know that its replication offset is above 0.
+        """
 
         def replicas_list_themselves(states: Sequence[NodeState]) -> bool:
             return all(are_replicas_listed([state]) for state in states)
@@ -239,7 +243,11 @@ class Clustered(Deployment[MemberT]):
     async def half_migrate(
         self, slot: int, to: MemberT, part: float, *, atomic: bool, steps: type[Any] = MigrationSteps
     ) -> Any:
-        """Begin to move a slot, and stop after `part` of its keys. Returns the `MigrationSteps`."""
+        """Start migrating a slot to the primary `to`, and leave the migration unfinished.
+
+        `part` is the fraction of the keys to move, from 0 to 1. Returns the `MigrationSteps` object that can
+        finish it.
+        """
         source = await settle_slot_owner(slot, to, await self.primaries(), steps)
         migration = steps(slot, source, to)
         if atomic:

@@ -14,7 +14,7 @@ from pyredis_cluster.protocol.request import hiredis
 
 
 class Provider(Generic[MemberT]):
-    """Watches the servers behind an endpoint, and promotes a replica if the primary is down or paused."""
+    """Acts as the hosting provider: promotes a replica when the endpoint's primary is down or paused."""
 
     def __init__(self, endpoint: Endpoint[MemberT]) -> None:
         self._endpoint = endpoint
@@ -24,9 +24,10 @@ class Provider(Generic[MemberT]):
         """The servers that have missed a promotion, and must follow the new primary when they are back."""
 
     async def elect_primary(self, servers: Sequence[MemberT]) -> MemberT | None:
-        """Return the server that should have the endpoint, or None.
+        """Return the server that the endpoint should point to, or None to leave the endpoint where it is.
 
-        Promote a replica if the primary is silent.
+        If the primary has been down or paused for too long, promote a replica first. Servers that missed an
+        earlier promotion are made replicas of the current primary.
         """
         states = {node: await node.query(read_state) for node in servers}
         awake = {node: state for node, state in states.items() if state and not state.is_paused}
@@ -46,7 +47,11 @@ class Provider(Generic[MemberT]):
     async def _replace_silent_primary(
         self, servers: Sequence[MemberT], awake: Mapping[MemberT, NodeState]
     ) -> MemberT | None:
-        """Promote the server with the most data, once the primary has been silent for long enough."""
+        """If the primary has been down or paused for `down_after_s`, promote another server and return it.
+
+        The server in `awake` (running and not paused) with the highest replication offset is chosen. Returns
+        None if it is too early, or if there is no such server.
+        """
         now_s = self._endpoint.now_s()
         if self._silent_since_s is None:
             self._silent_since_s = now_s
@@ -59,7 +64,10 @@ class Provider(Generic[MemberT]):
         return new
 
     async def _reconfigure_deposed(self, awake: Iterable[MemberT], primary: MemberT) -> None:
-        """Make the awake servers that have missed the last promotion replicas of `primary`."""
+        """Point the servers that do not know of the last promotion yet at `primary`, with REPLICAOF.
+
+        Only servers in `awake` (running and not paused) are changed.
+        """
         for node in [each for each in awake if each in self._deposed]:
             with contextlib.suppress(hiredis.ReplyError):  # It still loads its data.
                 await node.call(set_replicaof, primary.host, primary.port)

@@ -74,7 +74,11 @@ class Replicated(Deployment[MemberT]):
         await self._wait_until(self.is_ready, limit_s, "the sentinels agree, and the replicas are in sync")
 
     async def _wait_until(self, holds: Callable[[], Awaitable[bool]], limit_s: float, what: str) -> None:
-        """Wait for a condition. Meanwhile the sentinels poll more often, except while no primary is awake."""
+        """Wait until `holds()` is true, for at most `limit_s` seconds.
+
+        To shorten the wait, the sentinels poll faster than usual whenever a primary is running and not
+        paused.
+        """
 
         async def check() -> bool:
             states = await collect_states(self.servers)
@@ -134,6 +138,7 @@ class Replicated(Deployment[MemberT]):
         await self._call_each(awake, LocalNode.run, "SENTINEL", "RESET", "*")
 
     async def _find_awake_sentinels(self) -> list[MemberT]:
+        """Return the sentinels that are running and not paused."""
         ports = {each.port for each in await collect_states(self.sentinels) if not each.is_paused}
         return [node for node in self.sentinels if node.port in ports]
 

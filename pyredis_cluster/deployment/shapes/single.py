@@ -1,4 +1,4 @@
-"""One server, and the life cycle that all shapes share."""
+"""The base class of all deployments, which by itself manages a single server."""
 
 from __future__ import annotations
 
@@ -40,7 +40,9 @@ STEP_LIMIT_S: Final = 60.0
 
 
 class Deployment(Generic[MemberT]):
-    """Nodes that start, fail and are reset together. This class is one server; subclasses have more.
+    """A group of nodes that are started, reset and stopped together.
+
+    This base class manages a single server; subclasses add replicas or a cluster.
 
     A method that waits raises TimeoutError, and one that needs a node which is down raises RuntimeError.
     """
@@ -120,7 +122,11 @@ class Deployment(Generic[MemberT]):
             await self.endpoint.move(self._choose_endpoint_holder)
 
     async def _choose_endpoint_holder(self) -> MemberT | None:
-        """Return the current holder of the endpoint if it is awake, or else any node that serves clients."""
+        """Return the node that the endpoint should point to, or None if no node is available.
+
+        The current node keeps it unless it is down or paused. Otherwise the first node that serves clients
+        gets it.
+        """
         assert self.endpoint is not None
         holder = self.endpoint.holder
         for node in sorted(self.nodes, key=lambda each: each is not holder):
@@ -222,9 +228,10 @@ class Deployment(Generic[MemberT]):
         await self._launch()
 
     async def clear(self) -> bool:
-        """Try to reset the nodes without a restart, and return whether that was possible. Faults always end.
+        """Try to reset the nodes without restarting them, and return whether that was possible.
 
-        For one server in this process, this only waits if it is paused, has faults, or has input left.
+        All faults end in either case. For a single server in this process, the coroutine does not suspend
+        unless the server is paused, has faults, or has unprocessed input.
         """
         if self._operations or not all(await self._call_each(self.running, prepare_clearing)):
             return False
@@ -254,6 +261,7 @@ class Deployment(Generic[MemberT]):
         await self._call_each([node for shard in used for node in shard.replicas], clear_to_initial_data)
 
     def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
+        """Return whether the nodes are primaries and replicas just as they were at the start."""
         return states[0].primary is None
 
     async def _set_nodes(self, nodes: Sequence[MemberT]) -> None:
@@ -263,7 +271,10 @@ class Deployment(Generic[MemberT]):
         await self.move_endpoint()
 
     def _require_temporary_nodes(self, refusal: str) -> None:
-        """Raise UnsupportedError, ending in `refusal`, if the nodes keep their files in a directory."""
+        """Raise UnsupportedError if the nodes keep their files in a user's directory (`--dir`).
+
+        `refusal` is the end of the error message.
+        """
         if self.node_host.is_kept:
             raise UnsupportedError(f"nodes with --dir {refusal}")
 
@@ -281,7 +292,10 @@ class Deployment(Generic[MemberT]):
         await self._wait_for_replicas()
 
     async def replace_node(self, node: MemberT, schedule: Schedule) -> tuple[MemberT, int]:
-        """Replace a node as a hosted service does. Returns its successor, and how many clients it closed."""
+        """Replace a node as a hosted service does during maintenance.
+
+        Returns the new node, and the number of client connections that had to be closed.
+        """
         from pyredis_cluster.deployment.cluster.membership import replace_standalone
 
         return node, await node.call(replace_standalone, schedule)

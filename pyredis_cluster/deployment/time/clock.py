@@ -117,9 +117,9 @@ class Clock:
             await time.pass_until(end_s)
 
     async def leap(self, seconds: float) -> None:
-        """Set the time forward at once, without the work that servers do many times a second.
+        """Jump `seconds` ahead in one step, skipping the periodic work that servers would do in between.
 
-        Keys expire, but no server counts the time as silence of another. Raises RuntimeError like `advance`.
+        Keys expire, but no node is considered failed because of the jump. Raises RuntimeError like `advance`.
         """
         time = self._time
         with time.moving():

@@ -1,7 +1,7 @@
-"""Keeps the workers that a test has left behind away from the next test's data.
+"""Keeps threads and tasks that a test has left running from touching the next test's data.
 
-Closing their connections would not do: redis-py reconnects, and a worker that is about to end would fail.
-In this module, a `client` is a cluster client, or the connection pool of any other.
+Closing their connections is not enough: redis-py reconnects, and a worker that is about to end would fail. In
+this module, a `client` is either a cluster client or the connection pool of a non-cluster client.
 """
 
 from __future__ import annotations
@@ -30,7 +30,10 @@ _ENTRY_POINTS = (
 
 
 def connection_pools(client: Any) -> list[Any]:
-    """Return the connection pools of a client. An asynchronous cluster node is a pool."""
+    """Return the connection pool of each node of a cluster client, or `[client]` if it is a pool itself.
+
+    In an asyncio cluster client, the node objects serve as the pools.
+    """
     if hasattr(client, "nodes_manager"):
         nodes = [getattr(node, "redis_connection", node) for node in client.get_nodes()]
         return [getattr(node, "connection_pool", node) for node in nodes if node is not None]
@@ -70,7 +73,10 @@ def connection_addresses(connections: Iterable[Any]) -> Iterator[tuple[str, str]
 
 
 def guard_requests(client: Any, check: Callable[[], None]) -> None:
-    """From now on, call `check` before each request of `client`. A method gets only one check."""
+    """Patch `client`, its pools and its busy connections so that `check` is called before each request.
+
+    Methods that are patched already are left alone.
+    """
     for owner in (client, *connection_pools(client), *busy_connections(client)):
         for name in _ENTRY_POINTS:
             method = getattr(owner, name, None)
@@ -106,7 +112,11 @@ class _GuardedMethod:
 
 
 def detach(servers: Iterable[Server], addresses: Collection[tuple[str, str]]) -> None:
-    """Remove the clients with these addresses from their servers. A wait with a timeout ends now."""
+    """Stop serving the clients with these (client address, server address) pairs.
+
+    A blocking command with a timeout times out at once. Each connection stays open until its client next
+    sends data.
+    """
     for server in servers:
         for session in list(server.state.sessions.values()):
             if (session.address, session.local_address) in addresses:

@@ -27,7 +27,10 @@ Nodes = list[Any]
 
 
 class _LazyTable(MutableMapping[int, Nodes]):
-    """A slot table that looks a slot up in the ranges. Any other use fills a dict, which takes 1 to 2 ms."""
+    """A mapping from slot to nodes that stores slot ranges instead of 16384 entries.
+
+    Lookups search the ranges. Any other operation first builds the full dict, which takes 1 to 2 ms.
+    """
 
     def __init__(self, ranges: list[tuple[range, Nodes]]) -> None:
         self._ranges = ranges
@@ -71,7 +74,7 @@ class _LazyTable(MutableMapping[int, Nodes]):
 
 
 class _Ranges:
-    """The ranges of slots that one client gets while it starts."""
+    """Shortens a starting client's first CLUSTER SLOTS reply, and later restores the full slot ranges."""
 
     def __init__(self) -> None:
         self.shortened: list[range] = []
@@ -79,7 +82,10 @@ class _Ranges:
         self._has_reply = False
 
     def shorten(self, reply: Any) -> Any:
-        """Cut each range in a reply to CLUSTER SLOTS down to two slots, if it is the first and complete."""
+        """Cut each range in a CLUSTER SLOTS reply down to two slots, which redis-py processes quickly.
+
+        Only the first reply is changed, and only if it covers all slots.
+        """
         if self._has_reply:  # redis-py merges it with the earlier ones.
             return reply
         self._has_reply = True
@@ -135,7 +141,11 @@ def _initialize_uses(manager: object, *names: str) -> bool:
 
 
 def _initialize_blocking(manager: Any, *arguments: Any, **options: Any) -> None:
-    """Run the first `initialize` of a manager with a shortened reply, and extend the table."""
+    """Run the first `initialize` of a blocking client's `NodesManager` without its loop over all slots.
+
+    The manager sees a CLUSTER SLOTS reply with two slots per range; its table is then expanded to the real
+    ranges.
+    """
     del manager.initialize
     ranges, hooks = _Ranges(), ExitStack()
     create, check = manager.create_redis_node, manager.check_slots_coverage
@@ -196,10 +206,10 @@ def _make_hooked_manager_class(base: Any) -> Any:
 
 @contextmanager
 def _shorten_first_reply(manager: Any) -> Iterator[None]:
-    """Shorten the first reply that a manager gets in the block, and extend the table at its end.
+    """Within the block, give an asyncio `NodesManager` a CLUSTER SLOTS reply with only two slots per range.
 
-    This manager has no method that checks the table. It finds the short one incomplete, and so must be kept
-    from asking further nodes and from raising.
+    Afterwards, expand its slot table to the real ranges. The manager considers the short table incomplete, so
+    it is also kept from asking other nodes and from raising an error.
     """
     if logging.getLogger(type(manager).__module__).isEnabledFor(logging.DEBUG):  # It would log all that.
         yield

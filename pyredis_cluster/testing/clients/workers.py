@@ -21,7 +21,7 @@ _QUEUE_GET: Final = getattr(queue.Queue.get, "__code__", None)  # gevent's is co
 
 @dataclass(slots=True, frozen=True)
 class Leftover:
-    """The unfinished work of one thread or task."""
+    """Work that a thread or task was still doing when the test named `test` ended."""
 
     test: str
     job: FrameType | None = None

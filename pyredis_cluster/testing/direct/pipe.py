@@ -22,7 +22,10 @@ def _ignore() -> None:
 
 
 class PipeEnd:
-    """One end of a pipe, with a made-up TCP address. No method waits. One thread may read, and one write."""
+    """One end of an in-memory connection, with a made-up TCP address.
+
+    No method blocks. At most one thread may read from it, and at most one may write to it.
+    """
 
     peer: PipeEnd
 

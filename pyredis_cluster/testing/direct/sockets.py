@@ -26,7 +26,10 @@ from pyredis_cluster.testing.direct.transport import PipeTransport
 
 
 class PipeSocket:
-    """Looks like a TCP socket, with its timeouts and errors. `loop` is that of the server."""
+    """A socket-like object through which a blocking client uses an in-memory pipe.
+
+    It has the timeouts and errors of a TCP socket. `loop` is the server's event loop.
+    """
 
     def __init__(self, loop: OpenLoop, end: PipeEnd) -> None:
         self._loop = loop
@@ -152,7 +155,7 @@ class PipeSocket:
             _wake_all(self._waiters)
 
     def has_moved(self) -> bool:
-        """Return whether the connection uses a real socket."""
+        """Return whether the connection has switched from the in-memory pipe to a real socket."""
         return self._real is not None
 
     def move_to_real_socket(self) -> socket.socket:
@@ -185,7 +188,7 @@ def _system_error(number: int) -> OSError:
 
 
 def _relay(loop: OpenLoop, sock: socket.socket, end: PipeEnd) -> None:
-    """From now on, pass all data and the end of the connection between a socket and the client's end."""
+    """Start forwarding data in both directions between a real socket and a pipe end, until either closes."""
     from_socket, from_pipe = _Forwarder(), _Forwarder()
     from_pipe.target = loop.open_transport(sock, from_socket)
     from_socket.target = PipeTransport(loop, end, from_pipe)

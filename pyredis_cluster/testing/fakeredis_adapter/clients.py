@@ -56,7 +56,11 @@ class _Client(Mixin):  # type: ignore[misc]
 
     @classmethod
     def _redirect(cls, pool: Any, own: dict[str, Any], *, is_shared: bool) -> None:
-        """Make `pool` connect to the `FakeServer` that the options `own` select."""
+        """Make `pool` connect to the `FakeServer` that the fakeredis-specific options in `own` select.
+
+        With `is_shared`, clients with the same address get the same server; otherwise the pool gets a new
+        one.
+        """
         server_type = cls._fake_connection.library.__name__
         if server_type == "valkey" and own.get("server_type", server_type) != server_type:
             raise ValueError("server_type must be valkey")

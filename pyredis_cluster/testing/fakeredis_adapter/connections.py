@@ -32,7 +32,11 @@ _KEPT: Final[WeakKeyDictionary[object, object]] = WeakKeyDictionary()
 
 
 def pop_server(options: dict[str, Any], server_type: str, *, is_shared: bool = True) -> FakeServer:
-    """Remove `OWN_OPTIONS` from the options of a connection, and return its server. Raises ValueError."""
+    """Remove fakeredis's own keys from a connection's `options`, and return the server they select.
+
+    Without the option `server`, that is the shared server for the address, or a new one if `is_shared` is
+    false. Raises ValueError.
+    """
     own = {name: options.pop(name) for name in OWN_OPTIONS if name in options}
     if missing := set(own.get("lua_modules") or ()) - _LUA_MODULES:
         raise ValueError(unsupported(f"lua_modules={missing}: Redis cannot load them"))
@@ -50,7 +54,7 @@ def _require_connected(server: FakeServer, error: type[Exception]) -> None:
 
 
 class _Backoff:
-    """Ends the retries at once if the test has disconnected the server. Other faults are retried as usual."""
+    """Wraps redis-py's retry backoff so that retries stop at once while `FakeServer.connected` is false."""
 
     def __init__(self, backoff: Any, require_connected: Callable[[], None]) -> None:
         self._backoff, self._require_connected = backoff, require_connected
@@ -113,6 +117,10 @@ class BlockingConnection(_Connection):
         return self._has_data(timeout)
 
     def _has_data(self, timeout: float) -> Any:
+        """Return whether a reply can be read within `timeout`.
+
+        For a subscriber, let the server catch up first.
+        """
         if (is_readable := super().can_read(timeout)) or not self._is_subscriber:
             return is_readable
         self._settle()

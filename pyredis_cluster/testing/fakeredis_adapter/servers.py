@@ -61,7 +61,10 @@ class Servers:
         self._has_new_servers = True
 
     def begin_test(self) -> None:
-        """Stop unused servers early, so that `start` seldom needs a collection of the whole process."""
+        """Before a test, collect recent garbage and stop the servers whose `FakeServer` is gone.
+
+        This way, `start` seldom needs a slow, full garbage collection.
+        """
         if self._has_new_servers:
             self._has_new_servers = False
             gc.collect(1)
@@ -130,9 +133,10 @@ class FakeServer:
         return {"dir": directory, **directives, "aclfile": str(path)}
 
     def _forward_patched_time(self) -> None:
-        """Pass a patched `time.time` on to the server. Call this before each request.
+        """If the test has patched `time.time`, read it once and make that the server's time.
 
-        If the server read it, its periodic work would use up the values of a mock.
+        Call this before each request. The server must not call the patched function itself, because its
+        periodic work would use up a mock's values.
         """
         if self._time is None:
             return
@@ -144,7 +148,10 @@ class FakeServer:
         self._time.patch = function
 
     def _upgrade(self, name: str) -> None:
-        """Restart the server with its data as this version, if it is older. Raises StartError."""
+        """If the server emulates a version older than `name`, restart it as `name` with the same data.
+
+        Raises StartError.
+        """
         with self._map_lock:
             if self.version < _parse_version(name):
                 SHARED.run(self._restart_as(name))
@@ -179,9 +186,8 @@ def get_or_create_server(address: Mapping[str, Any] | None, version: Version, se
         return FakeServer(name, server_type)
     location = address.get("path") or f"{address.get('host', 'localhost')}:{address.get('port', 6379)}"
     # In fakeredis, a client without a version shares its server with those that ask for version 7.
-    major = _resolve_version(version, server_type, default=7 if server_type == "redis" else 8).partition(".")[
-        0
-    ]
+    default = 7 if server_type == "redis" else 8
+    major = _resolve_version(version, server_type, default=default).partition(".")[0]
     server = FakeServer.get_server(f"{location}:{server_type}:v{major}", name, server_type)
     if version is None:
         server._upgrade(name)
@@ -193,9 +199,10 @@ def _parse_version(name: str) -> tuple[int, ...]:
 
 
 def _resolve_version(version: Version, server_type: str, default: Version = None) -> str:
-    """Return the emulated version for `version`, or the newest of a major one. Raises ValueError.
+    """Convert a fakeredis `version` to the name of a version that we emulate. Raises ValueError.
 
-    Without any version it is the newest, because fakeredis offers new commands by default.
+    A major version alone selects its newest release. Without a version, use the ini option, then `default`,
+    then the newest of all, because fakeredis offers new commands by default.
     """
     if (names := _EMULATED.get(server_type)) is None:
         reason = unsupported("types other than 'redis' and 'valkey'")

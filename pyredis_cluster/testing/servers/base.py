@@ -93,12 +93,12 @@ def _remove_directory(directory: str, owner_id: int) -> None:
 
 
 class ServerGroup(ABC, Generic[_NodeT]):
-    """Servers of a test that start and end together.
+    """The base class for a group of test servers that start and stop together.
 
-    They listen on `ports`, or on `count` free ports. With `with_bus`, the cluster bus port of each server is
-    free, too. Random decisions inside the servers follow from `seed`. With `tls`, all connections use TLS.
-    With `endpoint`, a further free port follows the primary, which is replaced after `down_after_ms`.
-    With a `profile`, they emulate that service, behind an endpoint. They start with the data in `load`.
+    The `count` servers listen on `ports`, or on free ports; `with_bus` also reserves their cluster bus ports.
+    `seed` makes their random decisions repeatable, and `tls` turns on TLS for all connections. `endpoint`
+    adds a port that always leads to the primary; a primary that is down for `down_after_ms` is then replaced.
+    `profile` names a hosted service to emulate, and `load` the files with the initial data.
     """
 
     def __init__(
@@ -152,7 +152,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
 
     @property
     def deployment(self) -> Deployment[_NodeT]:
-        """The life cycle of the servers. Raises RuntimeError if they are not started."""
+        """The object that starts, resets and stops these servers. Raises RuntimeError before the start."""
         if self._deployment is None:
             raise RuntimeError("the servers are not started")
         return self._deployment
@@ -265,9 +265,9 @@ class ServerGroup(ABC, Generic[_NodeT]):
 
     @property
     def surroundings(self) -> Surroundings:
-        """What the servers share: event loop, network, clock and log.
+        """The event loop, network, clock and log that the servers share.
 
-        Raises RuntimeError if they are not started.
+        Raises RuntimeError before the start.
         """
         if self._surroundings is None:
             raise RuntimeError("the servers are not started")

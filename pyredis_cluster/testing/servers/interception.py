@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def call_in_server_thread(group: ServerGroup[Any], function: Callable[..., object], *args: object) -> None:
-    """Call a function that changes these servers. If they run in the shared thread, it is called there."""
+    """Call `function(*args)` in the thread that runs the servers of `group`, and wait for it."""
     loop = group.surroundings.real_loop
     if SHARED.runs(loop) and current_loop() is not loop:
         SHARED.call(function, *args)

@@ -215,7 +215,9 @@ class SimulatedTransport(asyncio.Transport):
         self.vanish(silently=False)
 
     def vanish(self, *, silently: bool) -> None:
-        """Remove this end. The other end sees the end of the stream, or nothing if `silently`.
+        """Remove this end of the connection, as when its process dies.
+
+        The peer sees the end of the stream. With `silently`, as in a power failure, it sees nothing.
 
         `connection_lost` is called on this end's protocol only if the protocol has closed the connection
         itself, not if its simulated process was killed.
@@ -235,7 +237,7 @@ class SimulatedTransport(asyncio.Transport):
             self._world.loop.call_soon(self._report_loss, None)
 
     def lose(self, error: Exception | None) -> None:
-        """Break the connection with an error."""
+        """Break the connection: discard this end's data in transit, and report `error` to the protocol."""
         if not self._is_lost:
             self._out.drop()
             self._is_closing = True

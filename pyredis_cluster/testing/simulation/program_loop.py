@@ -35,7 +35,10 @@ _NO_SOCKETS: Final = "there are no real sockets, files or pipes to wait for"
 
 
 def _make_refusing_method(what: str) -> Any:
-    """Return a method that raises RuntimeError: "in virtual time", followed by `what`."""
+    """Return a stand-in for an event loop method that cannot work in virtual time.
+
+    It raises RuntimeError with the explanation `what`.
+    """
 
     def refuse(*args: object, **options: object) -> NoReturn:
         raise RuntimeError(f"in virtual time {what}")

@@ -109,7 +109,10 @@ def _start_and_wait(
 
 
 def _popen_input_arguments(files: Sequence[str]) -> dict[str, Any]:
-    """Return the `Popen` arguments that pass on the pipes among `files`, such as a shell's `<(...)`."""
+    """Return the `Popen` arguments that let the background process read those `files` that are pipes.
+
+    These are standard input, and paths such as `/dev/fd/63` from a shell's `<(...)`.
+    """
     descriptors = {int(found[1]) for path in files if (found := _DESCRIPTOR.fullmatch(path))}
     reads_stdin = 0 in descriptors or "-" in files or "/dev/stdin" in files
     return {

@@ -71,7 +71,10 @@ class ClusterSelector:
         return f"named {self.name}" if self.name else "that was started from this directory"
 
     def home(self) -> Home | None:
-        """Return the home of the cluster; None if no cluster has the --dir. Raises UpError and OSError."""
+        """Return the state directory of the selected cluster, or None if no cluster uses the given --dir.
+
+        Raises UpError and OSError.
+        """
         if not self.directory:
             return Home.for_name(self.name)
         homes = [home for home in _all_homes() if home.has_directory(self.directory)]
@@ -80,7 +83,10 @@ class ClusterSelector:
 
 
 class Home:
-    """The directory with the files of one detached cluster. All methods raise OSError."""
+    """The directory with the state of one detached cluster: its log, its locks and its `ready.json`.
+
+    All methods may raise OSError.
+    """
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -120,9 +126,9 @@ class Home:
 
     @contextlib.contextmanager
     def mark_running(self) -> Iterator[None]:
-        """Mark the cluster as running during the block. This is for its own process.
+        """Hold the `running` lock during the block. Only the cluster's own process calls this.
 
-        The block calls `record_clean_end` if it has lost no data.
+        If the cluster stops without losing data, call `record_clean_end` before the block ends.
         """
         self._held = self._wait_for_lock("running"), self._running.stat()
         with contextlib.suppress(FileNotFoundError):
@@ -149,9 +155,10 @@ class Home:
             return False
 
     def restore(self) -> bool:
-        """Restore the lock and the files of the cluster. This is for its own process, within `mark_running`.
+        """Recreate the cluster's lock and state files if someone has deleted or changed them.
 
-        Returns False if another cluster has been started in its place.
+        Only the cluster's own process calls this, within `mark_running`. Returns False if another cluster has
+        taken the lock in the meantime.
         """
         assert self._held is not None
         if not self._holds_lock():
@@ -184,7 +191,7 @@ class Home:
             return None
 
     def is_occupied(self) -> bool:
-        """Whether the process of the cluster exists."""
+        """Return whether the cluster's process is alive, as shown by its hold on the `running` lock."""
         if not self._running.exists():
             return False
         lock = self._lock("running")
@@ -214,7 +221,7 @@ class Home:
         return cluster is not None and cluster.details.get("directory") is not None
 
     def has_directory(self, directory: str) -> bool:
-        """Whether this is the --dir of the cluster, which runs or has not ended cleanly."""
+        """Return whether `directory` is the --dir of this cluster, which may be running or have crashed."""
         cluster = self._read_ready_file()
         if cluster is None or cluster.directory is None:
             return False

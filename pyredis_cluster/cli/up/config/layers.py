@@ -282,7 +282,10 @@ def _default_lines(options: UpOptions) -> bytes:
 
 
 def announce_rules(options: UpOptions) -> str:
-    """Return the value that nodes get for `cluster-announce-to-clients` if no directive sets it."""
+    """Return the default for `cluster-announce-to-clients`, based on --announce and --bind.
+
+    That directive decides which node addresses clients are told.
+    """
     if options.announce:
         shift = options.announce_port - options.shape.port if options.announce_port else 0
         announced = options.announce + (f":{shift:+}" if shift else "")

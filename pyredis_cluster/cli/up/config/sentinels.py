@@ -151,7 +151,10 @@ def sentinel_config(options: UpOptions, node: NodePlan) -> Config:
 
 
 def _read_values(path: str, name: tuple[str, ...]) -> list[str]:
-    """Return the words after `name` in the last such line of a file, or an empty list."""
+    """Return the remaining words of the last line in a file that starts with the words `name`.
+
+    Returns an empty list if there is no such line.
+    """
     for words in map(_split_line, reversed(_read_lines(path))):
         if tuple(words[: len(name)]) == name:
             return words[len(name) :]

@@ -1,4 +1,4 @@
-"""Lets --load fill only a new directory, and leave nothing there unless it succeeds."""
+"""Makes sure that --load only fills a new --dir, and that a failed load leaves no files behind."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds out from the nodes' own files which of them the directory of an earlier `up` has."""
+"""Works out which nodes to restart from the files that an earlier `up` left in its --dir."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def _find_added_ports(options: UpOptions, directory: str, nodes_conf: str) -> li
 
 
 def _was_written_by_port(nodes_conf: Path, port: str) -> bool:
-    """Whether the node on `port` wrote this nodes.conf, so that its folder is no copy of another."""
+    """Return whether this nodes.conf names `port` as its own, and so is not a copy of another node's file."""
     with contextlib.suppress(OSError):
         for line in nodes_conf.read_text("latin-1").splitlines():
             if " myself," in line:

@@ -42,7 +42,10 @@ def _root_directory() -> Path:
 
 
 def _create_locked_directory(root: Path, held: contextlib.ExitStack) -> str:
-    """Create a directory in `root` that lasts until `held` is closed. Delete those of dead processes."""
+    """Create a directory in `root` that is deleted when `held` is closed, and return its path.
+
+    Directories that dead processes have left in `root` are deleted first.
+    """
     root.mkdir(mode=0o700, parents=True, exist_ok=True)
     for path in root.glob("*.lock"):
         with contextlib.suppress(OSError):

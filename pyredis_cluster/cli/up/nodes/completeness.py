@@ -1,4 +1,4 @@
-"""Whether the nodes that `up` has started from a directory are all that their cluster or group needs."""
+"""Checks whether the nodes restarted from a --dir form a complete cluster or replication group."""
 
 from __future__ import annotations
 

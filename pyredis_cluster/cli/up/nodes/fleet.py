@@ -128,7 +128,11 @@ class Fleet(NodeHost[Any]):
         return self._create_node(plan)
 
     def _spare_ports(self) -> range:
-        """Return the ports for a new node, above the client and bus ports that stopped nodes may need."""
+        """Return the range of ports in which to look for a new node's port.
+
+        It starts at the first port above all client ports that clashes with no node's client or bus port.
+        Stopped nodes count, because they may be started again.
+        """
         offset = self.options.shape.bus_offset
         ports = {node.port for node in self.deployment.nodes}
         used = ports | {port + offset for port in ports}
@@ -246,10 +250,11 @@ class Fleet(NodeHost[Any]):
         self._stop_all(signal_name, force)
 
     async def _groups_in_stop_order(self) -> list[list[Any]]:
-        """Return the nodes in groups that end one after the other.
+        """Return the sentinels, primaries and replicas as three lists, in the order in which to stop them.
 
-        Sentinels come first, so that they begin no failover. Primaries save before their replicas, in case
-        the process is killed meanwhile. If nothing is kept they come last, or replicas would log their loss.
+        Sentinels stop first, so that they start no failover. With --dir, primaries stop next, so that their
+        data is saved first in case the process is killed. Without it they stop last, or the replicas would
+        log the lost connection.
         """
         sentinels, primaries, replicas = [], [], []
         for node in self.deployment.nodes:
@@ -300,7 +305,10 @@ class Fleet(NodeHost[Any]):
             complain(text)
 
     async def wait_until_stopped(self) -> int:
-        """Wait until the last node has ended, and FAULT will start none again. Returns the exit code."""
+        """Wait until all nodes have stopped and no FAULT operation could restart one.
+
+        Return the exit code.
+        """
         deployment = self.deployment
         while True:
             codes = [await node.wait_until_ended() for node in deployment.nodes]

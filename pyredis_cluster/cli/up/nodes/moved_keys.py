@@ -1,8 +1,8 @@
-"""Brings the keys of a cluster in line with its slots, at a start after a reshard and `kill -9`.
+"""Recovers migrated keys when a cluster restarts after a reshard followed by `kill -9`.
 
-A node saves its slots at once, and its keys only at the next save point. So the new owner of a slot restores
-the keys from its `ImportLog`, and the old owner sets its outdated copies aside. When all nodes run, a copy
-stays only of the keys that no node has, and the user is details.
+A node saves its slots at once, but its keys only at the next save point. So the new owner of a slot restores
+the keys from its `ImportLog`, and the old owner sets its outdated copies aside in a file. Once all nodes run,
+only the copies of keys that no node has are kept, and the user is told about them.
 """
 
 from __future__ import annotations
@@ -68,9 +68,10 @@ def _read_set_aside(server: Server) -> list[DumpedKey]:
 
 
 async def review_moved_keys(nodes: Sequence[Member]) -> list[str]:
-    """Discard each key that was set aside if some node has it. Return notes on the rest.
+    """Check the keys that nodes set aside at startup because their slots had moved to another node.
 
-    Raises OSError.
+    Keys that some primary has are discarded. The others are saved in a file, and a note for the user is
+    returned for each such file. Raises OSError.
     """
     notes = []
     for node in nodes:
@@ -92,7 +93,10 @@ def _list_set_aside(node: LocalNode) -> set[Location]:
 
 
 def _find_missing(node: LocalNode, locations: set[Location]) -> set[Location]:
-    """Return the locations at which this node has no key. A replica's keys may be outdated."""
+    """Return those of `locations` (database, key) that this node lacks.
+
+    For a replica, return all of them, because its keys may be outdated.
+    """
     if node.is_replica:
         return locations
     databases = node.server.state.keyspace.databases
@@ -100,7 +104,10 @@ def _find_missing(node: LocalNode, locations: set[Location]) -> set[Location]:
 
 
 def _archive_missing_keys(node: LocalNode, missing: set[Location]) -> str:
-    """Copy the `missing` keys to a lasting file, and delete the keys set aside. Return its path, if any."""
+    """Save the `missing` keys in a `dropped-keys-*.aof` file, and delete the node's file of set-aside keys.
+
+    Returns the path of the new file, or an empty string if no key is missing.
+    """
     server = node.server
     path = ""
     if missing:

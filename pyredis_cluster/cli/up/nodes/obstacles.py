@@ -1,4 +1,4 @@
-"""Watches the start of `up`, which may take any time while it advances, but ends soon if it is stuck."""
+"""Watches the start of `up`: waits as long as the nodes make progress, and gives up if they are stuck."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ class NotReadyError(UpError):
 
 
 class StartStatus(NamedTuple):
-    """A starting node at one moment. `obstacle` is a text such as `gets no answer from …`, or empty."""
+    """The progress of a starting node at one moment.
+
+    `obstacle` says what keeps it from becoming ready, such as `gets no answer from …`, or is empty.
+    """
 
     is_serving: bool = False
     work: Work | None = None
@@ -51,7 +54,7 @@ def obstacle_message(address: str, status: StartStatus) -> str:
 
 
 class StartWatch:
-    """Decides from the status of the nodes when to stop waiting for them."""
+    """Polls the starting nodes, shows their progress, and raises NotReadyError if they are stuck."""
 
     def __init__(self, progress: StartProgress) -> None:
         self._progress = progress

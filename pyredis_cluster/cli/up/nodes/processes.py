@@ -77,7 +77,11 @@ class ProcessFleet(Fleet):
         complain(f"Node {node.host}:{node.port} has ended without saving its data: {node.end_text}.")
 
     def _report_crashes(self, non_replicas: Sequence[ProcessNode]) -> None:
-        """Report the nodes that have died earlier, unless each shard still has a primary to save its data."""
+        """At shutdown, report data loss for primaries that crashed earlier.
+
+        Nothing is reported if as many primaries run as there are shards, because replicas have then taken
+        over.
+        """
         if sum(node.is_up for node in non_replicas) < self.options.shape.primaries:
             for node in non_replicas:
                 if node in self._crashed and not node.is_up:

@@ -130,13 +130,17 @@ class UpNode(LocalNode):
         self._may_save = False
 
     def _shutdown_options(self, signal_name: str) -> tuple[bool | None, bool]:
+        """Return the `save` and `force` arguments for `Server.shutdown` after the signal `signal_name`."""
         assert isinstance(self.server, UpServer)
         if not self._may_save or (self._is_starting and not self.server.has_changes):
             return False, True  # An unfinished start leaves the files as they are.
         return shutdown_options(self.server.config, signal_name, keeps=self._options.directory is not None)
 
     def save_initial_data(self) -> None:
-        """Write a primary's snapshot if that is how it keeps its data. Raises StartError."""
+        """Save a snapshot after --load if this is a primary with save points and no AOF.
+
+        Raises StartError.
+        """
         config = self.server.config
         if self.is_replica or config.is_sentinel or config.flag("appendonly") or not config.save_points:
             return
@@ -184,7 +188,11 @@ class UpNode(LocalNode):
 
 
 def _protect_saved_keys(server: UpServer) -> None:
-    """Keep the keys that one node has saved on disk when this server takes them over."""
+    """Keep a restart from losing keys that this server took over from another node.
+
+    The server saves a snapshot when it is promoted to primary, and in a cluster it logs the keys that migrate
+    to it.
+    """
 
     def save_soon() -> None:
         # The next start would copy this server's older snapshot over that of the old primary.

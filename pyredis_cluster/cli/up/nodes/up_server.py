@@ -105,7 +105,10 @@ class UpServer(Server):
         return self.config.locate(self.config.in_directory(AOF_MARK))
 
     def _write_mark_if_aof_is_off(self) -> None:
-        """Write the mark when a complete AOF is turned off. Raises ApplyError, which keeps the AOF on."""
+        """When the AOF is turned off, write the mark file, whose modification time records that moment.
+
+        If that fails, raise ApplyError, which keeps the AOF on.
+        """
         # An existing mark keeps its time: the AOF on disk still ends there.
         if self.config.flag("appendonly") or self._is_marked:
             return

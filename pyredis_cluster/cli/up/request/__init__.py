@@ -1,1 +1,1 @@
-"""Reads the command line of `up` and `run`, and settles the options. All other packages only read them."""
+"""Parses the command line of `up` and `run`, and works out the final options, which no other code changes."""

@@ -150,7 +150,7 @@ def _check_sentinel_options(values: dict[str, Any], shape: Shape) -> None:
 
 
 def _read_hosted_shape(values: dict[str, Any], given: set[str]) -> Shape:
-    """Return the usual shape of the service, or its cluster if --primaries is given.
+    """Return the node counts for --hosted: the service's default topology, or a cluster with --primaries.
 
     Raises click.UsageError.
     """

@@ -1,4 +1,4 @@
-"""Settles the options: combines the command line with the directory and the configuration file.
+"""Works out the final options from the command line, the last start in --dir, and the --config file.
 
 After `settle_options`, the options are only read.
 """
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Settled:
-    """The final options, and the facts that were found while settling them."""
+    """The final options of `up` or `run`, with the directory and the configuration that follow from them."""
 
     options: UpOptions
     directory: str
@@ -54,7 +54,10 @@ class Settled:
 
 @contextlib.contextmanager
 def settle_options(request: UpRequest) -> Iterator[Settled]:
-    """Yield the final options. Their directory exists during the block. Raises UpError and OSError."""
+    """Merge the command line with the last start in --dir and the --config file, and yield the result.
+
+    The nodes' directory exists during the block. Raises UpError and OSError.
+    """
     if (given_directory := request.options.directory) is not None:
         undo_unfinished_load(given_directory)
         restore_sentinels(given_directory)
