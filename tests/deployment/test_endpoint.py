@@ -27,7 +27,9 @@ def port_behind(endpoint_port):
 
 @pytest.mark.redis_sentinel(**HOSTED)
 @pytest.mark.parametrize("fault", ["kill", "pause", "black_hole"])
-def test_a_silent_primary_is_replaced_and_comes_back_as_a_replica(redis_sentinel, fault):
+def test_an_unreachable_primary_is_replaced_behind_the_endpoint_and_returns_as_a_replica(
+    redis_sentinel, fault
+):
     group, old = redis_sentinel, redis_sentinel.primary
     assert group.url == f"redis://127.0.0.1:{group.endpoint[1]}" != old.url
     with group.client() as client:
@@ -72,7 +74,7 @@ def test_the_endpoint_moves_to_the_primary_that_the_sentinels_elect(redis_sentin
     assert port_behind(redis_sentinel.endpoint[1]) == redis_sentinel.primary.port
 
 
-def test_the_startup_address_of_a_cluster_stays_while_every_node_is_replaced():
+def test_the_url_of_a_cluster_with_an_endpoint_still_works_after_every_node_is_replaced():
     with Cluster(primaries=2, replicas_per_primary=0, endpoint=True) as cluster:
         url, first = cluster.url, cluster.addresses
         with cluster.client() as client:
@@ -112,7 +114,7 @@ def test_an_invalid_endpoint_option_is_refused():
 
 @pytest.mark.long
 @pytest.mark.parametrize("options", [[], ["--processes"]])
-def test_the_endpoint_of_up_follows_failovers_and_resets(tmp_path, options):
+def test_the_endpoint_of_the_up_command_points_to_the_primary_after_failovers_and_resets(tmp_path, options):
     with up_with_faults(tmp_path, "--standalone", "--replicas", "1", "--endpoint", *options) as (up, ports):
         endpoint, (first, second) = ports[0] - 1, ports
         assert json.loads(up.text().partition("\n")[0])["url"] == f"redis://127.0.0.1:{endpoint}"
@@ -129,7 +131,7 @@ def test_the_endpoint_of_up_follows_failovers_and_resets(tmp_path, options):
 
 
 @pytest.mark.long
-def test_a_directory_remembers_the_endpoint_and_the_latest_primary(tmp_path):
+def test_a_second_run_with_the_same_dir_keeps_the_endpoint_and_the_promoted_primary(tmp_path):
     program = """
 import os, sys, time, redis
 client = redis.from_url(os.environ["REDIS_URL"])

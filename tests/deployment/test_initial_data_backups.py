@@ -134,7 +134,9 @@ def test_each_backup_layout_loads_the_latest_data(tmp_path, files, names, note):
 
 @pytest.mark.parametrize("has_saved", [True, False])
 @pytest.mark.parametrize(("old", "new"), ["12", "21"])
-def test_imported_keys_replace_the_copies_of_the_old_owner(tmp_path, old, new, has_saved):
+def test_loading_a_backup_prefers_migrated_keys_to_stale_copies_on_the_source_node(
+    tmp_path, old, new, has_saved
+):
     files = {
         f"{old}/nodes.conf": make_nodes_conf("a", slots="0"),
         f"{old}/dump.rdb": dump(key("a", "old")),
@@ -154,7 +156,7 @@ def test_imported_keys_replace_the_copies_of_the_old_owner(tmp_path, old, new, h
 
 
 @pytest.mark.parametrize("name", ["moved-keys.aof", "dropped-keys-1.aof"])
-def test_a_file_of_moved_keys_is_not_loaded_instead_of_the_dump(tmp_path, name):
+def test_loading_a_folder_reads_the_dump_and_skips_aof_files_left_by_slot_migrations(tmp_path, name):
     data, summary = load_and_read(tmp_path, {"dump.rdb": BOTH, name: make_import_file("a", "old")})
     assert data == {"a": "1", "b": "1"}
     assert summary.endswith(f"Not read, unless you name them: {tmp_path / name}.")
@@ -198,7 +200,7 @@ def test_no_key_expires_while_an_aof_is_read(tmp_path, name):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_a_bad_folder_stops_the_start(tmp_path, files, cause):
+def test_loading_an_invalid_backup_folder_fails_with_an_error_that_names_the_cause(tmp_path, files, cause):
     write(tmp_path, files)
     assert cause in get_start_error(Server(load=tmp_path))
 
@@ -216,7 +218,7 @@ def test_only_the_chosen_database_is_loaded(tmp_path):
 
 
 @pytest.mark.parametrize("source", ["dump", "timestamp", "modification time"])
-def test_fresh_ttls_count_from_the_time_of_the_backup(tmp_path, source):
+def test_load_fresh_ttls_gives_keys_the_ttl_they_had_when_the_backup_was_saved(tmp_path, source):
     saved_s = int(time.time()) - MONTH_S
     keys = key("session", expires_s=saved_s + 3600) + key("over", expires_s=saved_s - 1)
     contents = {
@@ -233,7 +235,7 @@ def test_fresh_ttls_count_from_the_time_of_the_backup(tmp_path, source):
 
 
 @pytest.mark.parametrize(("is_fresh", "fields"), [(False, [b"stays"]), (True, [b"expires", b"stays"])])
-def test_hash_fields_expire_unless_ttls_are_fresh(tmp_path, is_fresh, fields):
+def test_expired_hash_fields_of_a_backup_are_loaded_only_with_load_fresh_ttls(tmp_path, is_fresh, fields):
     commands = ["HSET", "h", "expires", 1, "stays", 1], ["HEXPIRE", "h", 3600, "FIELDS", 1, "expires"]
     path = make_dump(tmp_path, *commands, redis_version="7.4")
     servers = Server(load=path, load_fresh_ttls=is_fresh, redis_version="7.4")
@@ -242,7 +244,7 @@ def test_hash_fields_expire_unless_ttls_are_fresh(tmp_path, is_fresh, fields):
         assert sorted(server.run("HKEYS", "h")) == fields
 
 
-def test_skipped_errors_are_counted_and_the_first_is_shown(tmp_path):
+def test_load_skip_errors_counts_the_failed_commands_and_shows_the_first(tmp_path):
     lines = b'SET a x\nSET "b\nINCR a\nMULTI\nMULTI\nINCR a\nSET b 1\nEXEC\nSHUTDOWN\nSET c 1'
     data, summary = load_and_read(tmp_path, {"x": lines}, "x", load_skip_errors=True)
     assert data == {"a": "x", "b": "1", "c": "1"}
@@ -250,7 +252,7 @@ def test_skipped_errors_are_counted_and_the_first_is_shown(tmp_path):
 
 
 @pytest.mark.parametrize("command", ["LPOP a", "CONFIG SET maxmemory 1"])
-def test_a_failing_command_stops_the_start_if_the_file_only_resembles_an_aof(tmp_path, command):
+def test_a_failing_command_in_a_resp_file_fails_the_start_and_suggests_load_skip_errors(tmp_path, command):
     write(tmp_path, {"x": aof("SET a 1", command)})
     assert "load_skip_errors=True" in get_start_error(Server(load=tmp_path / "x"))
 

@@ -84,14 +84,14 @@ def test_loading_waits_for_a_long_script(tmp_path):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_a_bad_file_stops_the_start(tmp_path, content, cause):
+def test_loading_an_invalid_file_fails_with_an_error_that_names_the_cause(tmp_path, content, cause):
     (tmp_path / "data").write_bytes(content)
     text = get_start_error(Cluster(load=tmp_path / "data"))
     assert text.startswith(f"Cannot load {tmp_path / 'data'}")
     assert cause in text
 
 
-def test_the_error_names_a_missing_file_or_module(tmp_path):
+def test_the_load_error_names_the_missing_file_or_the_missing_module_option(tmp_path):
     assert "No such file" in get_start_error(Server(load=tmp_path / "none"))
     text = get_start_error(Server(load=make_dump(tmp_path, ["JSON.SET", "doc", "$", 1], modules="json")))
     assert "key 'doc'" in text
@@ -108,7 +108,7 @@ def test_all_shards_get_the_functions_and_indexes_of_several_dumps(tmp_path):
         assert cluster.nodes[0].client().ft("all").search("@n:[1 1]").total == 2
 
 
-def test_expired_keys_are_counted(tmp_path):
+def test_the_load_summary_counts_expired_keys_and_suggests_load_fresh_ttls(tmp_path):
     dump = make_dump(tmp_path, ["SET", "old", 1, "EX", 100], ["SET", "new", 1, "EX", 1000])
     servers = Server(load=dump)
     servers.load_time_ms = round(1000 * (time.time() + 500))
@@ -118,7 +118,7 @@ def test_expired_keys_are_counted(tmp_path):
 
 
 @pytest.mark.parametrize("config", [{"save": "3600 1"}, {"appendonly": True}], ids=str)
-def test_a_reset_keeps_the_data_in_the_users_directory(tmp_path, config):
+def test_a_reset_returns_to_the_data_saved_in_the_users_dir_and_leaves_the_dump_unchanged(tmp_path, config):
     config = {"dir": str(tmp_path), **config}
     with Server(config=config) as server:
         server.run("SET", "mine", 1)

@@ -144,7 +144,7 @@ async def test_each_command_gives_the_same_reply_after_any_test_and_a_reset(shap
 
 
 @virtual_time
-async def test_a_restored_document_keeps_its_position_in_search_results(tmp_path):
+async def test_a_reset_keeps_the_order_of_search_results_after_a_document_was_changed(tmp_path):
     lines = [f"HSET doc:{number} text shoe\nEXPIRE doc:{number} {100 + number}" for number in range(500)]
     (tmp_path / "data").write_text("\n".join(["FT.CREATE index SCHEMA text TEXT", *lines]))
     question = ("FT.AGGREGATE", "index", "*", "LOAD", 1, "__key", "LIMIT", 0, 2)
@@ -157,7 +157,7 @@ async def test_a_restored_document_keeps_its_position_in_search_results(tmp_path
 
 
 @pytest.mark.slow
-def test_a_cluster_refuses_a_compaction_rule_between_slots(tmp_path):
+def test_loading_a_time_series_compaction_rule_across_slots_into_a_cluster_fails(tmp_path):
     lines = "TS.CREATE {0}\nTS.CREATE {1}\nTS.CREATERULE {0} {1} AGGREGATION avg 1000\n"
     (tmp_path / "apart").write_text(lines.format("raw", "mean"))
     (tmp_path / "together").write_text(lines.format("{b}raw", "{b}mean"))

@@ -136,7 +136,7 @@ async def test_a_reset_does_not_write_unchanged_keys(shape, change, data_file, m
 
 @pytest.mark.long
 @virtual_time(limit_s=3600)
-async def test_a_reset_undoes_every_command(tmp_path):
+async def test_a_reset_restores_the_initial_data_after_every_command(tmp_path):
     (tmp_path / "data").write_bytes(b"".join(encode(tagged(line).split()) for line in data_lines(SIZE)))
     async with Server(load=tmp_path / "data", redis_version="8.10") as server:
         values = values_for(SIZE) | {"dump": server.run("DUMP", f"{TAG}zset").decode("latin-1")}
@@ -148,7 +148,7 @@ async def test_a_reset_undoes_every_command(tmp_path):
 
 
 @pytest.mark.slow
-def test_modules_find_the_keys_after_a_restart(tmp_path):
+def test_search_and_time_series_indexes_have_the_initial_data_after_a_kill_and_a_reset(tmp_path):
     (tmp_path / "data").write_text("TS.CREATE series LABELS a b\nFT.CREATE all SCHEMA a TEXT\nHSET doc a b")
     with Server(load=tmp_path / "data", modules="all") as server:
         server.kill()
@@ -176,7 +176,7 @@ async def test_a_reset_serves_blocked_clients_and_sends_no_keyspace_events(data_
 
 
 @pytest.mark.parametrize("passed_s", [50, 5000, -5000])
-def test_ttls_do_not_depend_on_the_length_of_the_suite(tmp_path, monkeypatch, passed_s):
+def test_a_reset_restores_the_initial_ttls_however_much_time_has_passed(tmp_path, monkeypatch, passed_s):
     (tmp_path / "data").write_text("SET k 1 EX 100\nHSET h f 1\nHEXPIRE h 100 FIELDS 1 f")
     with Server(load=tmp_path / "data", redis_version="7.4") as server:
         server.reset()
@@ -186,7 +186,7 @@ def test_ttls_do_not_depend_on_the_length_of_the_suite(tmp_path, monkeypatch, pa
         assert (server.run("TTL", "k"), server.run("HTTL", "h", "FIELDS", 1, "f")) == (100, [100])
 
 
-def test_many_ttls_are_renewed_less_often_than_a_short_one():
+def test_many_long_ttls_of_the_initial_data_are_renewed_less_often_than_one_short_ttl():
     keys = {(0, b"%d" % number): Copy(b"", True, 3_600_000) for number in range(10_000)}
     renewal = RenewalSchedule(
         InitialData({**keys, (0, b"short"): Copy(b"", True, 1000)}, 0, [], [], []), 0, {}

@@ -106,7 +106,7 @@ def write(nodes, value):
         assert client.call("SET", "b", value) == b"+OK\r\n"
 
 
-def test_each_fault_operation_has_a_method_in_operations():
+def test_each_declared_fault_operation_is_implemented_by_the_operations_class():
     assert all(hasattr(Operations, f"_{name}") for name in typing.get_args(Operation))
 
 
@@ -121,7 +121,7 @@ def test_a_reset_removes_data_settings_and_faults_and_keeps_clients(nodes):
     assert ask(first, "CONFIG", "GET", "maxmemory") == [b"maxmemory", b"0"]
 
 
-def test_a_snapshot_brings_the_data_back(nodes):
+def test_restoring_a_snapshot_brings_back_the_data_on_primary_and_replica(nodes):
     write(nodes, "kept")
     nodes.snapshot()
     write(nodes, "changed")
@@ -130,7 +130,7 @@ def test_a_snapshot_brings_the_data_back(nodes):
     assert len(nodes.ports) == 1 or b"kept" in read_from_replica(nodes.ports[2])
 
 
-def test_an_orderly_restart_keeps_the_data(nodes):
+def test_a_graceful_restart_keeps_the_data(nodes):
     first = nodes.ports[0]
     write(nodes, "kept")
     ask(first, "CONFIG", "SET", "save", "3600 1")
@@ -181,7 +181,7 @@ def test_a_killed_or_stopped_replica_has_the_data_after_its_start(nodes):
 
 
 @several
-def test_a_reset_starts_a_dead_node(nodes):
+def test_a_reset_restarts_a_replica_that_is_down(nodes):
     nodes.kill(nodes.ports[2])
     nodes.reset()
     assert role(nodes.ports[2]) == b"slave"
@@ -189,7 +189,7 @@ def test_a_reset_starts_a_dead_node(nodes):
 
 @several
 @pytest.mark.parametrize("fault", ["pause", "partition"])
-def test_a_replica_is_cut_off_until_it_is_healed(nodes, fault):
+def test_a_paused_or_partitioned_replica_acknowledges_writes_only_after_the_fault_ends(nodes, fault):
     first, replica = nodes.ports[0], nodes.ports[2]
     if fault == "pause":
         nodes.pause(replica)
@@ -218,7 +218,7 @@ def test_a_failover_is_undone_by_a_reset(nodes, shape):
 
 
 @several
-def test_a_replica_is_added_and_removed(nodes, shape):
+def test_an_added_replica_syncs_and_can_be_removed_but_its_primary_cannot(nodes, shape):
     write(nodes, "kept")
     added = nodes.add(nodes.ports[0])
     wait_until(lambda: b"kept" in read_from_replica(added))
@@ -242,7 +242,7 @@ def test_the_successor_of_a_replaced_node_has_its_data(nodes):
 
 @shapes("cluster")
 @pytest.mark.parametrize("atomic", [False, True])
-def test_a_slot_moves_in_two_steps_and_a_snapshot_brings_it_back(nodes, atomic):
+def test_a_slot_can_be_migrated_in_two_steps_and_restoring_a_snapshot_moves_it_back(nodes, atomic):
     first, second = nodes.ports[:2]
     write(nodes, "kept")
     nodes.snapshot()

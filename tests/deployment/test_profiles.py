@@ -99,7 +99,9 @@ def plain_client(url):
 
 
 @pytest.mark.parametrize(("name", "rule", "lines", "error"), REFUSED, ids=lambda value: str(value)[:30])
-def test_the_server_refuses_what_the_check_reports(name, rule, lines, error, monkeypatch):
+def test_a_request_that_a_hosted_server_refuses_is_also_an_error_in_the_cluster_check(
+    name, rule, lines, error, monkeypatch
+):
     with Server(hosted=name) as server:
         assert send_and_collect_errors(server.url, lines)[-1].startswith(error)
     monkeypatch.setattr("pyredis_cluster.finders.callers.Caller.is_in_test_file", False)
@@ -124,7 +126,7 @@ def test_allowed_requests_are_neither_refused_nor_reported(name, lines):
         (None, "EVAL redis.call('GET','b') 0", ["undeclared_key"]),
     ],
 )
-def test_requests_without_keys_are_checked(name, request_, rules):
+def test_the_cluster_check_also_examines_requests_without_keys(name, request_, rules):
     with Server() as server, ClusterCheck(hosted=name) as check:
         server.client().execute_command(*request_.split())
     assert check.report().requests == 1
@@ -142,7 +144,7 @@ def test_the_allow_list_accepts_both_spellings_of_a_subcommand(case, count):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["azure-managed", "memorystore"])
-def test_the_requests_of_other_nodes_are_not_reported(name):
+def test_the_hosted_service_check_does_not_report_requests_between_nodes(name):
     with ClusterCheck(hosted=name) as check:
         with SentinelGroup(replicas=1, sentinels=1, quorum=1) as group:
             group.fail_over()
@@ -163,7 +165,7 @@ def test_the_requests_of_other_nodes_are_not_reported(name):
         ("memorystore@7.0", "EXPIRETIME a", "7.0.15"),
     ],
 )
-def test_servers_and_check_have_the_version_and_commands_of_the_service(name, line, release):
+def test_a_hosted_profile_sets_the_redis_version_and_commands_of_its_service(name, line, release):
     def use(server):
         assert send_and_collect_errors(server.url, [line]) == []
         assert server.client().info()["redis_version"] == release
@@ -179,7 +181,7 @@ def test_servers_and_check_have_the_version_and_commands_of_the_service(name, li
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["azure-cache", "azure-managed", "elasticache"])
 @pytest.mark.parametrize(("product", "number"), [("redis", "6.2"), ("valkey", "8.0")])
-def test_a_chosen_version_replaces_that_of_the_profile(name, product, number):
+def test_an_explicit_version_overrides_the_version_of_a_hosted_profile(name, product, number):
     with Server(hosted=name, **{f"{product}_version": number}) as server:
         assert server.client().info()[f"{product}_version"].startswith(number)
         assert len(send_and_collect_errors(server.url, ["GETDEL a", "ACL SETUSER ann"])) == 1
@@ -200,19 +202,19 @@ def test_run_reports_the_redis_version_of_the_service(options, release):
     assert run("run", *options.split(), "--", sys.executable, "-c", code).stdout.strip() == release
 
 
-def test_elasticache_does_not_require_full_coverage():
+def test_the_elasticache_profile_turns_cluster_require_full_coverage_off():
     with Server(hosted="elasticache") as server:
         assert server.run("CONFIG", "GET", "cluster-require-full-coverage")[1] == b"no"
 
 
-def test_the_endpoint_refuses_what_only_replicas_may_send():
+def test_the_endpoint_of_a_hosted_service_refuses_replconf_from_clients():
     with SentinelGroup(hosted="azure-cache") as service:
         assert send_and_collect_errors(service.url, ["REPLCONF capa eof"])[0].startswith(
             "ERR unknown command `REPLCONF`"
         )
 
 
-def test_keyspace_events_are_reported_and_cannot_be_enabled_on_a_serverless_cache():
+def test_the_serverless_profile_refuses_keyspace_events_and_the_check_reports_their_use():
     (finding,) = run_check(SERVERLESS, ["SUBSCRIBE __keyevent@0__:expired"]).errors
     assert finding.rule == "no_keyspace_events"
     with pytest.raises(ValueError, match="notify-keyspace-events cannot be changed: on Amazon"):
@@ -246,7 +248,7 @@ def test_snapshot_reset_and_restart_work_with_each_profile(name):
 
 @pytest.mark.parametrize("script", [False, True])
 @pytest.mark.slow
-def test_elasticache_closes_an_old_connection_when_it_writes(script):
+def test_elasticache_closes_a_connection_to_the_demoted_primary_at_its_first_write(script):
     with SentinelGroup(hosted="elasticache") as service, plain_client(service.url) as client:
         client.set("a", 1)
         old = service.primary
@@ -274,7 +276,7 @@ def test_azure_and_memorystore_close_old_connections_at_a_failover(name):
 
 
 @pytest.mark.parametrize(("name", "left"), [("azure-cache", 0), ("azure-managed", 0), ("memorystore", 1)])
-def test_the_idle_timeout_of_a_service_follows_the_test_clock(name, left):
+def test_advancing_the_clock_closes_idle_clients_if_the_service_has_an_idle_timeout(name, left):
     with Server(hosted=name) as server, plain_client(server.url) as client:
         client.ping()
         server.clock.advance(590)
@@ -370,7 +372,7 @@ def test_an_invalid_profile_is_refused_with_its_line_number(tmp_path, rule, line
     assert reason in str(caught.value)
 
 
-def test_a_server_without_a_profile_has_no_service_gate():
+def test_a_server_without_a_profile_runs_no_hosted_service_checks_on_requests():
     with Server() as server:
         state = server._node.server.state
         assert (state.service, state.gate) == (None, 0)
@@ -452,7 +454,7 @@ def test_status_cluster_tools_and_fault_work_on_a_hosted_service(options, steps)
 
 
 @pytest.mark.long
-def test_a_directory_remembers_its_profile(tmp_path):
+def test_a_data_directory_keeps_its_hosted_profile_and_refuses_a_different_one(tmp_path):
     suite = ("--dir", str(tmp_path), "--", sys.executable, "-c", TOOLS)
     assert run("run", "--hosted", "memorystore", *suite).returncode == 0
     assert "unknown command 'BGSAVE'" in run("run", *suite).stdout

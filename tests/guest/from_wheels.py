@@ -15,7 +15,7 @@ def test_fixtures_work_with_clients_that_are_never_closed(redis_cluster, redis_s
         assert servers.client().set("key", "value")
 
 
-def test_compressed_data_is_read(redis_server):
+def test_restore_accepts_an_lzf_compressed_payload(redis_server):
     redis_server.run("RESTORE", "key", 0, b"\x00\xc3\x05@d\x00x\xe0Z\x00\x09\x00M77\x81G\x19Vl")
     assert redis_server.run("GET", "key") == b"x" * 100
 

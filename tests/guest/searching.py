@@ -73,11 +73,11 @@ def test_a_race_is_found_unless_a_decorator_holds_a_lock(tmp_path):
     assert errors == [("race_condition", "add")]
 
 
-def test_each_run_of_a_method_has_a_new_instance(tmp_path):
+def test_each_rerun_of_a_test_method_gets_a_new_instance_of_its_class(tmp_path):
     assert search_for_errors(tmp_path, METHOD, "--redis-fault-kinds=app_crash") == [("lost_ttl", "hit")]
 
 
-def test_pytest_timeout_does_not_time_repeated_runs(tmp_path):
+def test_pytest_timeout_does_not_apply_to_reruns_with_faults(tmp_path):
     options = ["--timeout=1", "--timeout-method=thread", "-o", "timeout_func_only=true"]
     errors = search_for_errors(tmp_path, SLOW_AFTER_FAULT, "--redis-fault-kinds=lost_request", *options)
     assert errors == [("lost_ttl", "hit")]

@@ -17,7 +17,7 @@ def run(pytester: pytest.Pytester, *options: str) -> pytest.RunResult:
     return pytester.runpytest_subprocess("-q", "-p", "no:asyncio", *options, timeout=120)
 
 
-def test_a_suite_that_uses_the_fakeredis_api_passes_with_the_adapter(pytester: pytest.Pytester) -> None:
+def test_a_fakeredis_test_suite_passes_with_redis_replace_fakeredis(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         conftest="import atexit; from fakeredis import FakeRedis; atexit.register(FakeRedis().ping)",
         settings="""
@@ -59,14 +59,16 @@ def test_the_bug_search_restores_fakeredis_data_before_each_rerun(pytester: pyte
     result.stdout.fnmatch_lines(["*shop.py:5*", f"*pytest *{OPTION}*--redis-fault-at=*"])
 
 
-def test_importing_fakeredis_before_the_adapter_is_a_usage_error(pytester: pytest.Pytester) -> None:
+def test_importing_fakeredis_before_it_can_be_replaced_is_a_usage_error(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(fakeredis="", early="import fakeredis")
     result = run(pytester, OPTION, "-p", "early")
     assert result.ret == pytest.ExitCode.USAGE_ERROR
     result.stderr.fnmatch_lines([f"ERROR: {OPTION}: a plugin has imported fakeredis*"])
 
 
-def test_the_adapter_is_not_imported_without_its_option(pytester: pytest.Pytester) -> None:
+def test_the_fakeredis_adapter_is_not_imported_without_redis_replace_fakeredis(
+    pytester: pytest.Pytester,
+) -> None:
     pytester.makepyfile("""
         import sys
 
@@ -76,7 +78,9 @@ def test_the_adapter_is_not_imported_without_its_option(pytester: pytest.Pyteste
     run(pytester).assert_outcomes(passed=1)
 
 
-def test_an_unused_server_is_stopped_without_a_full_garbage_collection(pytester: pytest.Pytester) -> None:
+def test_an_unused_fake_server_is_stopped_even_if_garbage_collection_is_disabled(
+    pytester: pytest.Pytester,
+) -> None:
     pytester.makepyfile("""
         import gc, fakeredis
 

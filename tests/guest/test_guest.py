@@ -55,7 +55,7 @@ def run_pytest(before: str, *arguments: str | Path) -> str:
         pytest.param(FEW_FILES, (), id="256-files", marks=posix),
     ],
 )
-def test_failover_and_expiry_recipes_pass_alongside_other_tools(
+def test_the_failover_and_expiry_examples_pass_with_freezegun_gevent_and_similar_tools(
     before: str, options: tuple[str, ...]
 ) -> None:
     assert "6 passed" in run_pytest(before, *RECIPES, *options)
@@ -167,7 +167,9 @@ for _ in range(2):
 
 
 @pytest.mark.parametrize("before", ["", "import pyredis_cluster"], ids=["pytest_first", "package_first"])
-def test_a_simple_test_imports_few_modules_and_pytest_rewrites_none(tmp_path: Path, before: str) -> None:
+def test_a_simple_test_imports_no_unused_modules_and_pytest_rewrites_no_module_of_the_package(
+    tmp_path: Path, before: str
+) -> None:
     (tmp_path / "test_user.py").write_text("""
 import sys, pytest
 

@@ -143,7 +143,9 @@ redis_sentinel_options =
         ("redis_server_options = primaries=3", "there is no option 'primaries'"),
     ],
 )
-def test_a_wrong_option_is_a_usage_error(pytester: pytest.Pytester, line: str, message: str) -> None:
+def test_an_invalid_ini_option_is_a_usage_error_without_a_traceback(
+    pytester: pytest.Pytester, line: str, message: str
+) -> None:
     result = run(pytester, f"redis_server_env = REDIS_URL\n{line}")
     assert result.ret == pytest.ExitCode.USAGE_ERROR
     assert message in result.stderr.str()

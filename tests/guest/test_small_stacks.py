@@ -32,6 +32,6 @@ threading.Thread(target=asyncio.run, args=(dump(),)).start()
 
 
 @pytest.mark.parametrize("code", [IN_OUR_THREAD, IN_THE_USERS_THREAD], ids=["ours", "users"])
-def test_dump_survives_a_small_stack(code):
+def test_the_dump_command_does_not_crash_a_thread_with_a_small_stack(code):
     done = subprocess.run([sys.executable, "-c", START + code], capture_output=True, text=True, timeout=120)
     assert (done.returncode, done.stdout) == (0, "survived\n"), done.stderr

@@ -25,7 +25,7 @@ def test_it(redis_server):
 """
 
 
-def test_a_handler_that_only_a_fault_reaches_is_not_covered(pytester, monkeypatch):
+def test_coverage_does_not_count_an_except_clause_that_only_an_injected_fault_reaches(pytester, monkeypatch):
     pytester.makepyfile(app=APP, test_app=SUITE)
     for core in ("sysmon", "ctrace"):
         monkeypatch.setenv("COVERAGE_CORE", core)

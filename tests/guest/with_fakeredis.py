@@ -81,7 +81,7 @@ def test_no_key_expires_when_a_clock_patch_ends():
         assert server._time.data_unix_ns() <= latest_s * 10**9  # which the periodic expiry reads
 
 
-def test_a_client_without_a_version_upgrades_its_server():
+def test_a_client_without_a_version_switches_its_server_to_a_newer_one_and_keeps_the_data():
     old = FakeRedis("upgraded", version=7)
     old.execute_command("FT.CREATE", "index", "SCHEMA", "f", "TAG")
     old.hset("h", "f", "v")

@@ -42,7 +42,7 @@ WAYS = ("function", "method", "object", "item", "environment", "folder", "local"
         *[(f"monkeypatch[{way}]", MOVED) for way in WAYS],
     ],
 )
-def test_an_unsafe_pair_is_left_out(project, test, reason):
+def test_the_race_search_skips_calls_with_external_side_effects_and_says_why(project, test, reason):
     _, reasons = project.search(f"suite.py::test_{test}")
     assert project.traces() == []
     assert project.output.endswith("\n0 charges\n")
@@ -53,6 +53,6 @@ def test_an_unsafe_pair_is_left_out(project, test, reason):
     ("test", "has_race"),
     [("tmp_path", True), ("awaited_work", True), ("decorator", False), ("same_patch", False)],
 )
-def test_a_safe_pair_is_checked(project, test, has_race):
+def test_the_race_search_checks_calls_without_external_side_effects(project, test, has_race):
     assert project.search(f"suite.py::test_{test}") == (has_race, "")
     assert project.output.endswith("\n0 charges\n")

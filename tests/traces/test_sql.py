@@ -36,7 +36,7 @@ def django_settings(project, database, request):
         ("other_branch", LEFT_OUT),
     ],
 )
-def test_sqlalchemy_calls_are_paired_only_if_their_writes_are_undone(
+def test_sqlalchemy_code_is_checked_for_races_only_if_its_database_writes_are_undone(
     project, database, test, expected, request
 ):
     url = "sqlite:///rows.db"
@@ -59,14 +59,14 @@ def test_sqlalchemy_calls_are_paired_only_if_their_writes_are_undone(
     ],
 )
 @pytest.mark.usefixtures("django_settings")
-def test_django_calls_are_paired_only_if_their_writes_are_undone(project, test, expected):
+def test_django_code_is_checked_for_races_only_if_its_database_writes_are_undone(project, test, expected):
     arguments = ("-ppytest_django.plugin", "--ds=settings", f"django_suite.py::{test}")
     assert project.search(*arguments) == expected
     project.test(*arguments)
 
 
 @pytest.mark.usefixtures("django_settings")
-def test_flushed_rows_come_back_only_during_the_search(project):
+def test_rows_that_django_flushed_are_restored_for_the_search_and_removed_afterwards(project):
     options = ("-ppytest_django.plugin", "--ds=settings")
     assert project.search(*options, "django_flushing_suite.py") == RACE
     project.test(*options, "django_suite.py::test_rolled_back")  # Its fixture checks that there is no row.

@@ -60,7 +60,9 @@ def find_surplus(project, test):
     ("suite", "loop"),
     [("suite", ""), ("libraries_suite", ""), ("async_suite", "asyncio"), ("async_suite", "uvloop")],
 )
-def test_strace_sees_no_effect_of_an_extra_call(project, tmp_path, suite, loop):
+def test_strace_shows_that_the_bug_search_has_no_side_effect_beyond_those_of_the_test(
+    project, tmp_path, suite, loop
+):
     if shutil.which("strace") is None or importlib.util.find_spec("duckdb") is None:
         skip_without("strace and the libraries of `.ci/full strace`")
     with socket.socket(socket.AF_UNIX) as service:

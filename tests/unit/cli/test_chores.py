@@ -27,7 +27,7 @@ def filled(server, expire_ms=FAR_MS):
     return db
 
 
-async def test_flushed_keys_are_freed_later_and_new_ones_stay():
+async def test_a_lazy_flush_frees_old_keys_in_the_background_and_keeps_keys_added_meanwhile():
     async with serving() as server:
         db = filled(server)
         db.scan(0, 1)
@@ -39,7 +39,7 @@ async def test_flushed_keys_are_freed_later_and_new_ones_stay():
         assert db.scan(0, 10) == (0, [b"1"])
 
 
-async def test_a_snapshot_keeps_keys_that_are_flushed_meanwhile(tmp_path):
+async def test_bgsave_still_saves_keys_that_are_flushed_while_it_runs(tmp_path):
     async with serving(dir=str(tmp_path)) as server, peer(server) as client:
         filled(server)
         client.send(encode(["BGSAVE"]) + encode(["FLUSHDB", "ASYNC"]))
@@ -48,7 +48,7 @@ async def test_a_snapshot_keeps_keys_that_are_flushed_meanwhile(tmp_path):
         assert (tmp_path / "dump.rdb").read_bytes().count(b"\x03old") == MANY_KEYS
 
 
-async def test_the_heap_of_deadlines_is_rebuilt_while_keys_change():
+async def test_rebuilding_the_expiry_heap_loses_no_ttl_while_keys_change():
     async with serving() as server:
         db = filled(server)
         outdated = db.deadlines
@@ -63,7 +63,7 @@ async def test_the_heap_of_deadlines_is_rebuilt_while_keys_change():
 
 @pytest.mark.parametrize("has_new_key", [False, True])
 @pytest.mark.parametrize("policy", ["volatile-lru", "volatile-ttl", "volatile-random"])
-async def test_an_old_key_is_evicted_while_the_heap_is_rebuilt(policy, has_new_key):
+async def test_eviction_picks_an_existing_key_while_the_expiry_heap_is_being_rebuilt(policy, has_new_key):
     async with serving(maxmemory_policy=policy) as server:
         db = filled(server)
         for number in range(10, MANY_KEYS):
@@ -78,7 +78,7 @@ async def test_an_old_key_is_evicted_while_the_heap_is_rebuilt(policy, has_new_k
 
 
 @pytest.mark.parametrize("is_paused", [False, True])
-async def test_an_expiry_cycle_goes_on_in_steps_unless_clients_are_paused(is_paused):
+async def test_an_unfinished_expiry_cycle_continues_unless_expiry_is_paused(is_paused):
     async with serving() as server:
         server.pause_cron(True)
         db = filled(server, expire_ms=1)
@@ -91,7 +91,7 @@ async def test_an_expiry_cycle_goes_on_in_steps_unless_clients_are_paused(is_pau
         assert len(db.values) == (left if is_paused else 0)
 
 
-async def test_a_slow_later_step_of_an_expiry_cycle_is_a_latency_event():
+async def test_a_slow_continuation_of_an_expiry_cycle_is_recorded_by_the_latency_monitor():
     async with serving(latency_monitor_threshold=500) as server:
         server.pause_cron(True)
         db = filled(server, expire_ms=1)
@@ -103,7 +103,7 @@ async def test_a_slow_later_step_of_an_expiry_cycle_is_a_latency_event():
         await until(lambda: b"expire-cycle" in state.latency.events)
 
 
-async def test_scan_continues_after_the_first_random_key_is_picked():
+async def test_a_running_scan_returns_every_key_after_the_index_for_randomkey_is_built():
     async with serving() as server:
         db = filled(server)
         cursor, found = db.scan(0, 100)
@@ -112,7 +112,7 @@ async def test_scan_continues_after_the_first_random_key_is_picked():
         assert sorted(found + db.scan(cursor, MANY_KEYS)[1]) == sorted(db.values)
 
 
-async def test_new_objects_are_collected_only_while_many_keys_change(monkeypatch):
+async def test_a_burst_of_writes_triggers_exactly_one_garbage_collection(monkeypatch):
     collector = FakeCollector()
     collector.isenabled = lambda: True
     monkeypatch.setattr(garbage_collection, "gc", collector)

@@ -51,7 +51,7 @@ def test_selected_database_is_kept_after_connect(redis_server, cli):
     assert cli("-p", redis_server.port, stdin=lines) == (0, "OK\nOK\n1\n", "Invalid port: there\n")
 
 
-def test_the_password_of_the_url_comes_before_that_of_the_environment(cli, monkeypatch):
+def test_a_password_in_the_url_overrides_rediscli_auth(cli, monkeypatch):
     with Server(config={"requirepass": "p@ss"}) as server:
         monkeypatch.setenv("REDISCLI_AUTH", "p@ss")
         assert cli("-p", server.port, "ping") == (0, "PONG\n", "")
@@ -84,13 +84,13 @@ def test_cluster_commands_use_the_given_password(cli):
 @pytest.mark.parametrize(
     "login", [["--user", "alice", "--pass", ""], ["--user", "alice"], ["-u", "redis://alice:@"]]
 )
-def test_an_empty_password_signs_in(cli, login, monkeypatch):
+def test_a_nopass_user_can_authenticate_with_an_empty_password(cli, login, monkeypatch):
     monkeypatch.setenv("REDISCLI_AUTH", "")
     with Server(config={"user": "alice on nopass +@all"}) as server:
         assert cli(*login, "-p", server.port, "acl", "whoami")[:2] == (0, "alice\n")
 
 
-def test_a_password_in_a_url_is_taken_as_it_is_and_never_printed(cli):
+def test_a_url_password_may_contain_special_characters_and_is_not_shown_in_errors(cli):
     with Server(config={"requirepass": "a/b#c?[d"}) as server:
         assert cli("-u", f"redis://:a/b#c?[d@127.0.0.1:{server.port}", "ping")[:2] == (0, "PONG\n")
     for url in ("redis://alice:secret", "redis://127.0.0.1:1/secret", "redis://a:secret/1@127.0.0.1:x"):
@@ -132,13 +132,13 @@ def test_write_error_on_stdout_is_reported_in_one_line(redis_server, words):
     assert (done.returncode, done.stderr) == (1, "Write error: [Errno 28] No space left on device\n")
 
 
-def test_quoting_takes_a_few_times_the_memory_of_a_value():
+def test_quoting_a_large_value_needs_at_most_a_few_times_its_size_in_memory():
     value = b"x" * 100_000 + b"\n"
     assert peak_bytes(lambda: quote_word(value)) < 4 * len(value)
     assert peak_bytes(lambda: printable("\0" * len(value))) < 8 * len(value)
 
 
-def test_cluster_is_an_ordinary_argument_after_the_command(redis_server, cli):
+def test_the_cluster_option_is_sent_as_a_plain_argument_if_it_follows_the_command(redis_server, cli):
     assert cli("-p", redis_server.port, "echo", "--cluster") == (0, "--cluster\n", "")
 
 

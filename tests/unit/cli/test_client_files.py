@@ -36,7 +36,7 @@ def files_beside(dump):
     return {path.name: path.read_bytes() for path in dump.parent.iterdir()}
 
 
-def test_a_download_replaces_the_file(port, dump):
+def test_an_rdb_download_replaces_an_existing_file(port, dump):
     assert download(port, dump) == 0
     assert list(files_beside(dump)) == [dump.name]
     with Server(load=dump) as copy:
@@ -44,7 +44,7 @@ def test_a_download_replaces_the_file(port, dump):
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="needs permissions and symbolic links")
-def test_a_download_keeps_links_and_permissions(port, dump):
+def test_an_rdb_download_follows_a_symlink_and_keeps_the_file_permissions(port, dump):
     dump.chmod(0o600)
     link = dump.with_name("link.rdb")
     link.symlink_to(dump)
@@ -53,7 +53,7 @@ def test_a_download_keeps_links_and_permissions(port, dump):
     assert (dump.read_bytes()[:5], dump.stat().st_mode & 0o777) == (b"REDIS", 0o600)
 
 
-def test_a_broken_download_keeps_the_old_file(port, dump, capsys):
+def test_a_failed_rdb_download_keeps_the_old_file(port, dump, capsys):
     with breaking(port, b"MIDDLE") as relay:
         assert download(relay, dump) == 1
     assert "Error reading RDB payload" in capsys.readouterr().err
@@ -80,7 +80,7 @@ def test_an_interrupted_download_keeps_the_old_file(port, dump, tmp_path, number
 
 
 @pytest.mark.slow
-def test_an_interrupted_scan_prints_its_summary(redis_server, tmp_path):
+def test_bigkeys_prints_its_summary_when_interrupted_by_ctrl_c(redis_server, tmp_path):
     redis_server.client().mset({f"key:{number}": "value" for number in range(100)})
     with (
         breaking(redis_server.port, b"SCAN", occurrence=3, stalls=True) as relay,

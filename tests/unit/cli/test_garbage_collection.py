@@ -55,7 +55,7 @@ def _collect(
     return collector.calls
 
 
-def test_objects_are_exempted_after_a_long_full_collection(
+def test_gc_freeze_is_called_only_after_a_slow_full_collection(
     collector: FakeCollector, loop: asyncio.AbstractEventLoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     garbage_collection.ShortCollections(loop, []).begin()
@@ -64,7 +64,7 @@ def test_objects_are_exempted_after_a_long_full_collection(
     assert _collect(collector, monkeypatch, generation=2, ms=9) == ["freeze"]
 
 
-def test_full_collection_runs_when_many_exempted_clients_stay_in_memory(
+def test_gc_is_unfrozen_and_run_when_many_disconnected_clients_stay_in_memory(
     collector: FakeCollector, loop: asyncio.AbstractEventLoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     in_memory = [FakeConnection() for _ in range(10_000)]

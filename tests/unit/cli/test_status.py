@@ -169,7 +169,9 @@ def test_status_reports_a_server_that_is_not_redis(
         assert "If the port is 5000 or 7000: macOS uses it for AirPlay" in error
 
 
-def test_cluster_call_prints_an_error_with_its_own_code_only(capsys: pytest.CaptureFixture[str]) -> None:
+def test_cluster_call_prints_a_wrongtype_error_without_an_extra_prefix(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     with Cluster(primaries=1, replicas_per_primary=0) as cluster:
         host, port = cluster.addresses[0]
         assert run_subcommand(["cluster", "call", f"{host}:{port}", "SET", "k", "v"]) == 0

@@ -93,7 +93,7 @@ def test_web_server_is_not_imported_without_option_web() -> None:
     assert "cli.web" not in loaded
 
 
-async def test_the_console_hides_passwords_and_names_its_limits() -> None:
+async def test_the_web_console_runs_commands_hides_passwords_and_explains_refused_input() -> None:
     async with Cluster(config=CONFIG) as cluster, opened(watched_nodes_of(cluster)) as page:
         a, b = (node.address for node in cluster.nodes[:2])
         await page.frame()
@@ -136,7 +136,7 @@ def test_console_highlights_the_hashed_part_of_a_key(key: bytes, parts: list[str
     assert locate_key(key)["parts"] == parts
 
 
-async def test_bad_requests_are_refused_with_their_cause() -> None:
+async def test_invalid_actions_on_the_web_page_are_refused_with_the_reason() -> None:
     async with Cluster(primaries=2, replicas_per_primary=0, config=CONFIG) as cluster:
         a, b = (node.address for node in cluster.nodes)
         async with opened(replace(watched_nodes_of(cluster), keeps_data=True, note="Data stays.")) as page:
@@ -187,7 +187,7 @@ async def test_page_adds_and_promotes_a_replica_and_removes_the_old_primary() ->
         assert not any("moved" in text for text in page.timeline.values())
 
 
-async def test_a_node_of_another_process_is_polled_and_can_be_forgotten() -> None:
+async def test_the_web_page_shows_a_node_of_another_process_and_can_remove_but_not_kill_it() -> None:
     async with Cluster(replicas_per_primary=0, node_timeout_ms=1000, config=CONFIG) as cluster:
         own = list(cluster.nodes)
         async with opened(
@@ -223,7 +223,7 @@ async def test_page_can_stop_slow_down_and_speed_up_the_clock() -> None:
         assert await passed_s(4) > 1.5
 
 
-async def test_faults_are_not_sent_to_sentinels() -> None:
+async def test_the_web_page_can_kill_a_sentinel_but_not_the_last_data_server() -> None:
     async with SentinelGroup(replicas=0, config=CONFIG) as group, opened(watched_nodes_of(group)) as page:
         primary, sentinel = group.primary, group.sentinels[0]
         assert (await page.ask("act", action="kill", node=primary.address)).startswith(
@@ -233,7 +233,7 @@ async def test_faults_are_not_sent_to_sentinels() -> None:
         assert not sentinel.is_up
 
 
-async def test_page_of_a_polled_sentinel_group_is_read_only() -> None:
+async def test_a_read_only_web_page_shows_a_sentinel_group_and_refuses_all_actions() -> None:
     async with SentinelGroup(replicas=1, config={"requirepass": PASSWORD}) as group:
         startup_address = Address(group.sentinels[0].host, group.sentinels[0].port, 0)
         watched = WatchedNodes(
@@ -267,7 +267,7 @@ def size_of(root: object, *, without: object) -> int:
 
 
 @virtual_time(limit_s=7200)
-async def test_memory_is_bounded_even_for_a_page_that_reads_nothing() -> None:
+async def test_memory_stays_bounded_if_a_browser_tab_never_reads_its_updates() -> None:
     async with Cluster(primaries=1, replicas_per_primary=2, config=CONFIG) as cluster:
         state = PageState(watched_nodes_of(cluster))
         tab, sizes = BrowserTab(state, None, lambda: None), []  # type: ignore[arg-type]

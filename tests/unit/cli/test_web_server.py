@@ -60,7 +60,7 @@ async def site() -> AsyncIterator[Site]:
             yield site
 
 
-async def test_the_page_is_served_under_its_own_address(site: Site) -> None:
+async def test_the_web_server_serves_the_page_at_its_url_and_no_files_outside_it(site: Site) -> None:
     _, host, home, _, _ = urlsplit(site.web)
     assert host.startswith("127.0.0.1:")
     assert await site.status("GET", home, Host=host.replace("127.0.0.1", "localhost")) == 200
@@ -70,7 +70,7 @@ async def test_the_page_is_served_under_its_own_address(site: Site) -> None:
     assert await site.status("GET", f"{home}../server.py") == 404
 
 
-async def test_requests_need_the_secret(site: Site) -> None:
+async def test_http_requests_without_the_secret_url_path_get_403(site: Site) -> None:
     _, host, home, _, _ = urlsplit(site.web)
     for wrong in ("/", f"{home[:-2]}/", f"{home[:-1]}x/"):
         for path in (wrong, f"{wrong}main.js", f"{wrong}streams/new"):
@@ -96,7 +96,7 @@ async def test_requests_of_another_origin_or_for_another_host_are_refused(site: 
     await site.assert_nothing_was_delivered()
 
 
-async def test_bad_requests_are_refused_without_closing_the_tab(site: Site) -> None:
+async def test_invalid_http_requests_get_an_error_status_and_leave_the_browser_tab_open(site: Site) -> None:
     _, host, home, _, _ = urlsplit(site.web)
     assert await site.send(b"*1\r\n$4\r\nPING\r\n\r\n") == 400
     assert await site.status("HEAD", home) == 404
@@ -111,7 +111,7 @@ async def test_busy_tab_answers_429_when_its_queue_is_full(site: Site) -> None:
     assert [await site.post("ask", "stall") for _ in range(34)] == [202] * 33 + [429]
 
 
-async def test_a_tab_ends_when_it_or_its_stream_is_closed(site: Site) -> None:
+async def test_a_browser_tab_gets_404_after_it_or_its_event_stream_is_closed(site: Site) -> None:
     assert await site.post("close") == 202
     await asyncio.wait_for(site.closed_tabs.get(), 30)
     assert await site.post("ask") == await site.post("close") == 404

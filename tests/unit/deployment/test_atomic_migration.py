@@ -11,7 +11,7 @@ products = pytest.mark.parametrize("product", [{"valkey_version": "9.0"}, {"redi
 @products
 @pytest.mark.parametrize("tls", [False, pytest.param(True, marks=pytest.mark.slow)])
 @pytest.mark.slow
-async def test_slots_of_several_owners_move_with_their_keys(product, tls):
+async def test_an_atomic_migration_moves_the_slots_and_keys_of_several_primaries(product, tls):
     config = {"requirepass": "secret"}
     async with Cluster(replicas_per_primary=0, config=config, tls=tls, **product) as cluster:
         target = cluster.node_for("a")

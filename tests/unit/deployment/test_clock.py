@@ -68,7 +68,7 @@ class TestServer:
             await server.clock.advance(days=1)
             await asyncio.wait_for(waiting[0], 5)
 
-    async def test_idle_clients_are_closed(self) -> None:
+    async def test_advancing_the_clock_past_the_idle_timeout_closes_idle_clients(self) -> None:
         async with Server(config={"timeout": 300}) as server:
             reader, writer = await asyncio.open_connection(server.host, server.port)
             writer.write(b"PING\r\n")
@@ -103,7 +103,7 @@ class TestServer:
                 await server.clock.advance(60)
             await first
 
-    async def test_advance_raises_if_a_repeating_timer_needs_too_many_jumps(
+    async def test_advancing_the_clock_raises_if_a_repeating_timer_would_fire_too_often(
         self, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr("pyredis_cluster.deployment.time.clock._MOST_JUMPS", 5)
@@ -186,7 +186,7 @@ class TestCluster:
             # The key has expired on the replica, too.
             assert [node.run("DBSIZE") for node in cluster.nodes] == [0] * 6
 
-    async def test_advance_ends_a_timed_pause_but_not_an_unlimited_one(self) -> None:
+    async def test_advancing_the_clock_ends_a_timed_pause_but_not_an_unlimited_one(self) -> None:
         async with Cluster(node_timeout_ms=15_000) as cluster:
             napping, asleep = cluster.nodes[0], cluster.nodes[1]
             napping.pause(10)
@@ -224,7 +224,7 @@ class TestCluster:
 
 @pytest.mark.slow
 class TestSentinelGroup:
-    async def test_advance_completes_a_sentinel_failover(self) -> None:
+    async def test_advancing_the_clock_completes_a_sentinel_failover(self) -> None:
         async with SentinelGroup(down_after_ms=15_000) as group:
             lost = group.primary
             lost.kill()
@@ -233,7 +233,7 @@ class TestSentinelGroup:
             await group.wait_ready()
 
     @pytest.mark.long
-    async def test_advancing_a_month_logs_no_failure(self) -> None:
+    async def test_advancing_a_sentinel_group_by_a_month_logs_no_failure(self) -> None:
         async with SentinelGroup(config={"repl-timeout": 10}) as group:
             _clear_logs(group)
             await group.clock.advance(days=30)
@@ -251,7 +251,9 @@ class TestClientsOfClusters:
     """After a failover in skipped time, clients find the new primary, although their clocks stood still."""
 
     @pytest.mark.slow
-    def test_a_blocking_client_finds_the_new_primary(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_a_sync_client_finds_the_new_primary_after_the_clock_is_advanced(
+        self, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
         with Cluster() as cluster:
             client = cluster.client(retry=Retry(NoBackoff(), 1))
             client.set("key", "value")
@@ -263,7 +265,9 @@ class TestClientsOfClusters:
             assert client.get("key") == b"value"
 
     @pytest.mark.slow
-    async def test_an_asyncio_client_finds_the_new_primary(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def test_an_asyncio_client_finds_the_new_primary_after_the_clock_is_advanced(
+        self, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
         async with Cluster() as cluster, cluster.client(retry=AsyncRetry(NoBackoff(), 1)) as client:
             await client.set("key", "value")
             stop_time(monkeypatch, "redis.asyncio.cluster")
@@ -292,7 +296,7 @@ class TestVirtualTime:
             assert not _find_failure_logs(cluster)
 
     @virtual_time
-    async def test_all_servers_share_one_clock(self) -> None:
+    async def test_all_servers_in_virtual_time_share_one_clock(self) -> None:
         async with Server() as one, Server() as other, Redis(port=other.port) as client:
             await client.set("key", "value", ex=300 * DAY_S)
             await one.clock.advance(days=300)
@@ -300,7 +304,7 @@ class TestVirtualTime:
             assert await client.get("key") is None
 
     @virtual_time
-    async def test_freeze_and_unfreeze_are_refused(self) -> None:
+    async def test_freezing_or_unfreezing_the_clock_raises_in_virtual_time(self) -> None:
         async with Server() as server:
             calls: list[Callable[[], None]] = [server.clock.freeze, server.clock.unfreeze]
             for call in calls:

@@ -87,7 +87,7 @@ async def test_a_stopped_clock_fires_only_timers_that_are_already_due() -> None:
     assert loop.time() > before_s
 
 
-async def test_unix_time_follows_the_moved_loop() -> None:
+async def test_unix_time_moves_forward_and_back_with_the_clock_of_the_loop() -> None:
     loop = make_movable_loop()
     clock = MovableClock(loop)
     before_ns = clock.unix_ns()
@@ -112,7 +112,7 @@ async def test_cancelled_timers_do_not_fire_and_are_removed() -> None:
     assert not kept.cancelled()
 
 
-async def test_the_clock_cannot_be_moved_or_stopped_during_a_move() -> None:
+async def test_the_clock_cannot_be_advanced_frozen_or_unfrozen_while_it_is_advancing() -> None:
     loop = make_movable_loop()
     with loop.moving():
         for call in (loop.moving().__enter__, loop.stand_still, loop.go_on):
@@ -131,7 +131,9 @@ async def test_next_long_timer_ignores_short_and_cancelled_timers() -> None:
 
 
 @pytest.mark.parametrize(("is_frozen", "passed_s"), [(False, 5), (True, 1)])
-async def test_only_a_frozen_clock_falls_behind_in_a_slow_move(is_frozen: bool, passed_s: int) -> None:
+async def test_real_time_spent_in_advancing_the_clock_counts_unless_the_clock_is_frozen(
+    is_frozen: bool, passed_s: int
+) -> None:
     loop = make_movable_loop()
     loop.patched_ns = 100 * 10**9
     if is_frozen:

@@ -56,7 +56,7 @@ async def test_the_error_for_a_misspelt_option_lists_the_valid_options() -> None
             server.faults.wire(latency=5)  # type: ignore[call-arg]
 
 
-async def test_commands_and_wires_accept_a_single_string() -> None:
+async def test_the_commands_and_wires_arguments_of_a_fault_accept_a_single_string() -> None:
     async with Server() as server, server.client(retry=None) as client:
         server.faults.error("BUSY later", commands="GET", key=b"key", times=1)
         server.faults.wire(wires="bus", latency_ms=1, peer="127.0.0.1:7000")

@@ -104,7 +104,7 @@ async def test_a_seeded_server_repeats_its_random_choices_after_a_reset(change):
 
 
 @pytest.mark.parametrize("version", ["6.2", "7.2"])
-async def test_usual_administrative_commands_cause_no_restart(version):
+async def test_a_reset_after_common_admin_commands_does_not_restart_the_server(version):
     async with Server(redis_version=version) as server, server.client(protocol=2) as client:
         for request in ("CONFIG GET hz", "CONFIG SET hz 20", "CLIENT LIST", "SLOWLOG LEN", "ACL LIST"):
             await client.execute_command(*request.split())
@@ -114,7 +114,7 @@ async def test_usual_administrative_commands_cause_no_restart(version):
 
 
 @pytest.mark.slow
-def test_a_server_in_a_slow_script_is_reset():
+def test_a_reset_succeeds_while_the_server_runs_an_endless_script():
     with Server() as server, socket.create_connection((server.host, server.port)) as client:
         server.run("CONFIG", "SET", "busy-reply-threshold", 1)
         client.sendall(b'PING\r\nEVAL "while true do end" 0\r\n')

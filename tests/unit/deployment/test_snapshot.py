@@ -82,7 +82,7 @@ async def test_a_cluster_snapshot_restores_data_roles_and_slots() -> None:
 
 @virtual_time
 @pytest.mark.slow
-async def test_a_snapshot_fits_another_cluster_only_if_it_has_as_many_nodes() -> None:
+async def test_a_snapshot_can_be_restored_into_another_cluster_only_with_the_same_node_count() -> None:
     async with Cluster(primaries=2, replicas_per_primary=0) as one, Cluster(primaries=2) as larger:
         await one.move_slots([0], one.nodes[1])
         one.nodes[1].run("SET", "k596", "value")

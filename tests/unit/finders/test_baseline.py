@@ -57,7 +57,7 @@ def test_an_unreadable_line_is_reported(baseline_with, line):
     assert problem.startswith(f"known:3: {line!r} is ignored: ")
 
 
-def test_an_update_on_a_full_disk_changes_nothing(baseline_with, monkeypatch):
+def test_a_baseline_update_on_a_full_disk_leaves_the_file_unchanged(baseline_with, monkeypatch):
     def write_half(path, data):
         with path.open("wb") as file:
             file.write(data[:9])

@@ -66,7 +66,7 @@ def test_exception_classes_are_read_from_an_error_line(error, classes):
     assert exception_class_names(error) == classes
 
 
-def test_failed_tests_are_not_taken_for_tests_without_requests(search):
+def test_the_report_says_that_no_fault_was_tried_because_no_test_passed(search):
     result = search('def test_it(plain): assert plain.get("a")')["result"]
     result.stdout.fnmatch_lines(["No fault was tried, because none of the tests * has passed."])
 
@@ -99,7 +99,9 @@ def test_report_describes_a_finding_and_fails_the_run(search):
         ("retrying", 'client.set("lock", 1, nx=True, ex=60) and client.delete("lock")', ["error"]),
     ],
 )
-def test_bugs_visible_on_the_server_are_found_and_replayed(search, client, work, outcomes):
+def test_duplicate_writes_lost_ttls_and_stuck_locks_are_found_and_can_be_replayed(
+    search, client, work, outcomes
+):
     suite = f"def work(client):\n    {work}\ndef test_it({client}):\n    work({client})"
     report = search(suite)
     assert report["outcomes"] == outcomes
@@ -107,7 +109,7 @@ def test_bugs_visible_on_the_server_are_found_and_replayed(search, client, work,
         assert search(suite, *finding["replay"].split()[1:])["outcomes"] == outcomes
 
 
-def test_effects_of_a_client_retry_are_grouped_into_one_warning(search):
+def test_client_retries_at_several_lines_are_grouped_into_one_warning(search):
     result = search("".join(PAY.replace("pay", f"pay{number}") for number in range(5)))["result"]
     result.stdout.fnmatch_lines([f"  at: {','.join(['* test_shop.py:??'] * 5)}", "0 errors and 1 warning. *"])
 
@@ -192,7 +194,7 @@ def test_request_after_a_late_reply_does_not_count_as_a_retry(search):
     assert (report["tried"], report["findings"]) == (1, [])
 
 
-def test_separate_steps_of_a_test_are_not_expected_to_be_atomic(search):
+def test_set_and_expire_sent_by_the_test_itself_are_not_reported_as_a_lost_ttl(search):
     suite = """
     def test_it(plain):
         plain.set("a", 1)
@@ -265,7 +267,9 @@ def test_a_test_that_cannot_be_called_twice_is_not_reported_as_no_recovery(searc
 @pytest.mark.parametrize(
     ("address", "outcomes"), [("primary.client(**RETRY)", ["no_recovery"]), ("client()", [])]
 )
-def test_dead_primary_stays_down_during_the_second_call(search, address, outcomes):
+def test_a_client_pinned_to_a_dead_primary_is_reported_but_a_sentinel_client_is_not(
+    search, address, outcomes
+):
     suite = f"""
     @pytest.fixture
     def client(redis_sentinel):
@@ -318,7 +322,7 @@ def test_unrepeatable_test_produces_no_finding(search):
     report["result"].stdout.no_fnmatch_line("*Gradle*")
 
 
-def test_plan_covers_each_line_before_repeating_and_counts_a_transaction_once(search):
+def test_a_small_fault_budget_is_spread_over_call_sites_and_counts_a_transaction_once(search):
     suite = """
     def count(client):
         client.incr("a")
@@ -365,7 +369,7 @@ def test_baseline_update_refuses_to_overwrite_an_unrelated_file(pytester):
     assert (result.ret, path.read_text()) == (pytest.ExitCode.USAGE_ERROR, "import os")
 
 
-def test_ctrl_c_prints_what_was_found(search):
+def test_the_bug_search_prints_its_findings_so_far_after_ctrl_c(search):
     suite = """
     RUNS = itertools.count()
 
@@ -397,7 +401,7 @@ def test_internal_error_fails_the_search_and_keeps_earlier_findings(search, monk
 
 
 @pytest.mark.long
-def test_a_fixture_that_hangs_after_the_fault_is_ended(search):
+def test_the_time_limit_stops_a_fixture_teardown_that_hangs_after_the_fault(search):
     suite = """
     @pytest.fixture
     def worker(redis_server):

@@ -30,7 +30,9 @@ def verdicts(report):
     ],
 )
 @pytest.mark.parametrize("is_async", [False, True])
-def test_each_kind_of_error_handler_gets_its_verdict(search, handler, rule, is_async):
+def test_except_clauses_that_swallow_miss_or_pass_on_the_error_get_the_matching_rule(
+    search, handler, rule, is_async
+):
     app = f"""
     {"async " * is_async}def enqueue(client):
         try: {"await " * is_async}client.rpush("jobs", 1)
@@ -63,7 +65,7 @@ def test_crash_on_an_expired_key_is_reported_as_expiry_race(search):
 @pytest.mark.parametrize(
     ("handler", "rule"), [("raise click.Abort", "error_reported"), ("None.x", "broken_handler")]
 )
-def test_a_framework_turns_an_exception_into_a_result(search, handler, rule):
+def test_an_exception_that_click_turns_into_an_exit_code_still_gets_the_matching_rule(search, handler, rule):
     app = f"""
     import click.testing
     run = click.testing.CliRunner().invoke
@@ -113,7 +115,9 @@ def test_call_sites_with_the_same_handler_are_one_finding(search):
         ("stop.wait(60)", "dead_listener", ["warning"]),
     ],
 )
-def test_each_kind_of_subscriber_gets_its_verdict(search, handler, rule, levels):
+def test_a_subscriber_that_dies_is_an_error_and_a_slow_one_is_dismissed_or_a_warning(
+    search, handler, rule, levels
+):
     app = f"""
     def listen(client, ready, heard, stop):
         while not stop.is_set():
@@ -161,7 +165,7 @@ def test_error_after_the_time_limit_is_not_blamed_on_the_listener(search):
 
 
 @pytest.mark.long
-def test_a_thread_of_the_client_dies_when_its_subscription_is_lost(search):
+def test_a_pubsub_run_in_thread_worker_that_dies_is_reported_as_dead_listener(search):
     app = """
     def listen(client, handler):
         (subscription := client.pubsub()).subscribe(news=handler)
@@ -187,7 +191,7 @@ def test_a_thread_of_the_client_dies_when_its_subscription_is_lost(search):
         ('news.subscribe("news"); next(news.listen()); client.get("a")', "restart:get:1"),
     ],
 )
-def test_handler_stopped_by_the_time_limit_is_not_a_proven_bug(search, work, point):
+def test_an_error_handler_stopped_by_the_time_limit_gets_only_a_warning(search, work, point):
     app = f"""
     def work(client):
         with client.pubsub() as news:
@@ -200,7 +204,9 @@ def test_handler_stopped_by_the_time_limit_is_not_a_proven_bug(search, work, poi
 
 
 @pytest.mark.parametrize(("removal", "rules"), [('delete("h")', ["lost_data"]), ('hdel("h", "a")', [])])
-def test_removing_the_last_field_is_not_the_deletion_of_a_key(search, removal, rules):
+def test_a_crash_after_del_is_lost_data_but_a_crash_after_hdel_of_the_last_field_is_not(
+    search, removal, rules
+):
     app = f'def work(client): client.pipeline().{removal}.execute(); client.hset("h", "b", 2)'
     suite = 'def test_it(plain): plain.hset("h", "a", 1); app.work(plain)'
     assert search(suite, "--redis-fault-kinds=app_crash", app=app)["rules"] == rules
@@ -209,7 +215,7 @@ def test_removing_the_last_field_is_not_the_deletion_of_a_key(search, removal, r
 COUNT = 'def count(client): client.incr("a"); client.expire("a", 60)'
 
 
-def test_a_ttl_in_the_same_pipeline_is_only_a_warning(search):
+def test_a_lost_ttl_is_only_a_warning_if_the_expire_is_in_the_same_pipeline(search):
     app = 'def count(client): client.pipeline(transaction=False).incr("a").expire("a", 60).execute()'
     (finding,) = search("def test_it(plain): app.count(plain)", app=app)["findings"]
     assert (finding["rule"], finding["level"]) == ("lost_ttl", "warning")
@@ -263,7 +269,7 @@ def test_call_site_is_found_in_an_asynchronous_generator(search):
     assert [each["site"] for each in search(suite, LOST, app=app)["dismissed"]] == ["app.py:3"]
 
 
-def test_a_package_whose_name_begins_with_test_is_the_application(pytester):
+def test_a_package_whose_name_begins_with_test_counts_as_application_code(pytester):
     suite = "from testimonials import views\ndef test_it(redis_server): views.index(redis_server.client())"
     pytester.makepyfile(suite, **{"testimonials/views": "def index(client): client.keys()"})
     options = ("-p", "no:asyncio", "--redis-check-for=elasticache-serverless")
@@ -273,7 +279,7 @@ def test_a_package_whose_name_begins_with_test_is_the_application(pytester):
     assert pytester.runpytest_inprocess(*options, "--redis-baseline=old").ret == 0
 
 
-def test_an_outage_does_not_wait_for_the_backoff(search):
+def test_the_clients_retry_backoff_counts_towards_an_outage_without_real_waiting(search):
     suite = """
     def test_it(redis_server):
         retry = redis.retry.Retry(redis.backoff.ConstantBackoff(400), ATTEMPTS)
@@ -286,7 +292,7 @@ def test_an_outage_does_not_wait_for_the_backoff(search):
 
 
 @pytest.mark.long
-def test_search_waits_only_once_for_a_client_without_timeout(search):
+def test_the_search_skips_similar_faults_after_a_client_without_timeout_hangs_once(search):
     suite = "def test_it(redis_server):\n    app.count(redis_server.client(**dict.fromkeys(OFF)))"
     suite += "\nOFF = 'socket_timeout', 'socket_keepalive'"
     report = search(suite, "--redis-fault-kinds=black_hole", "--redis-fail-on=error", app=COUNT)
@@ -313,7 +319,7 @@ class Client:
 """
 
 
-def test_calls_are_known_although_the_client_reads_replies_in_its_own_task(search, pytester):
+def test_requests_are_traced_to_their_calls_if_the_client_reads_replies_in_its_own_task(search, pytester):
     pytester.makepyfile(glide=DETACHED_CLIENT)
     app = """
     async def put(client): await client.send(b"SET a 1")

@@ -51,7 +51,9 @@ def data_of(node):
 
 
 @pytest.mark.parametrize("seed", range(3))
-async def test_any_checkpoint_can_be_restored_at_any_time(servers, node, seed):
+async def test_checkpoints_restore_their_data_in_any_order_after_random_writes_and_restarts(
+    servers, node, seed
+):
     choose, kept = random.Random(seed).choice, {}
     for _ in range(150):
         with LocalClient(node.server) as client:
@@ -69,7 +71,9 @@ async def test_any_checkpoint_can_be_restored_at_any_time(servers, node, seed):
 
 
 @pytest.mark.parametrize("expires_actively", [0, 1])
-async def test_written_and_expired_keys_get_their_remaining_ttl(servers, node, expires_actively):
+async def test_restoring_a_checkpoint_restores_the_ttls_of_changed_and_expired_keys(
+    servers, node, expires_actively
+):
     node.run("DEBUG", "SET-ACTIVE-EXPIRE", expires_actively)
     node.run("SET", "expired", 1, "EX", 5)
     node.run("SET", "written", 1, "EX", 100)
@@ -83,7 +87,7 @@ async def test_written_and_expired_keys_get_their_remaining_ttl(servers, node, e
         assert node.run("HTTL", "hash", "FIELDS", 1, "field") == [5]
 
 
-async def test_untouched_keys_are_never_copied(servers, node, monkeypatch):
+async def test_a_checkpoint_never_copies_keys_that_were_not_changed(servers, node, monkeypatch):
     node.run("SADD", "untouched", 1)
     value = node.server.state.keyspace.databases[0].values[b"untouched"]
     monkeypatch.delattr(undo_log, "dump_payload")
@@ -96,7 +100,7 @@ async def test_untouched_keys_are_never_copied(servers, node, monkeypatch):
     assert node.server.state.keyspace.databases[0].values == {b"untouched": value}
 
 
-async def test_dropped_checkpoint_removes_its_hooks(servers, node):
+async def test_the_server_stops_tracking_writes_once_a_checkpoint_is_discarded(servers, node):
     Checkpoint(servers.deployment)
     node.run("SET", "key", 1)
     keyspace = node.server.state.keyspace
@@ -117,7 +121,9 @@ async def test_a_background_save_and_a_checkpoint_both_keep_the_old_value(server
 
 
 @pytest.mark.parametrize("loses_data", [False, True])
-async def test_restore_brings_back_functions_scripts_indexes_and_rules(servers, node, loses_data):
+async def test_restoring_a_checkpoint_brings_back_functions_scripts_indexes_and_compaction_rules(
+    servers, node, loses_data
+):
     node.run("FUNCTION", "LOAD", LIBRARY)
     sha = node.run("SCRIPT", "LOAD", "return 2")
     for line in ("FT.CREATE i SCHEMA f TAG", "HSET h f x", "TS.CREATE a", "TS.CREATE b"):
@@ -139,7 +145,7 @@ async def test_restore_brings_back_functions_scripts_indexes_and_rules(servers, 
     assert [node.run("TS.INFO", key) for key in "ab"] == series
 
 
-async def test_a_restart_drops_expired_keys_and_a_reset_drops_all(servers, node):
+async def test_a_restart_fault_keeps_unexpired_keys_but_a_reset_drops_all_keys(servers, node):
     node.run("SET", "brief", 1, "EX", 5)
     node.run("SET", "lasting", 1, "EX", 50)
     Restart(node)
@@ -152,7 +158,7 @@ async def test_a_restart_drops_expired_keys_and_a_reset_drops_all(servers, node)
 
 
 @pytest.mark.slow
-async def test_keys_are_restored_on_their_current_owner():
+async def test_a_checkpoint_restores_keys_on_their_new_node_after_a_migration_or_failover():
     async with Cluster(primaries=3, replicas_per_primary=1) as cluster:
         for key in "abc":
             cluster.node_for(key).run("SET", key, "old")
@@ -170,7 +176,7 @@ async def test_keys_are_restored_on_their_current_owner():
         assert sum(node.run("DBSIZE") for node in cluster.primaries) == 3
 
 
-async def test_unwritten_keys_get_their_ttl_back_if_they_are_used_or_expire_soon(servers, node):
+async def test_a_checkpoint_restores_the_ttl_of_unchanged_keys_that_are_read_or_expire_soon(servers, node):
     node.run("SET", "brief", 1, "EX", 5)
     node.run("SET", "used", 1, "EX", 100)
     checkpoint = Checkpoint(servers.deployment)
@@ -183,7 +189,7 @@ async def test_unwritten_keys_get_their_ttl_back_if_they_are_used_or_expire_soon
 
 @pytest.mark.slow
 @pytest.mark.parametrize("expiry", [(), ("EX", 100)])
-async def test_shelved_values_take_no_memory(servers, node, expiry, request):
+async def test_checkpoints_moved_to_disk_do_not_keep_their_values_in_memory(servers, node, expiry, request):
     size = 1_000_000
     checkpoints = []
     tracemalloc.start()

@@ -119,7 +119,7 @@ def test_check_does_not_change_replies(redis_server):
         assert send(redis_server.client(), lines) == unchecked
 
 
-def test_check_leaves_nothing_on_the_servers(redis_server):
+def test_the_cluster_check_records_no_requests_after_its_with_block(redis_server):
     with ClusterCheck() as check:
         pass
     redis_server.client().mget("a", "b")
@@ -179,7 +179,7 @@ def test_invalid_allow_list_entry_is_refused(entry, message):
         (b"\x1b[m:a", '"\\x1b[m:*"'),
     ],
 )
-def test_key_is_reduced_to_its_shape(key, shape):
+def test_variable_parts_of_a_key_name_are_replaced_by_wildcards(key, shape):
     assert shape_of(key) == shape
 
 
@@ -243,7 +243,7 @@ def test_requests_from_one_line_are_one_finding(redis_server):
     assert titles(check.report()) == ["cross_slot SUNION a b c", "cross_slot SUNION a d"]
 
 
-def test_only_the_application_is_warned_of_flushdb(redis_server):
+def test_flushing_is_a_warning_in_application_code_but_not_in_the_test_itself(redis_server):
     def clear_cache():
         redis_server.client().flushall()
 
@@ -253,7 +253,7 @@ def test_only_the_application_is_warned_of_flushdb(redis_server):
     assert titles(check.report()) == ["one_node FLUSHALL"]
 
 
-def test_a_request_of_another_process_has_no_line(redis_server):
+def test_a_finding_for_a_request_from_another_process_has_no_call_site(redis_server):
     program = (
         "import socket, sys; s = socket.create_connection(('127.0.0.1', sys.argv[1])); s.send(b'KEYS *\\n')"
     )
@@ -262,7 +262,7 @@ def test_a_request_of_another_process_has_no_line(redis_server):
     assert lines_of(check) == [[]]
 
 
-def test_requests_that_pass_by_luck_on_a_cluster_are_reported():
+def test_cluster_unsafe_requests_are_reported_even_if_they_succeed_on_a_cluster():
     with Cluster(replicas_per_primary=0) as cluster, ClusterCheck() as check:
         assert cluster.node_for("b") is cluster.node_for("f")
         client = cluster.client()
@@ -277,7 +277,7 @@ def test_timeline_of_a_crossslot_error_names_keys_and_slots(redis_cluster):
     assert redis_cluster.story.endswith("same slot: b (slot 3300), f (slot 3168)")
 
 
-def test_the_requests_of_sentinels_are_left_out(redis_sentinel):
+def test_the_cluster_check_does_not_report_requests_sent_by_sentinels(redis_sentinel):
     with ClusterCheck() as check:
         redis_sentinel.nodes[3].run("SENTINEL", "FAILOVER", "mymaster")
         redis_sentinel.clock.advance(3)

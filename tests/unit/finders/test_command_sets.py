@@ -15,7 +15,7 @@ def test_command_sets_contain_only_real_commands():
     assert frozenset().union(*sets) - set(newest_commands()) <= {"json.arrpop"}
 
 
-def test_waiting_set_contains_every_command_that_waits_for_an_element():
+def test_the_set_of_waiting_commands_matches_the_blocking_commands_of_the_command_table():
     commands = newest_commands()
     blocking = {name for name, command in commands.items() if command.flags & BLOCKING}
     assert {name for name in blocking if commands[name].group != "generic"} == command_sets.WAITING

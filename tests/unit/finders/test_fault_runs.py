@@ -50,7 +50,7 @@ def report_of(servers, test, *kinds, **options):
 
 @pytest.mark.long
 @pytest.mark.parametrize("point", ["late_reply:subscribe:1", "restart:subscribe:1:waiting"])
-def test_a_subscription_to_a_sentinel_runs_in_spite_of_its_fault(redis_sentinel, point):
+def test_subscribing_to_a_sentinel_succeeds_despite_a_late_reply_or_restart_fault(redis_sentinel, point):
     with inject_fault(parse_point(point), None, Choice(outage_s=0.1)) as injector:
         news = redis_sentinel.sentinels[0].client(**NO_RETRY).pubsub()
         news.subscribe("+switch-master")
@@ -58,7 +58,7 @@ def test_a_subscription_to_a_sentinel_runs_in_spite_of_its_fault(redis_sentinel,
     assert injector.record().hit is not None
 
 
-def test_points_exclude_handshakes_and_lost_write_at_reads(redis_cluster):
+def test_no_faults_are_planned_for_handshakes_and_no_lost_write_for_a_no_op_write(redis_cluster):
     def work():
         client = redis_cluster.client()
         client.ping()
@@ -72,7 +72,7 @@ def test_points_exclude_handshakes_and_lost_write_at_reads(redis_cluster):
     assert points(work) == expected
 
 
-def test_internal_error_is_not_reported_as_an_obstacle(redis_cluster, monkeypatch):
+def test_an_internal_error_while_injecting_a_fault_is_raised_to_the_caller(redis_cluster, monkeypatch):
     async def catch_up(shard):
         raise KeyError("bug")
 
@@ -81,7 +81,7 @@ def test_internal_error_is_not_reported_as_an_obstacle(redis_cluster, monkeypatc
         redis_cluster.client().set("a", 1)
 
 
-def test_reshard_does_not_apply_to_a_node_that_redirects(redis_cluster):
+def test_no_reshard_fault_is_planned_for_a_request_that_is_redirected_anyway(redis_cluster):
     def work():
         other = redis_cluster.node_for("b")
         with pytest.raises(redis.ResponseError, match="15495"):
@@ -105,7 +105,7 @@ def test_only_faults_that_the_deployment_supports_are_planned(servers, faults):
     assert found == [f"{fault}:incrby:1" for fault in ("lost_request", "lost_reply", *faults)]
 
 
-def test_sample_is_reproducible_by_seed_and_includes_rare_requests():
+def test_the_sample_of_injection_points_follows_the_seed_and_includes_rare_requests():
     keys = [b"item:%d" % n for n in range(200)] + [b"total"]
     sent = [Sent(n, Moment("set", n), (), n, [key], [Fault.KILL]) for n, key in enumerate(keys, 1)]
     first, again, other = (sample(list(list_points(sent, KINDS)), 5, seed) for seed in (1, 1, 2))
@@ -116,13 +116,13 @@ def test_sample_is_reproducible_by_seed_and_includes_rare_requests():
 @pytest.mark.parametrize(
     "text", ["kill", "kill:get:0", "crash:get:1", "stale_read:get:1", "kill:get:1:set:1"]
 )
-def test_invalid_point_is_refused(text):
+def test_parsing_an_invalid_injection_point_raises_value_error(text):
     with pytest.raises(ValueError, match="is not an injection point"):
         parse_point(text)
 
 
 @pytest.mark.parametrize(("fault", "value"), [("lost_request", b"1"), ("lost_reply", b"2")])
-def test_a_connection_breaks_before_or_after_the_request(redis_server, fault, value):
+def test_lost_request_disconnects_before_the_command_runs_and_lost_reply_after_it(redis_server, fault, value):
     client = redis_server.client(**NO_RETRY)
     with at(f"{fault}:incrby:2"):
         client.incr("a")
@@ -140,7 +140,7 @@ def test_a_script_with_a_loop_runs_before_its_reply_is_lost(redis_server, point)
     assert redis_server.run("GET", "a") == b"2"
 
 
-def test_the_reply_of_a_blocked_request_is_lost_when_it_comes(redis_server):
+def test_lost_reply_on_blpop_disconnects_only_after_the_element_is_popped(redis_server):
     def push():
         while not redis_server.client().info()["blocked_clients"]:
             pass
@@ -156,7 +156,7 @@ def test_the_reply_of_a_blocked_request_is_lost_when_it_comes(redis_server):
 
 
 @pytest.mark.parametrize("script", ["", "for i = 1, 2 do end"])
-def test_only_the_acknowledged_write_is_lost(redis_cluster, script):
+def test_lost_write_undoes_the_acknowledged_write_but_keeps_earlier_ones(redis_cluster, script):
     client, first = redis_cluster.client(), redis_cluster.node_for("a")
     client.set("a", 1)
     with at("lost_write:eval:1"):
@@ -166,7 +166,9 @@ def test_only_the_acknowledged_write_is_lost(redis_cluster, script):
 
 
 @pytest.mark.parametrize(("fault", "has_expired"), [("kill", True), ("failover", False)])
-def test_replica_takes_over_and_a_kill_costs_the_node_timeout(redis_cluster, fault, has_expired):
+def test_a_kill_advances_the_clock_by_the_node_timeout_but_a_failover_does_not(
+    redis_cluster, fault, has_expired
+):
     client, first = redis_cluster.client(), redis_cluster.node_for("a")
     client.set("a", 1, ex=14)
     client.set("{a}2", 1, ex=30)
@@ -188,7 +190,7 @@ def test_reshard_redirects_the_request_and_keeps_the_data(redis_cluster, point, 
     assert redis_cluster.node_for("a") is not first
 
 
-def test_the_slot_stays_open_for_a_client_that_forgets_asking(redis_cluster):
+def test_a_half_migrated_slot_keeps_redirecting_a_client_that_does_not_send_asking(redis_cluster):
     source, target = redis_cluster.node_for("a").client(), redis_cluster.primaries[0].client()
     source.set("a", 1)
     with at("reshard_half:get:1"):
@@ -198,7 +200,7 @@ def test_the_slot_stays_open_for_a_client_that_forgets_asking(redis_cluster):
             assert raised.type is error
 
 
-def test_sample_of_non_default_kinds_includes_the_rare_ones():
+def test_the_sample_of_injection_points_includes_fault_kinds_that_rarely_apply():
     sent = [Sent(n, Moment(f"c{n}", 1), (), n, [], [Fault.RESTART, Fault.KILL]) for n in range(1, 200)]
     for n in (1, 2):
         sent.append(Sent(199 + n, Moment("get", n), (), n, [], [Fault.EXPIRY]))
@@ -210,7 +212,9 @@ def test_sample_of_non_default_kinds_includes_the_rare_ones():
 
 
 @pytest.mark.parametrize(("waits", "value"), [(False, b"1"), (True, b"2")])
-def test_a_replica_is_behind_unless_the_client_waits_for_it(redis_cluster, waits, value):
+def test_stale_read_returns_the_old_value_from_a_replica_unless_the_client_sends_wait(
+    redis_cluster, waits, value
+):
     primary, replica = redis_cluster.node_for("a").client(), redis_cluster.replicas_for("a")[0].client()
     replica.readonly()
     with at("stale_read:get:1:set:2") as injector:
@@ -222,7 +226,7 @@ def test_a_replica_is_behind_unless_the_client_waits_for_it(redis_cluster, waits
     assert primary.wait(1, 0) == 1
 
 
-def test_a_server_with_an_aof_comes_back_with_its_data():
+def test_a_server_with_an_aof_keeps_its_data_after_the_kill_fault():
     with Server(config={"appendonly": True}) as server, at("kill:incrby:2"):
         client = server.client(**RETRY)
         assert [client.incr("a"), client.incr("a")] == [1, 2]
@@ -274,7 +278,7 @@ def test_request_that_the_test_always_repeats_is_not_a_retry(redis_server):
     assert report_of(redis_server, test, "lost_request").splitlines()[0].endswith("is lost before it runs")
 
 
-def test_summary_mentions_sampling_and_differing_requests(redis_server):
+def test_the_summary_names_the_sample_seed_and_the_injection_points_not_reached(redis_server):
     client, counts = redis_server.client(), itertools.chain([9], itertools.repeat(0))
     report = report_of(redis_server, lambda: [client.get(n) for n in range(next(counts))], budget=3, seed=7)
     assert report.startswith("No fault was tried. Does the test send its requests only the first time?")
@@ -294,7 +298,7 @@ def test_failure_that_cannot_be_reproduced_is_flaky(redis_server):
     assert "flaky: it passed when this run was repeated" in report_of(redis_server, test, "lost_request")
 
 
-def test_a_replay_hits_the_same_script_in_another_order(redis_server):
+def test_a_replay_injects_its_fault_at_the_same_script_even_if_the_order_changes(redis_server):
     scripts = ["return redis.call('INCR', KEYS[1])", "return 1"]
 
     def test():
@@ -309,14 +313,14 @@ def test_a_replay_hits_the_same_script_in_another_order(redis_server):
             try_faults(test, at=point)
 
 
-def test_random_keys_do_not_hide_a_point(redis_server):
+def test_all_injection_points_are_reached_even_if_key_names_change_between_runs(redis_server):
     keys = map("".join, itertools.product("ghijklmn", repeat=3))
     client = redis_server.client(**RETRY)
     summary = try_faults(lambda: [client.get(next(keys)) for _ in range(2)])
     assert summary == "4 of 4 points tried in 2 requests; 0 failed"
 
 
-def test_ctrl_c_shows_what_was_found(redis_server):
+def test_try_faults_attaches_its_results_so_far_to_a_keyboard_interrupt(redis_server):
     runs = itertools.count()
 
     def test():
@@ -338,7 +342,7 @@ def test_failure_to_inject_a_fault_is_not_blamed_on_the_servers(redis_cluster, m
     assert report.endswith("because pyredis-cluster failed to cause the fault (TimeoutError: stuck)")
 
 
-def test_unrepeatable_test_is_reported_as_such(redis_server):
+def test_the_report_says_if_a_test_also_fails_when_repeated_without_a_fault(redis_server):
     runs = itertools.count()
 
     def test():
@@ -484,7 +488,7 @@ def test_nothing():
 
 
 @pytest.mark.slow
-def test_suites_own_servers_get_faults_and_a_run_without_faults_fails(pytester):
+def test_faults_reach_servers_that_a_test_starts_and_a_run_without_requests_fails(pytester):
     pytester.makepyfile(test_own=OWN_SERVERS)
     pytester.runpytest_inprocess(*OPTIONS, "--redis-faults").assert_outcomes(failed=2, passed=1)
     for option in ("--redis-faults", "--redis-find-bugs", "--redis-cluster-check"):

@@ -40,7 +40,9 @@ FAKE = "fakeredis", "fakeredis.FakeRedis()", "--redis-replace-fakeredis"
 
 @pytest.mark.parametrize("tool", ["--redis-find-bugs", "--redis-faults --redis-fault-allow-errors=client"])
 @pytest.mark.parametrize(("library", "client", "options"), [KEPT, FAKE], ids=["kept", "fakeredis"])
-def test_all_runs_start_from_the_same_data(pytester, monkeypatch, tool, library, client, options):
+def test_with_kept_data_each_rerun_of_a_test_starts_from_the_data_of_its_first_run(
+    pytester, monkeypatch, tool, library, client, options
+):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     pytester.makepyfile(SUITE.format(library=library, client=client))
     words = f"-p pyredis_cluster.testing.plugin {tool} {options} --redis-fault-kinds=lost_request,restart"

@@ -44,7 +44,7 @@ def listed(result):
 
 
 @pytest.mark.parametrize("option", ["-q", "--forked", "-oredis_server_env=URL", WITH_XDIST])
-def test_the_check_counts_each_request_once_and_names_a_crashed_test(pytester, option):
+def test_the_cluster_check_counts_requests_of_forked_tests_once_and_lists_a_crashed_test(pytester, option):
     pytester.makepyfile(
         test_it="""
     import os, pytest, redis
@@ -87,7 +87,7 @@ def test_the_check_counts_each_request_once_and_names_a_crashed_test(pytester, o
 
 @pytest.mark.parametrize("workers", ["-q", WITH_XDIST])
 @pytest.mark.parametrize("finder", ["--redis-find-bugs", "--redis-faults"])
-def test_a_test_that_gets_no_faults_runs_as_usual_and_is_named(pytester, finder, workers):
+def test_a_forked_test_runs_without_faults_and_is_listed_in_the_report(pytester, finder, workers):
     pytester.makepyfile(
         test_it="""
     import contextlib, os, pytest, redis

@@ -51,12 +51,14 @@ def boundary(tmp_path, effects, monkeypatch):
         ("os.kill", (1, 0), False),
     ],
 )
-def test_audit_events_are_classified_as_effects_or_harmless(boundary, effects, event, arguments, is_effect):
+def test_audit_events_that_change_files_or_processes_count_as_side_effects(
+    boundary, effects, event, arguments, is_effect
+):
     FileWatch(boundary).handlers[event](*arguments)
     assert bool(effects) == is_effect
 
 
-def test_only_names_from_tempfile_are_temporary(boundary):
+def test_only_paths_created_by_tempfile_in_the_temp_folder_count_as_temporary(boundary):
     own_name = os.path.join(tempfile.gettempdir(), "outbox")
     assert boundary.is_temporary(os.path.join(tempfile.gettempdir(), "tmpa1b2c3d4", "file"))
     assert not boundary.is_temporary(own_name)
@@ -66,7 +68,7 @@ def test_only_names_from_tempfile_are_temporary(boundary):
     assert not boundary.is_temporary("in-the-project")
 
 
-def test_writes_to_already_open_files_are_checked(boundary):
+def test_the_race_search_refuses_writes_to_open_files_and_pipes_unless_they_are_temporary(boundary):
     boundary.phase = Phase.EXTRA_CALLS
     watch = FileWatch(boundary)
     reading, writing = os.pipe()
@@ -83,7 +85,7 @@ def test_writes_to_already_open_files_are_checked(boundary):
                 watch.check_write(outside)
 
 
-def test_only_servers_of_this_process_may_be_used(boundary, effects):
+def test_connecting_to_a_server_outside_this_process_counts_as_a_side_effect(boundary, effects):
     about_to_connect = NetworkWatch(boundary).handlers["socket.connect"]
     with socket.create_server(("127.0.0.1", 0)) as own:
         port = own.getsockname()[1]
@@ -109,7 +111,9 @@ def test_sql_statements_are_classified_by_what_they_can_change(text, kind):
 
 
 @pytest.mark.parametrize(("name", "count"), [(":memory:", 0), ("scratch/a.db", 0), ("a.db", 2)])
-def test_sqlite_without_an_orm_is_an_effect_unless_it_is_temporary(boundary, effects, name, count):
+def test_using_sqlite_directly_is_a_side_effect_unless_the_database_is_temporary(
+    boundary, effects, name, count
+):
     with contextlib.closing(sqlite3.connect(name)) as connection:
         for receiver in (connection, connection.cursor()):
             assert is_driver_class(type(receiver))
@@ -134,7 +138,7 @@ class TestSqlAlchemy:
     @pytest.mark.parametrize(
         ("end", "is_effect"), [("commit", True), ("rollback", False), ("in_transaction", True)]
     )
-    def test_writes_are_effects_unless_the_teardown_rolls_them_back(
+    def test_sql_writes_count_as_side_effects_unless_the_teardown_rolls_them_back(
         self, boundary, effects, connection, end, is_effect
     ):
         watch = SqlAlchemyWatch(boundary, allows_writes=False)
@@ -144,7 +148,7 @@ class TestSqlAlchemy:
             getattr(connection, end)()
         assert (bool(effects), watch.has_seen_rollback) == (is_effect, not is_effect)
 
-    def test_cleanup_by_a_fixture_is_allowed(self, boundary, effects, connection):
+    def test_sql_cleanup_in_a_fixture_teardown_is_not_a_side_effect(self, boundary, effects, connection):
         boundary.phase = Phase.TEARDOWN
         with SqlAlchemyWatch(boundary, allows_writes=False).install():
             connection.exec_driver_sql("DELETE FROM orders")
@@ -152,14 +156,18 @@ class TestSqlAlchemy:
         assert effects == []
 
     @pytest.mark.parametrize("sql", [INSERT, "DROP TABLE orders", "SELECT * FROM orders FOR UPDATE"])
-    def test_an_extra_call_may_only_read_by_default(self, boundary, connection, sql):
+    def test_calls_repeated_by_the_race_search_may_read_but_not_write_sql_by_default(
+        self, boundary, connection, sql
+    ):
         boundary.phase = Phase.EXTRA_CALLS
         with SqlAlchemyWatch(boundary, allows_writes=False).install():
             assert connection.exec_driver_sql("SELECT * FROM orders").all() == []
             with pytest.raises(Refused):
                 connection.exec_driver_sql(sql)
 
-    def test_an_extra_call_never_commits(self, boundary, connection):
+    def test_calls_repeated_by_the_race_search_cannot_commit_even_if_writes_are_allowed(
+        self, boundary, connection
+    ):
         boundary.phase = Phase.EXTRA_CALLS
         with SqlAlchemyWatch(boundary, allows_writes=True).install():
             connection.exec_driver_sql(self.INSERT)

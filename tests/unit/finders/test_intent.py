@@ -31,7 +31,7 @@ def commented(where, comment):
 
 
 @pytest.mark.parametrize("where", ["ABOVE", "BEHIND", "SECOND", "ELSEWHERE"])
-def test_a_comment_ignores_a_rule_for_one_statement(search, where):
+def test_an_ignore_comment_hides_a_finding_only_for_the_statement_it_belongs_to(search, where):
     report = search(
         WORK, CRASH, app=commented(where, "# noqa # pyredis-cluster: ignore[hang, lost_ttl] rare")
     )
@@ -51,13 +51,13 @@ def test_a_comment_ignores_a_rule_for_one_statement(search, where):
         ("ignore[hang]", "To accept a finding, add `# pyredis-cluster: ignore?lost_ttl?` *"),
     ],
 )
-def test_unrelated_comment_does_not_ignore_a_finding(search, text, line):
+def test_a_misspelt_or_mismatched_ignore_comment_hides_nothing_and_gets_a_hint(search, text, line):
     report = search(WORK, CRASH, app=commented("ABOVE", f"# pyredis-cluster: {text}"))
     assert report["rules"] == ["lost_ttl"]
     report["result"].stdout.fnmatch_lines([line])
 
 
-def test_an_accepted_race_does_not_hide_another_in_the_same_call(search):
+def test_ignoring_one_race_does_not_hide_another_race_in_the_same_call(search):
     app = """
     def view(r): r.set("views", int(r.get("views") or 0) + 1)  # pyredis-cluster: ignore[race_condition]
     def pay(r): r.set("paid", int(r.get("paid") or 0) + 1)
@@ -88,7 +88,7 @@ def test_keys_declared_as_caches_are_not_reported(search, option, rules):
     assert search(suite, CRASH + ",concurrent_call", option, app=app)["rules"] == rules
 
 
-def test_a_warning_shows_its_exception_and_why_it_fails(search):
+def test_a_warning_shows_its_exception_and_explains_why_it_fails_the_run(search):
     app = 'def work(r):\n    with r.lock("a", timeout=9, blocking=False): r.incr("b")'
     result = search("def test_it(retrying): app.work(retrying)", app=app)["result"]
     lines = [
@@ -99,7 +99,7 @@ def test_a_warning_shows_its_exception_and_why_it_fails(search):
     result.stdout.fnmatch_lines(lines)
 
 
-def test_the_replay_keeps_the_configuration(search):
+def test_the_replay_command_keeps_the_pytest_options_but_not_the_test_selection(search):
     options = (CRASH, "-o", "redis_server_env=MY_URL", "-k", "it", "--rootdir", ".", ".")
     (finding,) = search(WORK, *options, app=commented("ABOVE", ""))["findings"]
     words = " ".join(shlex.split(finding["replay"]))
@@ -109,14 +109,14 @@ def test_the_replay_keeps_the_configuration(search):
     )
 
 
-def test_replaying_app_crash_does_not_affect_a_strict_test(search):
+def test_replaying_app_crash_does_not_fail_a_test_with_the_redis_faults_marker(search):
     suite = f"{WORK}\n@pytest.mark.redis_faults(budget=0)\ndef test_strict(plain): plain.expire('a', 1)"
     report = search(suite, "--redis-fault-at=app_crash:expire:1", app=commented("ABOVE", ""))
     assert report["rules"] == ["lost_ttl"]
     report["result"].assert_outcomes(passed=2, errors=1)
 
 
-def test_a_comment_may_name_the_rule_that_an_earlier_version_reported(search):
+def test_an_ignore_comment_with_the_former_rule_name_still_hides_the_finding(search):
     suite = "def test_it(plain): plain.set('a', 1); assert app.names(plain)"
     app = "def names(r): return r.scan()[1]  # pyredis-cluster: ignore[wrong_result]"
     report = search(suite, "--redis-fault-kinds=reordered", app=app)

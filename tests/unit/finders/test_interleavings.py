@@ -32,7 +32,7 @@ def test_each_interleaving_is_tried_once(client, calls, interruptions, count):
     assert (len(orders), set(map(len, orders))) == (count, {2 * calls})
 
 
-def test_the_shortest_bad_order_is_shown_and_the_data_is_restored(client):
+def test_the_failing_order_with_fewest_interruptions_is_shown_and_the_data_is_restored(client):
     def count():
         client.set("n", int(client.get("n")) + 1)
 
@@ -42,7 +42,7 @@ def test_the_shortest_bad_order_is_shown_and_the_data_is_restored(client):
     assert (client.get("n"), client.ttl("n") > 0) == (b"5", True)
 
 
-def test_an_allowed_error_is_a_result(client):
+def test_an_exception_listed_in_allow_errors_does_not_fail_try_interleavings(client):
     def count():
         with client.pipeline() as pipeline:
             pipeline.watch("n")
@@ -58,7 +58,7 @@ def test_an_allowed_error_is_a_result(client):
 
 
 @pytest.mark.slow
-def test_calls_that_wait_for_each_other_can_be_interleaved(client):
+def test_try_interleavings_handles_blocking_calls_and_fails_on_a_deadlock(client):
     take = partial(client.blpop, "jobs")
     assert try_interleavings(take, partial(client.rpush, "jobs", 1), check=all).startswith("2 orders")
     with pytest.raises(AssertionError, match="without making progress"):
@@ -84,7 +84,7 @@ async def test_coroutines_are_interleaved_with_servers_in_the_tests_loop():
     ("calls", "text"),
     [([int], "two or more"), ([int, len], "without arguments"), ([int, int], "sent no request")],
 )
-def test_nothing_to_interleave_is_an_error(calls, text):
+def test_try_interleavings_raises_unless_it_gets_two_calls_that_send_requests(calls, text):
     with pytest.raises(ValueError, match=text):
         try_interleavings(*calls, check=all)
 

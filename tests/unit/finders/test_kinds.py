@@ -7,7 +7,7 @@ from pyredis_cluster.finders.inject.declaration import TaskDeclaration
 from pyredis_cluster.finders.inject.kinds import DECLARATIONS, Kill, declare
 
 
-def test_each_fault_on_the_servers_is_declared():
+def test_each_server_side_fault_kind_has_a_declaration():
     assert set(DECLARATIONS) == {fault for fault in Fault if not fault.has(Trait.OF_CALL)}
 
 
@@ -24,6 +24,6 @@ def test_declaration_order_stays_stable_for_seeded_samples():
 @pytest.mark.parametrize(
     ("declaration", "error"), [(Kill, "declared twice"), (TaskDeclaration, "does not say what")]
 )
-def test_a_bad_declaration_is_refused(declaration, error):
+def test_a_duplicate_or_incomplete_fault_declaration_raises_type_error(declaration, error):
     with pytest.raises(TypeError, match=error):
         declare(Fault.KILL)(declaration)

@@ -59,13 +59,13 @@ def test_default_is_the_first_seven_fault_kinds():
 
 
 @pytest.mark.parametrize("text", ["restart:get:1:after", "outage:blpop:2:waiting", "race:set:1"])
-def test_a_point_is_parsed_as_it_is_printed(text):
+def test_an_injection_point_prints_as_the_text_it_was_parsed_from(text):
     assert str(parse_point(text)) == text
     with pytest.raises(ValueError, match="is not an injection point"):
         parse_point("kill:get:1:after")
 
 
-def test_faults_also_strike_between_requests_and_while_a_client_waits(redis_server):
+def test_restart_faults_are_also_planned_between_requests_and_while_a_client_is_blocked(redis_server):
     def work():
         with RawClient(redis_server.port) as client:
             client.pipeline([["MULTI"], ["SET", "a", 1], ["EXEC"], ["BLPOP", "jobs", 0.01], ["GET", "a"]])
@@ -74,7 +74,7 @@ def test_faults_also_strike_between_requests_and_while_a_client_waits(redis_serv
     assert points(work, "restart") == [f"restart:{moment}" for moment in moments]
 
 
-def test_slow_faults_are_planned_once_for_each_shape_or_line(redis_server):
+def test_slow_faults_are_planned_only_once_per_key_pattern_or_call_site(redis_server):
     client = redis_server.client()
 
     def work():
@@ -88,7 +88,7 @@ def test_slow_faults_are_planned_once_for_each_shape_or_line(redis_server):
     assert len(points(work, "restart")) == 9
 
 
-def test_a_race_needs_another_connection_and_a_write(redis_server):
+def test_race_faults_are_planned_only_for_writes_to_keys_that_another_connection_uses(redis_server):
     def work():
         with RawClient(redis_server.port) as one, RawClient(redis_server.port) as other:
             one.pipeline([["SET", "n", 0], ["GET", "n"], ["SET", "n", 1], ["GET", "a"], ["SET", "own", 1]])
@@ -123,7 +123,7 @@ def test_a_restart_keeps_the_data_and_loses_the_scripts(redis_server):
 
 
 @pytest.mark.parametrize("kind", ["restart", "outage"])
-def test_users_and_settings_outlast_a_restart(redis_server, kind):
+def test_acl_users_and_config_survive_a_restart_or_outage_fault(redis_server, kind):
     redis_server.run("ACL", "SETUSER", "shop", "on", ">secret", "~*", "+@all")
     redis_server.run("CONFIG", "SET", "maxmemory", "9mb", "requirepass", "other")
     client = redis_server.client(username="shop", password="secret", **RETRY)
@@ -135,7 +135,7 @@ def test_users_and_settings_outlast_a_restart(redis_server, kind):
 
 
 @pytest.mark.long
-def test_race_fault_is_not_reached_if_no_other_request_overtakes(redis_server):
+def test_a_race_fault_counts_as_not_reached_if_no_other_connection_uses_the_key(redis_server):
     def test():
         redis_server.client(socket_timeout=0.8, **NO_RETRY).set("a", 1)
         redis_server.client().get("a")
@@ -155,7 +155,7 @@ def test_the_time_limit_frees_a_thread_that_hangs_in_the_fault(redis_server):
 
 
 @pytest.mark.long
-def test_a_run_that_swallows_the_time_limit_has_failed(redis_server):
+def test_a_test_that_catches_the_time_limit_exception_still_counts_as_timed_out(redis_server):
     def test():
         with contextlib.suppress(BaseException):
             redis_server.client(socket_timeout=None, **NO_RETRY).get("a")
@@ -164,7 +164,7 @@ def test_a_run_that_swallows_the_time_limit_has_failed(redis_server):
         try_faults(test, "black_hole", timeout_s=1)
 
 
-def test_an_asynchronous_function_is_refused():
+def test_try_faults_refuses_a_coroutine_function():
     with pytest.raises(ValueError, match="the test is asynchronous"):
         try_faults(asyncio.sleep)
 
@@ -188,7 +188,7 @@ def test_reply_and_disconnect_arrive_together_for_a_fault_between_requests(redis
 @pytest.mark.parametrize("kind", ["outage", "dead", "frozen", "black_hole", "late_reply"])
 @pytest.mark.parametrize("servers", [Cluster(), SentinelGroup(), SentinelGroup(**HOSTED)], ids=type)
 @pytest.mark.long
-def test_lasting_fault_ends_with_the_test(servers, kind):
+def test_servers_are_healthy_again_when_a_test_with_a_long_lasting_fault_ends(servers, kind):
     with servers as running:
         port = (running.node_for("a") if isinstance(servers, Cluster) else running.primary).port
         began_s = time.monotonic()
@@ -213,14 +213,14 @@ def test_servers_can_stop_during_an_outage():
 
 
 @pytest.mark.slow
-def test_a_call_of_the_test_waits_for_the_end_of_an_outage(redis_server):
+def test_server_run_waits_until_an_outage_has_ended(redis_server):
     with at("outage:set:1:after", 0.05):
         redis_server.client().set("a", 1)
         assert redis_server.run("GET", "a") == b"1"
 
 
 @pytest.mark.long
-def test_servers_in_the_loop_of_the_test_leave_no_socket():
+def test_a_frozen_fault_leaks_no_socket_with_servers_in_the_tests_event_loop():
     async def work():
         async with SentinelGroup(**HOSTED) as group, group.client(socket_timeout=1) as client:
             await client.set("a", 1)
@@ -255,7 +255,7 @@ async def test_a_client_may_subscribe_to_the_sentinels_during_a_failover():
                 await asyncio.wait_for(news.readuntil(b" %d " % old.port), 10)
 
 
-def test_a_late_reply_comes_with_the_next_request(redis_server):
+def test_a_late_reply_is_delivered_when_the_client_sends_its_next_request(redis_server):
     with at("late_reply:incr:1"), RawClient(redis_server.port) as client:
         client.send_bytes(b"INCR a\r\nINCR a\r\n")
         wait_until(lambda: redis_server.run("GET", "a") == b"2")
@@ -264,7 +264,7 @@ def test_a_late_reply_comes_with_the_next_request(redis_server):
         assert [client.read(3) for _ in range(3)] == [b":1\r\n", b":2\r\n", b"+PONG\r\n"]
 
 
-def test_keys_that_are_due_earlier_expire_too(redis_server):
+def test_the_expiry_fault_also_expires_keys_with_a_shorter_ttl(redis_server):
     client = redis_server.client()
     for key, seconds in ("early", 10), ("mine", 20), ("late", 30):
         client.set(key, 1, ex=seconds)
@@ -286,7 +286,7 @@ def test_race_fault_holds_a_request_only_until_a_conflicting_one_arrives(redis_s
 
 
 @pytest.mark.parametrize("protocol", [2, 3])
-def test_unordered_replies_about_a_key_are_reversed_consistently(redis_server, protocol):
+def test_the_reordered_fault_reverses_all_unordered_replies_for_one_key_only(redis_server, protocol):
     client = redis_server.client(protocol=protocol, decode_responses=True)
     for key in ("h", "other"):
         client.hset(key, mapping={"a": 1, "b": 2})
@@ -323,7 +323,9 @@ def test_reordered_scan_has_an_empty_page_and_repeats_an_element(redis_server, c
 
 
 @pytest.mark.parametrize(("waits_again", "text"), [(True, "came back"), (False, "did not come back")])
-def test_the_report_says_whether_a_waiting_client_came_back(redis_server, waits_again, text):
+def test_the_report_says_whether_a_blocked_client_reconnected_after_a_restart(
+    redis_server, waits_again, text
+):
     def test():
         client = redis_server.client(**(RETRY if waits_again else NO_RETRY))
         client.blpop("jobs", 0.05)

@@ -6,7 +6,9 @@ from pyredis_cluster.finders.guard import network
 
 
 @pytest.mark.parametrize("is_closed_meanwhile", [False, True])
-def test_socket_closed_by_another_thread_is_not_reported_as_unwatched(monkeypatch, is_closed_meanwhile):
+def test_a_socket_closed_by_another_thread_is_not_mistaken_for_a_c_extensions_connection(
+    monkeypatch, is_closed_meanwhile
+):
     sockets = [network._OpenSocket(9, ("127.0.0.1", 7000), ("127.0.0.1", 36576))]
 
     def watched_descriptors():

@@ -83,7 +83,7 @@ def test_pytest_and_run_refuse_the_same_invalid_options(configure_pytest, line):
 
 
 @pytest.mark.parametrize("option", [options.FAULT_AT, options.BASELINE, options.CLUSTER_CHECK_JSON])
-def test_an_empty_value_overrides_addopts_but_never_turns_run_off(configure_pytest, option):
+def test_an_empty_option_value_unsets_the_option_in_pytest_but_is_an_error_in_run(configure_pytest, option):
     assert not read_option_values(configure_pytest(f"--{option.name}=")).is_set(option)
     with pytest.raises(click.UsageError, match="must not be empty"):
         choose_tool(parse_run(f"--{option.name}=").params)
@@ -97,7 +97,9 @@ def depth(request):
     options.OPTIONS.remove(option)
 
 
-def test_a_new_option_needs_one_declaration(configure_pytest, depth):
+def test_an_option_declared_once_works_in_run_pytest_the_ini_file_and_the_replay_command(
+    configure_pytest, depth
+):
     run = click.command("run")(tool_options(lambda **_: 0))
     arguments = run.make_context("run", ["--find-bugs", "--depth=3"]).params
     assert OptionValues(FrontEnd.RUN, arguments).get(depth) == 3
@@ -133,7 +135,7 @@ def test_verbose_flag_is_not_read_from_the_command_or_from_option_values(line, i
     assert context.params["command"] == ["pytest", "-v"]
 
 
-def test_verbose_is_never_silently_ignored(capsys):
+def test_verbose_without_find_bugs_is_a_usage_error_or_prints_a_notice(capsys):
     with pytest.raises(click.UsageError, match="--verbose needs --find-bugs"):
         choose_tool(parse_run("--faults -v").params)
     choose_tool(parse_run("--fault-at=kill:get:1 -v").params)
@@ -152,7 +154,7 @@ def test_the_help_has_each_option_under_its_heading(command):
 
 
 @pytest.mark.slow
-def test_a_plain_run_of_pytest_imports_only_the_declarations(pytester, monkeypatch):
+def test_pytest_without_bug_finder_options_imports_only_their_option_modules(pytester, monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     program = f"import pytest, sys; pytest.main([{PLUGIN!r}]); print(*sys.modules)"
     modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()

@@ -57,7 +57,9 @@ def app(monkeypatch):
         ("monkeypatch.chdir('..')", True),
     ],
 )
-def test_snapshot_detects_only_changes_that_affect_a_call(app, monkeypatch, change, matters):
+def test_changed_patches_and_settings_are_detected_but_ordinary_state_changes_are_not(
+    app, monkeypatch, change, matters
+):
     order = SimpleNamespace(gateway=SimpleNamespace(), state="new")
     before = PatchSnapshot([], [order])
     assert before.is_unchanged([])
@@ -66,7 +68,7 @@ def test_snapshot_detects_only_changes_that_affect_a_call(app, monkeypatch, chan
 
 
 @pytest.mark.usefixtures("app")
-def test_snapshot_detects_with_blocks_except_those_that_only_assert():
+def test_leaving_a_with_block_counts_as_a_changed_patch_unless_the_block_only_asserts():
     assert_nothing = contextlib.nullcontext
     with contextlib.nullcontext():
         before = PatchSnapshot([sys._getframe()], [])

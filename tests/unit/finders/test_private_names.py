@@ -22,7 +22,7 @@ RACES = "--redis-fault-kinds=concurrent_call"
 
 
 @pytest.mark.slow
-def test_installed_packages_have_all_private_names():
+def test_the_installed_dependencies_have_every_private_attribute_that_the_search_uses():
     program = f"""
 import {", ".join(name.module for name in INSTALLED)}
 from pyredis_cluster.finders.private_names import Part, describe_missing_names
@@ -44,14 +44,18 @@ print(*map(describe_missing_names, Part))
     ],
     ids=str,
 )
-def test_private_name_counts_as_missing_only_where_it_is_needed(monkeypatch, name, is_missing):
+def test_a_private_attribute_is_reported_missing_only_in_imported_modules_that_need_it(
+    monkeypatch, name, is_missing
+):
     monkeypatch.setattr(private_names, "PRIVATE_NAMES", [name])
     assert bool(missing_names(Part.RUNS)) is is_missing
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("part", "tried", "code"), [(Part.RUNS, 0, 1), (Part.RACES, 2, 0)])
-def test_private_names_are_checked_in_packages_that_tests_import(search, monkeypatch, part, tried, code):
+def test_the_report_names_a_missing_private_attribute_of_a_module_that_a_test_imports(
+    search, monkeypatch, part, tried, code
+):
     monkeypatch.setattr(private_names, "PRIVATE_NAMES", [PrivateName(part, "app", "_gone")])
     options = [f"{RACES},lost_request", "--redis-fail-on=error"]
     report = search("def test_it(plain): app.work(plain)", *options, app=APP)
@@ -61,7 +65,7 @@ def test_private_names_are_checked_in_packages_that_tests_import(search, monkeyp
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", INSTALLED, ids=str)
-def test_search_skips_the_part_whose_private_name_is_missing(name, tmp_path):
+def test_the_search_skips_the_feature_that_needs_a_missing_private_attribute(name, tmp_path):
     for file, text in {"app.py": APP, "test_app.py": SUITE, "pytest.ini": ""}.items():
         (tmp_path / file).write_text(text)
     options = ["-p", "pyredis_cluster.testing.plugin", "--redis-find-bugs-json=bugs.json", RACES]

@@ -26,7 +26,9 @@ def _linked_folder(tmp_path):
 
 
 @BOTH_WAYS
-def test_symlinked_standard_library_is_classified_as_machinery(tmp_path, monkeypatch, configured, imported):
+def test_a_symlinked_standard_library_is_not_classified_as_application_code(
+    tmp_path, monkeypatch, configured, imported
+):
     paths = sysconfig.get_paths() | {"stdlib": str(tmp_path / configured)}
     monkeypatch.setattr(sysconfig, "get_paths", lambda: paths)
     monkeypatch.setattr(project, "_library_folders", project._library_folders.__wrapped__)
@@ -42,13 +44,13 @@ def test_files_of_a_symlinked_project_are_classified_as_project_code(tmp_path, c
     assert linked.role_of(frame) is Role.HELPER
 
 
-def test_a_linked_import_folder_keeps_the_names_in_baselines(tmp_path, monkeypatch):
+def test_a_file_in_a_symlinked_import_folder_is_named_relative_to_that_folder(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path / "link" / "src")
     frame = frame_in(tmp_path / "link" / "src" / "app.py")
     assert Project(str(tmp_path / "real")).file_of(frame).name == "app.py"
 
 
-def test_a_link_to_a_file_elsewhere_keeps_its_name(tmp_path):
+def test_a_symlinked_source_file_is_named_after_the_link_and_not_its_target(tmp_path):
     path = tmp_path / "real" / "app.py"
     path.symlink_to(tmp_path / "stored.py")
     assert Project(str(path.parent)).file_of(frame_in(path)).name == "app.py"

@@ -95,7 +95,7 @@ def view(r): count(r)
 """
 
 
-def test_the_finding_names_the_function_with_both_requests_and_replays(search):
+def test_a_race_finding_names_the_function_that_sends_both_requests_and_can_be_replayed(search):
     suite = "def test_it(plain): app.view(plain)"
     (finding,) = search(suite, KINDS, app=COUNT)["findings"]
     assert (finding["site"], finding["function"]) == ("app.py:7", "count")
@@ -104,7 +104,7 @@ def test_the_finding_names_the_function_with_both_requests_and_replays(search):
 
 
 @pytest.mark.long
-def test_the_debugger_opens_in_the_paused_call(pytester):
+def test_replaying_a_race_with_pdb_opens_the_debugger_in_the_paused_call(pytester):
     pytester.makepyfile(
         "import app\ndef test_it(redis_server, capsys): app.view(redis_server.client())", app=COUNT
     )
@@ -141,7 +141,7 @@ def test_job_edited_between_pop_and_push_is_reported_as_lost_data(search):
     assert search(suite, KINDS, app=app)["rules"] == ["lost_data"]
 
 
-def test_race_with_an_earlier_call_is_found(search):
+def test_a_race_between_a_call_and_an_earlier_call_of_the_same_test_is_found(search):
     app = """
     def forget(r): r.delete("a")
     def show(r): return r.exists("a") and r.get("a").upper()
@@ -154,7 +154,7 @@ def test_race_with_an_earlier_call_is_found(search):
     assert "A raises AttributeError" in finding["seen"][-3]
 
 
-def test_a_call_that_leaves_a_background_task_is_not_judged(search):
+def test_a_call_that_leaves_a_background_task_running_is_not_checked_for_races(search):
     app = """
     import asyncio
     TASKS = []
@@ -178,7 +178,7 @@ def test_a_call_that_leaves_a_background_task_is_not_judged(search):
 
 
 @pytest.mark.long
-def test_a_pair_that_hangs_when_it_overlaps_does_not_count_as_checked(search):
+def test_two_calls_that_hang_when_run_concurrently_are_listed_as_not_checked(search):
     app = """
     def enter(r):
         inside = r.get("visits")
@@ -190,7 +190,7 @@ def test_a_pair_that_hangs_when_it_overlaps_does_not_count_as_checked(search):
     assert [each["reason"] for each in report["unchecked"]] == ["their two calls hang when they overlap"]
 
 
-def test_pair_bound_to_one_thread_is_counted_and_the_marker_exempts_it(search):
+def test_thread_bound_calls_and_tests_marked_no_concurrent_calls_are_not_checked_for_races(search):
     app = COUNT + "def audited(r, db): db.execute('SELECT 1'); count(r)"
     suite = """
     def test_it(plain):
@@ -210,7 +210,7 @@ def test_pair_bound_to_one_thread_is_counted_and_the_marker_exempts_it(search):
     report["result"].stdout.fnmatch_lines(lines)
 
 
-def test_a_long_race_shows_its_pause_and_the_field_that_is_wrong(search):
+def test_the_report_of_a_long_race_omits_unrelated_requests_and_shows_the_wrong_field(search):
     app = """
     ticks = itertools.count()
 
@@ -228,7 +228,7 @@ def test_a_long_race_shows_its_pause_and_the_field_that_is_wrong(search):
     assert "[jobs 11 " in serial
 
 
-def test_each_kind_gets_a_share_of_the_budget_and_the_rest_is_named(search):
+def test_each_fault_kind_gets_part_of_the_budget_and_the_rest_is_listed_as_not_checked(search):
     kinds = "--redis-fault-kinds=lost_request,lost_reply,concurrent_call"
     report = search("def test_it(plain): app.view(plain)", kinds, "--redis-fault-budget=3", app=COUNT)
     assert report["rules"] == ["race_condition"]
@@ -274,7 +274,7 @@ def remove(r):
         ("remove(r)", ["remove?"]),
     ],
 )
-def test_only_conflicting_pairs_are_reported_as_races(search, calls, blamed):
+def test_only_calls_that_conflict_when_run_concurrently_are_reported_as_races(search, calls, blamed):
     suite = f"def test_it(plain): (r := plain).sadd('todo', 1); app.{calls}"
     report = search(suite, "--redis-fault-kinds=concurrent_call", app=PAIRS)
     found = [each["function"] + "?" * (each["level"] == "warning") for each in report["findings"]]
@@ -291,7 +291,7 @@ def test_only_conflicting_pairs_are_reported_as_races(search, calls, blamed):
         ('r.decr("one"); r.incr("other")', []),
     ],
 )
-def test_app_crash_is_reported_only_where_it_does_damage(search, work, rules):
+def test_app_crash_is_reported_for_a_lost_ttl_or_stuck_lock_but_not_for_harmless_writes(search, work, rules):
     suite = (
         'def test_it(plain):\n    plain.set("page", "html", ex=60); plain.set("one", 1)\n    app.work(plain)'
     )
@@ -299,7 +299,7 @@ def test_app_crash_is_reported_only_where_it_does_damage(search, work, rules):
     assert (report["rules"], report["tried"]) == (rules, 1)
 
 
-def test_pair_is_unchecked_if_its_earlier_call_used_up_outside_state(search):
+def test_calls_that_behave_differently_when_repeated_are_listed_as_not_checked(search):
     app = """
     def pay(r, is_due):
         credit = int(r.get("credit") or 9)
@@ -318,7 +318,7 @@ def test_pair_is_unchecked_if_its_earlier_call_used_up_outside_state(search):
     ]
 
 
-def test_unfinished_generator_does_not_count_as_background_work(search):
+def test_an_unfinished_async_generator_does_not_prevent_finding_a_race(search):
     app = """
     async def attempts():
         while True:

@@ -41,7 +41,7 @@ def without_other_plugins(monkeypatch):
 
 @pytest.mark.parametrize("scope", ["function", "module"])
 @pytest.mark.parametrize("place", ["hook", "fixture"])
-def test_one_stalled_setup_does_not_spoil_later_runs(search, pytester, place, scope):
+def test_a_fixture_setup_that_hangs_once_does_not_break_later_reruns(search, pytester, place, scope):
     pytester.makeconftest(STALLS.format(place=place, scope=scope))
     report = search(WORK, app=LOST_TTL)
     assert "lost_ttl" in report["rules"]
@@ -69,7 +69,7 @@ def test_the_cluster_check_sees_only_the_first_run(pytester, tool):
 
 
 @pytest.mark.parametrize("core", ["ctrace", "pytrace"])
-def test_coverage_has_only_the_first_run_and_the_last_teardown(pytester, monkeypatch, core):
+def test_coverage_excludes_reruns_but_includes_the_session_teardown(pytester, monkeypatch, core):
     pytest.importorskip("pytest_cov")
     monkeypatch.setenv("COVERAGE_CORE", core)
     app = """
@@ -102,7 +102,7 @@ def test_coverage_has_only_the_first_run_and_the_last_teardown(pytester, monkeyp
     assert report["files"]["app.py"]["missing_lines"] == [4]
 
 
-def test_django_tests_get_the_rows_of_their_first_run(pytester):
+def test_reruns_of_a_django_test_see_the_same_database_rows_as_its_first_run(pytester):
     pytest.importorskip("pytest_django")
     settings = """
         INSTALLED_APPS = ["django.contrib.auth", "django.contrib.contenttypes"]

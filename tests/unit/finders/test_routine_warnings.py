@@ -29,7 +29,7 @@ def report_of(*runs, for_run=False, strict_option="", is_verbose=False):
     )
 
 
-def test_routine_warnings_come_last_with_one_line_each():
+def test_client_retry_and_script_reload_warnings_are_listed_last_with_one_line_each():
     report = report_of(warning("client_retry"), warning("script_reload"), warning("wrong_result"))
     other, routine, ending = str(report).split("\n\n")
     assert other.startswith("warning wrong_result: wrong result at app.py:3, in pay\n  when: ")
@@ -42,12 +42,12 @@ def test_routine_warnings_come_last_with_one_line_each():
     assert "0 errors and 3 warnings." in ending
 
 
-def test_heading_is_omitted_without_routine_warnings():
+def test_the_heading_for_one_line_warnings_is_omitted_if_there_are_none():
     assert HEADING not in str(report_of(warning("wrong_result")))
 
 
 @pytest.mark.parametrize("options", [{"is_verbose": True}, {"strict_option": "--redis-fail-on=warning"}])
-def test_routine_warnings_are_shown_in_full_on_request(options):
+def test_one_line_warnings_are_shown_in_full_with_verbose_or_fail_on_warning(options):
     report = report_of(warning("client_retry"), warning("wrong_result"), **options)
     _, routine, _ = str(report).split("\n\n")
     assert routine.splitlines() == [
@@ -59,7 +59,7 @@ def test_routine_warnings_are_shown_in_full_on_request(options):
     ]
 
 
-def test_passing_example_does_not_hide_the_failure_of_another_run():
+def test_a_grouped_warning_shows_a_test_failure_even_if_its_first_example_passed():
     report = report_of(
         warning("client_retry"),
         warning("client_retry", site="app.py:4", exception="KeyError: 'a'"),
@@ -78,7 +78,7 @@ def test_passing_example_does_not_hide_the_failure_of_another_run():
         ("", "x" * 101 + "\n(exit code 1)", "x" * 100 + "... (exit code 1)"),
     ],
 )
-def test_a_failed_command_shows_its_fault_and_error(exception, text, headline):
+def test_a_command_failed_warning_shows_the_fault_and_the_commands_error(exception, text, headline):
     failed = warning("command_failed", site="GET a", cause="expiry", exception=exception, text=text)
     assert str(report_of(failed, for_run=True)).splitlines()[:2] == [
         HEADING,
@@ -86,7 +86,7 @@ def test_a_failed_command_shows_its_fault_and_error(exception, text, headline):
     ]
 
 
-def test_json_keeps_the_order_of_the_rules(tmp_path):
+def test_the_json_report_sorts_findings_in_rule_order(tmp_path):
     path = tmp_path / "bugs.json"
     report_of(warning("wrong_result"), warning("client_retry")).save(path, Baseline())
     findings = json.loads(path.read_text())["findings"]

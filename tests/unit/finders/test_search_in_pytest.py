@@ -17,7 +17,7 @@ SWALLOWED = 'def work(client):\n    with contextlib.suppress(Exception): client.
 READ = 'def work(client): return not client.get("a")'
 
 
-def test_an_error_shows_in_the_last_line_and_in_junit(search, pytester):
+def test_an_error_finding_appears_in_the_pytest_summary_and_in_the_junit_report(search, pytester):
     result = search(WORK, ERRORS, "--junitxml=junit.xml", app=LOST_TTL)["result"]
     assert (result.ret, result.parseoutcomes()) == (1, {"passed": 1, "errors": 1})
     (failure,) = ElementTree.parse(pytester.path / "junit.xml").iter("error")
@@ -25,7 +25,7 @@ def test_an_error_shows_in_the_last_line_and_in_junit(search, pytester):
 
 
 @pytest.mark.parametrize(("options", "code"), [([ERRORS], 0), (["--redis-fail-on=warning"], 1), ([], 1)])
-def test_a_warning_fails_only_on_request(search, options, code):
+def test_a_warning_fails_the_run_with_fail_on_warning_but_not_with_fail_on_error(search, options, code):
     report = search("def test_it(retrying): retrying.incr('a')", *options)
     assert (report["result"].ret, [each["level"] for each in report["findings"]]) == (code, ["warning"])
 
@@ -35,7 +35,7 @@ def test_dismissed_failures_are_counted_and_listed(search):
     search(WORK, "-vv", app=READ)["result"].stdout.fnmatch_lines([*lines, "Dismissed *: 2 error_reported."])
 
 
-def test_skipped_points_do_not_use_the_budget(search):
+def test_skipped_injection_points_do_not_count_against_the_fault_budget(search):
     suite = f"""
     {WORK}
     test_second = test_third = test_it
@@ -61,7 +61,7 @@ def test_node_faults_are_skipped_in_a_test_that_injects_its_own(search, steps):
     assert list(report["left_out"]) == ["because their test injects its own faults"]
 
 
-def test_stopping_servers_in_a_with_block_does_not_count_as_the_tests_fault(search):
+def test_a_test_that_stops_its_servers_by_leaving_a_with_block_still_gets_faults(search):
     suite = """
     def test_it():
         from pyredis_cluster import Server
@@ -83,7 +83,7 @@ def test_controlling_a_node_that_the_fault_has_killed_is_not_a_bug(search):
     assert (report["rules"], list(report["not_reached"])) == ([], ["the test controls a node that is down"])
 
 
-def test_a_watch_loop_that_commits_twice_is_explained(search):
+def test_the_advice_says_that_a_retried_watch_transaction_ran_twice(search):
     app = """
     def count(client):
         def step(pipe):
@@ -113,7 +113,7 @@ def test_old_baseline_downgrades_new_rules_to_warnings_until_it_is_updated(searc
     assert search(WORK, "--redis-baseline=known", app=SWALLOWED)["result"].ret == 1
 
 
-def test_plugins_run_the_last_test_and_see_no_failure_of_a_faulted_run(search, pytester):
+def test_other_plugins_see_the_test_once_and_no_failures_from_runs_with_faults(search, pytester):
     pytester.makeconftest("""
     SEEN = []
     def pytest_runtest_protocol(): SEEN.append("protocol")
@@ -133,7 +133,7 @@ def test_report_is_printed_despite_an_error_in_the_session_teardown(search):
 
 
 @pytest.mark.skipif(pytest.version_tuple < (9,), reason="needs pytest 9")
-def test_subtests_count_once(search):
+def test_subtests_are_counted_once_although_the_search_reruns_them(search):
     suite = "def test_it(plain, subtests):\n    with subtests.test(): app.work(plain); assert plain.keys()"
     report = search(suite, app=SWALLOWED)
     assert report["rules"] == ["swallowed_error"]
@@ -152,7 +152,7 @@ def test_report_contains_no_passwords_or_terminal_escapes(search):
     assert "s3cret" not in str(finding)
 
 
-def test_kept_data_and_scripts_outlast_the_faults(search):
+def test_with_keep_data_a_script_loaded_by_a_module_fixture_is_restored_for_each_rerun(search):
     suite = """
     @pytest.fixture(scope="module")
     def script():
@@ -167,7 +167,7 @@ def test_kept_data_and_scripts_outlast_the_faults(search):
 
 
 @pytest.mark.long
-def test_a_dead_worker_fails_the_search(search):
+def test_a_crashed_xdist_worker_fails_the_bug_search(search):
     suite = f"""
     {WORK}
     def test_dies(plain):
@@ -187,7 +187,7 @@ def test_a_search_fails_if_most_tests_cannot_be_repeated(search):
     assert (report["result"].ret, report["tried"], len(report["unrepeatable"])) == (1, 2, 3)
 
 
-def test_overwrite_of_an_entirely_random_value_counts_as_unchecked(search):
+def test_a_function_that_overwrites_a_key_with_a_random_value_is_listed_as_not_checked(search):
     app = """
     import uuid
 

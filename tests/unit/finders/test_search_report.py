@@ -64,7 +64,7 @@ def test_ignore_comment_is_recognized_in_each_spelling(tmp_path, source):
         f"send()\n{COMMENT}\n",
     ],
 )
-def test_a_comment_does_not_cover_other_code(tmp_path, source):
+def test_an_ignore_comment_does_not_apply_to_other_functions_or_earlier_lines(tmp_path, source):
     assert not is_ignored(tmp_path, source)
 
 
@@ -86,7 +86,7 @@ def lines_of(results, *, is_verbose=False):
     ).splitlines()
 
 
-def test_report_does_not_count_a_pair_as_a_function(results):
+def test_the_summary_does_not_count_a_pair_of_concurrent_calls_as_a_function(results):
     results.skip(["a.py::f with a.py::view"], "concurrent_call", Obstacle("they hang", "Fix it."))
     assert lines_of(results)[-3:] == [
         "  they hang: concurrent_call in a.py::f with a.py::view",
@@ -97,7 +97,7 @@ def test_report_does_not_count_a_pair_as_a_function(results):
     assert "  a.py::h" in lines_of(results, is_verbose=True)
 
 
-def test_the_last_line_accounts_for_all_points(results):
+def test_the_summary_line_counts_the_injection_points_that_were_not_reached(results):
     results.not_reached["they hang"] = 1
     assert "2 of 3 points tried in 1 test; 1 not reached." in lines_of(results)[-1]
 
@@ -113,7 +113,7 @@ def test_report_says_that_time_ran_out_even_before_points_are_planned(results):
     assert lines_of(results)[-1].endswith("2 of 3 functions checked. The time ran out.")
 
 
-def test_similar_reasons_do_not_hide_a_rare_one(results):
+def test_similar_not_checked_reasons_are_collapsed_so_that_a_rare_one_stays_visible(results):
     names = [f"b.py::f{number}" for number in range(50)] + ["a.py::f with a.py::g"]
     for port in range(6380, 6400):
         obstacle = Obstacle(f"they use the server at 127.0.0.1:{port}", "Use ours.")
@@ -139,7 +139,7 @@ def test_run_prints_progress_periodically(monkeypatch, capsys):
 
 @pytest.mark.long
 @pytest.mark.parametrize("workers", ["-n0", "-n2"])
-def test_search_in_pytest_reports_progress_unused_declarations_and_unchecked_functions(pytester, workers):
+def test_the_search_reports_progress_unused_comments_and_patterns_and_unchecked_functions(pytester, workers):
     pytester.makeconftest(f"import {progress_lines.__name__} as lines\nlines._INTERVAL_S = 0")
     pytester.makepyfile(
         app=APP,
@@ -156,7 +156,7 @@ def test_search_in_pytest_reports_progress_unused_declarations_and_unchecked_fun
 
 
 @pytest.mark.long
-def test_search_under_run_prints_its_report(pytester):
+def test_the_run_command_reports_unused_comments_and_patterns_and_checked_functions(pytester):
     suite = """
     import app, os, redis
     def test_it():

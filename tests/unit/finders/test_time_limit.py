@@ -66,7 +66,7 @@ def test_time_limit_stops_a_run_and_restores_the_trace_function(run, monkeypatch
     assert (texts, sys.gettrace()) == (["the run has not ended within 0.05 s"], tracer)
 
 
-def test_an_interrupted_task_is_not_logged(caplog):
+def test_a_task_stopped_by_the_time_limit_logs_no_never_retrieved_message(caplog):
     async def block():
         for _ in range(1000):
             time.sleep(0.01)  # noqa: ASYNC251
@@ -83,7 +83,7 @@ def test_an_interrupted_task_is_not_logged(caplog):
 @pytest.mark.parametrize(
     ("excused_s", "waits_s"), [([0], [10]), ([4, 6, 6], [10, 4, 2]), ([99, 99], [10, 20])]
 )
-def test_excused_time_does_not_count_towards_the_limit(excused_s, waits_s):
+def test_the_time_limit_is_extended_by_time_that_is_not_the_tests_own(excused_s, waits_s):
     waited = []
     time_limit._wait_for_limit(SimpleNamespace(wait=waited.append), 10, iter(excused_s).__next__)
     assert waited == waits_s

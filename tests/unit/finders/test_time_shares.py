@@ -48,7 +48,7 @@ def work(client, state):
     [(SLOW_HANDLER, "lost_request"), (SLOW_SECOND_CALL, "lost_request"), (SLOW_PAIR, "concurrent_call")],
     ids=["run", "second call", "pair"],
 )
-def test_point_that_exceeds_its_time_share_counts_as_unchecked(search, monkeypatch, app, kind):
+def test_an_injection_point_that_takes_too_long_is_listed_as_not_checked(search, monkeypatch, app, kind):
     monkeypatch.setattr(TimeBudget, "share_s", lambda self, step: 1.0)
     report = search(SUITE, f"--redis-fault-kinds={kind}", app=app)
     assert report["findings"] == report["flaky"] == report["unrepeatable"] == []
@@ -56,7 +56,7 @@ def test_point_that_exceeds_its_time_share_counts_as_unchecked(search, monkeypat
 
 
 @pytest.mark.slow
-def test_pair_that_exceeds_its_time_share_still_reports_its_race(search, monkeypatch):
+def test_a_race_is_still_reported_if_its_injection_point_then_runs_out_of_time(search, monkeypatch):
     clock = SimpleNamespace(monotonic=lambda: 0)
 
     def choose_pauses(*runs):
@@ -73,7 +73,7 @@ def test_pair_that_exceeds_its_time_share_still_reports_its_race(search, monkeyp
 
 
 @pytest.mark.slow
-def test_loop_of_blocking_pops_does_not_count_as_progress():
+def test_try_interleavings_times_out_on_a_call_that_polls_with_blpop():
     with Server() as server:
         client = server.client()
 

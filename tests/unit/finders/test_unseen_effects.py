@@ -47,22 +47,22 @@ def hash_with_extension():
         (hash_with_extension, "crcmod"),
     ],
 )
-def test_effect_that_cannot_be_watched_is_named_in_the_report(function, reason):
+def test_a_side_effect_that_cannot_be_monitored_is_named_as_the_reason_for_not_checking(function, reason):
     assert reason in rehearse(function)
 
 
-def test_a_write_to_a_descriptor_names_the_package_that_makes_it():
+def test_os_write_counts_as_a_side_effect_and_names_the_calling_package():
     with open(os.devnull, "wb") as file:
         reason = rehearse(lambda: os.write(file.fileno(), b"x"))
     assert reason.endswith(f"os.write, in {__name__.partition('.')[0]}")
 
 
-def test_use_of_a_queue_older_than_the_test_counts_as_an_effect():
+def test_using_a_queue_created_before_the_test_counts_as_a_side_effect():
     jobs = queue.Queue()
     assert "outlives the test" in rehearse(lambda: jobs.put("mail"))
 
 
-def test_log_handler_that_discards_records_is_allowed():
+def test_a_log_handler_that_discards_records_is_not_a_side_effect():
     class Silent(logging.Handler):
         def emit(self, record):
             pass
@@ -70,27 +70,27 @@ def test_log_handler_that_discards_records_is_allowed():
     assert rehearse(lambda: Silent().handle(logging.makeLogRecord({}))) == ""
 
 
-def test_pure_computation_is_allowed():
+def test_json_encoding_and_reading_file_metadata_are_not_side_effects():
     assert rehearse(lambda: json.dumps([os.getcwd(), os.stat(".").st_size])) == ""
 
 
-def test_submodules_of_a_harmless_extension_are_allowed():
+def test_using_submodules_of_a_known_harmless_c_extension_is_not_a_side_effect():
     fernet = pytest.importorskip("cryptography.fernet")
     cipher = fernet.Fernet(fernet.Fernet.generate_key())
     cipher.encrypt(b"imports its modules")
     assert rehearse(lambda: cipher.decrypt(cipher.encrypt(b"secret"))) == ""
 
 
-def test_a_compiled_class_that_omits_its_package_belongs_to_that_package():
+def test_a_c_class_without_its_package_name_is_still_recognized_as_harmless():
     zope = pytest.importorskip("zope.interface")
     assert rehearse(lambda: zope.Interface.providedBy(zope.providedBy(library))) == ""
 
 
-def test_package_declared_harmless_is_allowed():
+def test_using_a_package_declared_as_harmless_is_not_a_side_effect():
     assert rehearse(hash_with_extension, ["crcmod"]) == ""
 
 
-def test_a_test_stays_guarded_after_the_extra_calls():
+def test_new_side_effects_are_still_refused_after_the_race_search_has_repeated_its_calls():
     guard = Guard(Boundary([].append, None), is_flushed=False, harmless_packages=())
     with guard.install():
         with guard.guard_test():
@@ -121,14 +121,16 @@ def sign_up(r):
         (["--redis-harmless-packages=click"], ["race_condition"], []),
     ],
 )
-def test_an_extra_call_may_enter_a_new_library_only_if_it_is_declared(search, options, rules, reasons):
+def test_a_repeated_call_may_use_a_library_that_the_test_does_not_only_if_declared_harmless(
+    search, options, rules, reasons
+):
     suite = "def test_it(plain): app.sign_up(plain)"
     report = search(suite, "--redis-fault-kinds=concurrent_call", *options, app=SIGN_UP)
     assert (report["rules"], [each["reason"] for each in report["unchecked"]]) == (rules, reasons)
 
 
 @pytest.mark.slow
-def test_an_effect_of_an_extra_call_is_not_blamed_on_the_test(search, pytester):
+def test_a_file_write_only_in_a_repeated_call_is_blocked_and_listed_as_not_checked(search, pytester):
     app = SIGN_UP.replace('click.unstyle("taken")', 'open("taken.txt", "w").close()')
     report = search("def test_it(plain): app.sign_up(plain)", "--redis-fault-kinds=concurrent_call", app=app)
     assert [each["reason"] for each in report["unchecked"]] == [
@@ -138,7 +140,7 @@ def test_an_effect_of_an_extra_call_is_not_blamed_on_the_test(search, pytester):
 
 
 @pytest.mark.slow
-def test_missing_harmless_package_is_named_in_the_report(search):
+def test_the_report_names_a_harmless_packages_entry_that_is_not_installed(search):
     options = [f"--redis-harmless-packages={name}" for name in ("click", "clikc", "this")]
     suite = "def test_it(plain): app.sign_up(plain)"
     report = search(suite, "--redis-fault-kinds=concurrent_call", *options, app=SIGN_UP)

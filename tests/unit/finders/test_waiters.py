@@ -25,7 +25,7 @@ def arrival_of(command, channels):
         ("publish return publish leave", False),
     ],
 )
-def test_subscriber_counts_as_absent_depending_on_the_order_of_events(events, is_absent):
+def test_a_subscriber_counts_as_gone_if_it_resubscribes_but_leaves_without_a_message(events, is_absent):
     waiter = waiters.Waiter([b"SUBSCRIBE", b"news"], {b"news"})
     subscribe = arrival_of(b"subscribe", [b"news"])
     for event in events.split():
@@ -39,7 +39,7 @@ def test_subscriber_counts_as_absent_depending_on_the_order_of_events(events, is
 
 
 @pytest.mark.parametrize(("later_s", "must_wait"), [(0.1, True), (1, False)])
-def test_publish_is_postponed_until_a_resubscription_has_settled(monkeypatch, later_s, must_wait):
+def test_a_publish_is_delayed_if_a_client_has_only_just_resubscribed(monkeypatch, later_s, must_wait):
     monkeypatch.setattr(waiters, "real_time", SimpleNamespace(monotonic=iter([0, later_s]).__next__))
     waiter = waiters.Waiter([b"SUBSCRIBE", b"news"], {b"news"})
     waiter.note_request(arrival_of(b"subscribe", [b"news"]))

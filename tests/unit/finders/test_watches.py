@@ -61,24 +61,24 @@ class Reader(hiredis.Reader):
     ],
     ids=lambda value: type(value).__name__,
 )
-def test_compiled_modules_behind_a_value_are_identified(value, packages):
+def test_a_function_or_object_is_traced_to_the_c_module_that_implements_it(value, packages):
     assert {origin.partition(".")[0] for origin in compiled_modules_behind(value)} == packages
 
 
-def test_memoryview_is_attributed_to_its_buffer_until_released():
+def test_a_memoryview_is_traced_to_the_module_of_its_buffer_until_it_is_released():
     with mmap.mmap(-1, 1) as memory:
         with memoryview(memory) as view:
             assert compiled_modules_behind(view) == ("mmap",)
         assert compiled_modules_behind(view) == ()
 
 
-def test_pyo3_submodule_is_attributed_to_its_extension():
+def test_a_function_of_a_pyo3_submodule_is_traced_to_its_extension_module():
     openssl = pytest.importorskip("cryptography.hazmat.bindings._rust").openssl
     assert compiled_modules_behind(openssl.hashes.hash_supported) == ("cryptography.hazmat.bindings._rust",)
 
 
 @pytest.mark.parametrize("with_items", [False, True])
-def test_attributes_that_a_function_names_count_as_reachable(with_items):
+def test_reachable_from_finds_only_the_attributes_that_the_functions_code_mentions(with_items):
     slot, stored, unnamed, item, element = (object() for _ in range(5))
 
     class Holder:
@@ -99,7 +99,7 @@ def test_attributes_that_a_function_names_count_as_reachable(with_items):
     assert found == [True, True, True, False, with_items, with_items]
 
 
-def test_only_unlisted_built_in_functions_are_effects(boundary, effects):
+def test_built_in_functions_count_as_side_effects_unless_known_to_be_harmless(boundary, effects):
     watch = UnseenWatch(boundary, ())
     for function in 2 * (len, "".join, dict.fromkeys, os.getpid, Reader().gets):
         watch.check_built_in_call(function, sys._getframe())
@@ -109,7 +109,7 @@ def test_only_unlisted_built_in_functions_are_effects(boundary, effects):
     assert effects == 2 * [f"their tests use {os.name}.abort, whose compiled code cannot be watched"]
 
 
-def test_a_function_that_holds_or_gets_compiled_code_is_an_effect(boundary, effects):
+def test_passing_or_returning_a_ctypes_object_counts_as_a_side_effect(boundary, effects):
     watch = UnseenWatch(boundary, ())
 
     def enter(value):
@@ -138,12 +138,14 @@ def test_a_function_that_holds_or_gets_compiled_code_is_an_effect(boundary, effe
         ("import", ("shop", "shop.so"), "their tests use shop"),
     ],
 )
-def test_unknown_audit_events_and_new_extensions_are_effects(boundary, effects, event, arguments, reason):
+def test_unknown_audit_events_and_imports_of_unknown_c_extensions_are_side_effects(
+    boundary, effects, event, arguments, reason
+):
     UnseenWatch(boundary, ["declared"]).check_audit_event(event, arguments)
     assert [reason in effect for effect in effects] == ([True] if reason else [])
 
 
-def test_an_extra_call_hands_work_over_only_where_the_rehearsal_did(boundary, effects):
+def test_a_repeated_call_may_start_background_work_only_where_the_original_call_did(boundary, effects):
     watch = HandoverWatch(boundary)
 
     def hand_over():
@@ -157,7 +159,7 @@ def test_an_extra_call_hands_work_over_only_where_the_rehearsal_did(boundary, ef
         watch.check(sys._getframe())
 
 
-def test_old_queue_and_buffering_log_handler_count_as_effects(boundary, effects):
+def test_an_existing_queue_and_a_buffering_log_handler_count_as_side_effects(boundary, effects):
     jobs = queue.Queue()
     watch = HandoverWatch(boundary)
     watch.note_existing_workers()
@@ -169,7 +171,7 @@ def test_old_queue_and_buffering_log_handler_count_as_effects(boundary, effects)
     assert ["outlives the test" in effects[0], "BufferingHandler" in effects[1]] == [True, True]
 
 
-def test_a_thread_or_job_that_has_not_ended_is_an_effect(boundary, effects):
+def test_a_thread_or_future_that_is_still_running_counts_as_a_side_effect(boundary, effects):
     release, job = threading.Event(), Future()
     thread = threading.Thread(target=release.wait)
     watch = HandoverWatch(boundary)
@@ -187,7 +189,7 @@ def test_a_thread_or_job_that_has_not_ended_is_an_effect(boundary, effects):
     assert len(effects) == 2
 
 
-def test_only_rehearsed_effects_are_allowed_after_extra_calls(boundary):
+def test_after_the_race_search_a_test_may_only_repeat_its_earlier_side_effects(boundary):
     watch = UnseenWatch(boundary, ())
 
     def charge():
@@ -223,13 +225,15 @@ def loop():
         (lambda loop: loop.call_later(1, print), "background"),
     ],
 )
-def test_extra_call_cannot_reach_the_outside_through_uvloop(boundary, loops, loop, use, reason):
+def test_a_repeated_call_cannot_start_connections_processes_or_timers_through_uvloop(
+    boundary, loops, loop, use, reason
+):
     boundary.phase = Phase.EXTRA_CALLS
     with loops.install(), pytest.raises(Refused, match=reason):
         use(loop)
 
 
-def test_uvloop_may_use_a_connection_within_the_process(boundary, effects, loops, loop):
+def test_a_uvloop_connection_to_a_server_in_this_process_is_not_a_side_effect(boundary, effects, loops, loop):
     with socket.create_server(("127.0.0.1", 0)) as server, loops.install():
         link = socket.create_connection(server.getsockname())
         transport, _ = loop.run_until_complete(loop.create_connection(asyncio.Protocol, sock=link))

@@ -80,25 +80,27 @@ def compare(
         assert found == {name: awaits and is_awaited for name, is_awaited in rows.items()}, title
 
 
-def test_the_api_page_matches_the_blocking_fixtures(redis_server, redis_cluster, redis_sentinel) -> None:
+def test_the_api_page_lists_the_public_members_of_the_sync_fixtures(
+    redis_server, redis_cluster, redis_sentinel
+) -> None:
     compare(
         redis_server, redis_cluster, redis_sentinel, redis_cluster.half_migrate(0), INTERNAL, awaits=False
     )
 
 
-def test_the_api_page_matches_the_objects_of_with_blocks() -> None:
+def test_the_api_page_lists_the_public_members_of_servers_used_as_context_managers() -> None:
     with Server() as server, Cluster() as cluster, SentinelGroup(sentinels=1, quorum=1) as group:
         compare(server, cluster, group, cluster.half_migrate(0), INTERNAL, awaits=False)
 
 
-async def test_the_api_page_matches_the_asynchronous_fixtures(
+async def test_the_api_page_lists_the_public_members_of_the_async_fixtures(
     async_redis_server, async_redis_cluster, async_redis_sentinel
 ) -> None:
     migration = await async_redis_cluster.half_migrate(0)
     compare(async_redis_server, async_redis_cluster, async_redis_sentinel, migration, INTERNAL, awaits=True)
 
 
-async def test_the_api_page_matches_the_objects_of_async_with_blocks() -> None:
+async def test_the_api_page_lists_the_public_members_of_servers_used_as_async_context_managers() -> None:
     async with Server() as server, Cluster() as cluster, SentinelGroup(sentinels=1, quorum=1) as group:
         compare(server, cluster, group, await cluster.half_migrate(0), INTERNAL_IN_THE_LOOP, awaits=True)
 

@@ -23,7 +23,7 @@ async def test_primary_that_crashes_is_replaced_and_can_come_back() -> None:
         assert primary.is_up
 
 
-async def test_panicking_server_keeps_its_last_snapshot() -> None:
+async def test_a_server_restarts_from_its_last_snapshot_after_debug_panic() -> None:
     async with Server() as server:
         async with server.client(retry=None) as client:
             await client.set("kept", 1)

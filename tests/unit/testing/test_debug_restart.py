@@ -37,7 +37,7 @@ async def test_a_server_stopped_during_the_restart_delay_stays_down():
     assert asyncio.all_tasks() == {asyncio.current_task()}
 
 
-async def test_a_server_that_cannot_be_restarted_keeps_running():
+async def test_debug_restart_returns_an_error_and_keeps_running_if_it_cannot_restart():
     async with serving() as server, peer(server) as client:
         assert (
             await client.call("DEBUG", "RESTART")

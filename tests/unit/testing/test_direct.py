@@ -68,7 +68,7 @@ def raw(server):
     return direct_client(server.host, server.port)
 
 
-def test_most_requests_run_in_the_thread_of_their_client(redis_server, threads):
+def test_most_requests_of_a_fixture_client_run_in_the_clients_own_thread(redis_server, threads):
     with redis_server.client() as client:
         assert [client.incr("n") for _ in range(100)] == list(range(1, 101))
     assert threads.count(threading.get_ident()) > 50
@@ -92,7 +92,7 @@ def test_a_client_created_from_an_address_uses_a_real_socket(redis_server, threa
     assert threading.get_ident() not in threads
 
 
-async def test_direct_asynchronous_clients_still_yield_to_other_tasks(async_redis_server, threads):
+async def test_in_process_async_clients_still_yield_to_other_tasks(async_redis_server, threads):
     async def add_one(client):
         await client.set("n", int(await client.get("n")) + 1)
 
@@ -125,7 +125,7 @@ def test_a_blocked_client_is_woken_or_times_out(connect):
         connect(socket_timeout=0.05, **ONCE).blpop("jobs", 0)
 
 
-def test_one_thread_subscribes_while_another_listens(connect):
+def test_a_thread_can_subscribe_while_another_thread_waits_for_messages(connect):
     client = connect()
     with client.pubsub() as pubsub, ThreadPoolExecutor() as pool:
         pubsub.subscribe("first")
@@ -138,13 +138,13 @@ def test_one_thread_subscribes_while_another_listens(connect):
         assert pubsub.get_message(timeout=10)["data"] == b"news"
 
 
-def test_threads_can_share_a_direct_client(connect):
+def test_threads_can_share_an_in_process_client(connect):
     client = connect()
     with ThreadPoolExecutor(8) as pool:
         assert sorted(pool.map(lambda _: client.incr("n"), range(400))) == list(range(1, 401))
 
 
-def test_select_works_on_the_socket_of_a_direct_connection(redis_server):
+def test_select_works_on_the_socket_of_an_in_process_connection(redis_server):
     with raw(redis_server) as client:
         for _ in range(3):
             client.send("PING")
@@ -160,7 +160,7 @@ def test_replies_keep_their_order_whatever_their_size(redis_server):
         assert [client.read().split()[1] for _ in values] == values
 
 
-def test_a_direct_request_does_not_overtake_an_earlier_tcp_request(redis_server, threads):
+def test_an_in_process_request_does_not_overtake_an_earlier_tcp_request(redis_server, threads):
     """Two requests that both wait in sockets may run in any order, as in Redis."""
     with raw(redis_server) as direct, RawClient(redis_server.port) as plain:
         plain.call("PING")
@@ -196,7 +196,7 @@ def test_an_endless_script_can_be_killed(connect):
             endless.result()
 
 
-def test_faults_and_pauses_affect_a_direct_client(connect, redis_server):
+def test_faults_and_pauses_affect_an_in_process_client(connect, redis_server):
     client = connect(**ONCE)
     impatient = connect(socket_timeout=0.05, **ONCE)
     redis_server.faults.error("BUSY later", commands="get", times=1)
@@ -240,7 +240,7 @@ def test_the_first_write_to_a_closed_connection_succeeds_as_over_tcp(redis_serve
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
-def test_a_forked_process_reaches_the_server_and_not_its_own_copy(redis_server):
+def test_a_forked_child_writes_to_the_parents_server_and_not_to_its_own_copy(redis_server):
     with redis_server.client() as client, raw(redis_server) as inherited:
         client.ping()
         if (child := os.fork()) == 0:
@@ -259,7 +259,7 @@ def test_tls_clients_use_tcp():
         assert client.connection._sock.family == socket.AF_INET
 
 
-def test_a_fault_cuts_the_reply_of_a_script_with_a_loop(redis_server):
+def test_the_cut_fault_also_breaks_the_reply_of_a_script_with_a_loop(redis_server):
     client = redis_server.client(**ONCE)
     client.ping()
     redis_server.faults.cut(commands=["eval"])
@@ -267,7 +267,7 @@ def test_a_fault_cuts_the_reply_of_a_script_with_a_loop(redis_server):
         client.eval("for i = 1, 3 do end return 'a reply'", 0)
 
 
-def test_a_direct_client_opens_no_socket(redis_server, monkeypatch):
+def test_an_in_process_client_opens_no_socket(redis_server, monkeypatch):
     client = redis_server.client()
     monkeypatch.setattr(socket, "socketpair", None)
     monkeypatch.setattr(socket, "getaddrinfo", None)
@@ -279,7 +279,7 @@ def test_a_direct_client_opens_no_socket(redis_server, monkeypatch):
         assert len(pubsub.get_message(timeout=10)["data"]) == 5_000_000
 
 
-def test_a_write_to_a_paused_server_times_out_once_the_connection_is_full(connect, redis_server):
+def test_a_large_write_to_a_paused_server_times_out_once_the_send_buffer_is_full(connect, redis_server):
     client = connect(socket_timeout=0.1, **ONCE)
     wait_until(client.ping)
     redis_server.pause()
@@ -313,13 +313,13 @@ async def test_a_cancellation_during_a_write_has_the_same_effect_as_over_tcp(asy
     assert await is_cancelled(direct) == await is_cancelled(tcp)
 
 
-async def test_large_values_pass_an_asynchronous_client_in_both_directions(async_redis_server):
+async def test_an_async_client_can_send_and_receive_large_values(async_redis_server):
     value = os.urandom(5_000_000)
     async with async_redis_server.client() as client:
         assert await client.pipeline().set("key", value).get("key").execute() == [True, value]
 
 
-def test_a_client_over_its_output_limit_gets_only_what_the_connection_holds(redis_server):
+def test_a_client_over_its_output_limit_gets_the_data_already_sent_and_is_disconnected(redis_server):
     redis_server.run("CONFIG", "SET", "client-output-buffer-limit", "pubsub 3mb 0 0")
     with raw(redis_server) as subscriber, redis_server.client() as client:
         subscriber.call("SUBSCRIBE", "news")
@@ -330,7 +330,7 @@ def test_a_client_over_its_output_limit_gets_only_what_the_connection_holds(redi
             subscriber.read()
 
 
-def test_a_waiting_thread_gets_its_reply_after_a_move_to_a_real_socket(redis_server):
+def test_a_blocked_thread_gets_its_reply_after_its_connection_switches_to_a_real_socket(redis_server):
     with raw(redis_server) as client, ThreadPoolExecutor() as pool:
         client.send("BLPOP", "jobs", 10)
         popped = pool.submit(client.read)
@@ -343,7 +343,7 @@ def test_a_waiting_thread_gets_its_reply_after_a_move_to_a_real_socket(redis_ser
             client.read()
 
 
-def test_closing_a_client_wakes_the_thread_that_waits_for_it(connect, redis_server):
+def test_closing_a_client_wakes_a_thread_that_is_blocked_in_blpop(connect, redis_server):
     client = connect(**ONCE)
     with ThreadPoolExecutor() as pool:
         popped = pool.submit(client.blpop, "jobs", 0)
@@ -353,7 +353,7 @@ def test_closing_a_client_wakes_the_thread_that_waits_for_it(connect, redis_serv
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere, data is on its way for a moment")
-def test_a_direct_request_from_another_thread_does_not_overtake_a_tcp_request(redis_server):
+def test_an_in_process_request_from_another_thread_does_not_overtake_a_tcp_request(redis_server):
     def count(direct, plain):
         for _ in range(100):
             plain.send("INCR", "n")

@@ -35,7 +35,7 @@ def count_command_requests(cluster):
     return sum(b"cmdstat_command:" in each for each in stats)
 
 
-def test_cluster_clients_share_one_command_reply(redis_cluster, threads):
+def test_later_cluster_clients_reuse_the_cached_command_table(redis_cluster, threads):
     redis_cluster.client().close()
     redis_cluster.reset()
     with redis_cluster.client() as client:
@@ -56,7 +56,7 @@ def test_each_client_gets_its_own_copy_of_the_command_tables(redis_cluster):
         assert parser._movablekeys_specs == plain.commands_parser._movablekeys_specs
 
 
-def test_a_parser_with_an_unknown_table_gets_the_whole_reply(monkeypatch):
+def test_a_redis_py_commands_parser_with_unknown_attributes_is_still_fully_initialized(monkeypatch):
     initialize = redis.cluster.CommandsParser.initialize
 
     def initialize_more(parser, client):
@@ -69,7 +69,7 @@ def test_a_parser_with_an_unknown_table_gets_the_whole_reply(monkeypatch):
             assert "get" in cluster.client().commands_parser.names
 
 
-async def test_asynchronous_cluster_clients_share_one_command_reply(async_redis_cluster, threads):
+async def test_later_async_cluster_clients_reuse_the_cached_command_table(async_redis_cluster, threads):
     async with async_redis_cluster.client():
         await async_redis_cluster.reset()
     async with async_redis_cluster.client() as client:
@@ -78,7 +78,7 @@ async def test_asynchronous_cluster_clients_share_one_command_reply(async_redis_
     assert threading.get_ident() in threads
 
 
-def test_a_user_without_permission_for_command_is_refused_despite_the_cache():
+def test_the_cached_command_table_is_not_given_to_a_user_without_permission_to_read_it():
     with Cluster(replicas_per_primary=0) as cluster:
         cluster.client().close()
         for node in cluster.nodes:

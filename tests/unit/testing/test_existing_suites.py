@@ -131,7 +131,7 @@ def test_the_bug_finders_refuse_a_port_that_xdist_workers_share(pytester, tool):
 
 
 @pytest.mark.parametrize("tool", ["--redis-find-bugs", "--redis-faults", "--redis-cluster-check"])
-def test_a_suite_with_fakeredis_gets_a_hint_about_the_adapter(pytester, tool):
+def test_bug_finders_suggest_redis_replace_fakeredis_if_the_suite_imports_fakeredis(pytester, tool):
     pytester.makepyfile(fakeredis="", test_it="import fakeredis\ndef test_it(): ...")
     pytester.runpytest_inprocess(*OPTIONS, tool).stdout.fnmatch_lines(["* add --redis-replace-fakeredis *"])
 

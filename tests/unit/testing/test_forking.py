@@ -67,7 +67,7 @@ def test_a_forked_child_inherits_only_client_sockets(redis_server):
 
 
 @pytest.mark.slow
-def test_the_exit_of_a_child_leaves_the_servers_alone(pytester):
+def test_the_exit_of_a_forked_child_does_not_stop_the_parents_servers(pytester):
     script = pytester.makepyfile("""
         import os, sys
         from pyredis_cluster import Server
@@ -83,7 +83,7 @@ def test_the_exit_of_a_child_leaves_the_servers_alone(pytester):
 
 
 @pytest.mark.long
-def test_fault_runs_stop_leftover_processes_except_those_of_wider_fixtures(pytester):
+def test_reruns_kill_leftover_child_processes_except_those_of_module_scoped_fixtures(pytester):
     pytester.makepyfile("""
         import os, subprocess, time, pytest, redis
 

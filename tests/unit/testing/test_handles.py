@@ -50,7 +50,7 @@ WITH_OWN_TEXT = {"client", "sentinel_client", "startup_nodes", "finish"}
 
 
 @pytest.mark.parametrize("handle", HANDLES, ids=lambda handle: handle.__name__)
-def test_handle_members_have_the_docstrings_of_the_wrapped_object(handle: type) -> None:
+def test_members_of_fixture_objects_have_the_docstrings_of_the_objects_they_wrap(handle: type) -> None:
     for name in dir(handle):
         if name.startswith("_"):
             continue
@@ -61,7 +61,7 @@ def test_handle_members_have_the_docstrings_of_the_wrapped_object(handle: type) 
             assert text == inspect.getdoc(inspect.getattr_static(HANDLES[handle], name)), name
 
 
-def test_generated_handles_are_up_to_date() -> None:
+def test_the_generated_wrapper_classes_of_the_fixtures_are_up_to_date() -> None:
     for path, source in generate_files().items():
         is_up_to_date = ast.dump(ast.parse(path.read_text("utf-8"))) == ast.dump(ast.parse(source))
         assert is_up_to_date, f"{path.name} is out of date: run `python -m tests.support.handles`"

@@ -106,7 +106,9 @@ def test_a_signal_handler_may_use_a_client(redis_server, midway):
 
 @needs_direct
 @pytest.mark.parametrize("name", ["SIGINT", "SIGALRM"])
-async def test_a_signal_handler_cannot_raise_inside_an_asyncio_socket_write(async_redis_server, midway, name):
+async def test_async_requests_run_in_the_server_thread_while_a_signal_handler_is_installed(
+    async_redis_server, midway, name
+):
     """The loop would close the connection, and the client would send its transaction again."""
     threads, number = [], getattr(signal, name)
     before = signal.signal(number, lambda *_: None)
@@ -121,7 +123,7 @@ async def test_a_signal_handler_cannot_raise_inside_an_asyncio_socket_write(asyn
     assert threading.get_ident() not in threads
 
 
-def test_server_code_never_runs_inline_outside_the_main_thread(redis_server, midway):
+def test_requests_from_a_worker_thread_are_not_executed_in_that_thread(redis_server, midway):
     with ThreadPoolExecutor(1) as pool:
         assert not pool.submit(is_direct, redis_server.client(), midway).result()
 
@@ -191,7 +193,7 @@ def test_a_finalizer_may_send_a_command(redis_server, midway, by_url, generation
 
 
 @pytest.mark.parametrize("generation", [0, 1, 2])
-def test_garbage_is_finalized_oldest_first(redis_server, generation):
+def test_garbage_from_the_server_thread_is_finalized_in_order_of_creation(redis_server, generation):
     order = []
 
     class Garbage:
@@ -213,7 +215,7 @@ def test_garbage_is_finalized_oldest_first(redis_server, generation):
 
 
 @pytest.mark.slow
-def test_garbage_is_freed_while_only_the_servers_run(midway, monkeypatch):
+def test_garbage_from_the_server_thread_is_freed_while_the_main_thread_waits(midway, monkeypatch):
     monkeypatch.setattr("pyredis_cluster.testing.finalizers._GROWTH", 0)
     freed = threading.Event()
 
@@ -235,7 +237,7 @@ def test_garbage_is_freed_while_only_the_servers_run(midway, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("place", [0, 1000], ids=["callback first", "callback last"])
-def test_collections_in_the_servers_thread_do_not_disturb_other_threads(request, place):
+def test_garbage_collection_in_the_server_thread_does_not_take_over_other_threads_finalizers(request, place):
     """This thread builds tuples, and drops objects whose finalizers must run here and at once."""
     freed = []
 

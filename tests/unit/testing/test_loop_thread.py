@@ -29,7 +29,7 @@ def is_running() -> bool:
     return any(thread.name == "pyredis-cluster" for thread in threading.enumerate())
 
 
-def test_the_thread_stops_with_its_last_server() -> None:
+def test_the_event_loop_thread_stops_when_its_last_server_stops() -> None:
     with Server() as one:
         with Server() as other:
             assert other.client().ping()

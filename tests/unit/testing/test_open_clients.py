@@ -175,7 +175,7 @@ def suite(redis_server) -> Iterator[Suite]:
     made.client.close()
 
 
-def test_a_client_is_checked_only_after_tests_that_use_it(suite: Suite) -> None:
+def test_the_teardown_disconnects_a_shared_client_only_after_tests_that_used_it(suite: Suite) -> None:
     suite.end_test()
     with mock.patch.object(suite.client.connection_pool, "disconnect") as disconnect:
         suite.end_test()
@@ -185,7 +185,7 @@ def test_a_client_is_checked_only_after_tests_that_use_it(suite: Suite) -> None:
     assert not sockets(suite.client)
 
 
-def test_a_kept_client_follows_patches_of_its_class(suite: Suite) -> None:
+def test_patching_connection_pool_affects_a_client_created_in_an_earlier_test(suite: Suite) -> None:
     suite.end_test()
     with mock.patch("redis.ConnectionPool.get_connection", side_effect=KeyError), pytest.raises(KeyError):
         suite.client.ping()
@@ -200,7 +200,7 @@ def test_idle_thread_pools_can_use_their_client_in_later_tests(suite: Suite) -> 
 
 
 @pytest.mark.parametrize(("timeout", "is_refused"), [(None, False), (30, True)])
-def test_a_thread_on_a_queue_is_locked_out_only_if_it_polls(
+def test_a_thread_from_an_earlier_test_loses_its_client_only_if_it_polls_its_queue(
     suite: Suite, timeout: int | None, is_refused: bool
 ) -> None:
     class Jobs(queue.Queue):
@@ -217,7 +217,7 @@ def test_a_thread_on_a_queue_is_locked_out_only_if_it_polls(
     assert isinstance(worker.exception(), RuntimeError) == is_refused
 
 
-def test_a_running_job_is_locked_out_but_not_its_thread(suite: Suite) -> None:
+def test_a_job_still_running_after_its_test_cannot_use_the_client_but_later_jobs_can(suite: Suite) -> None:
     suite.end_test("test_that_created_the_client")
     with ThreadPoolExecutor(1) as executor:
         running = executor.submit(suite.ping_later)
@@ -228,7 +228,7 @@ def test_a_running_job_is_locked_out_but_not_its_thread(suite: Suite) -> None:
         assert executor.submit(suite.client.ping).result()
 
 
-def test_a_queued_job_is_locked_out(suite: Suite) -> None:
+def test_a_job_still_queued_when_its_test_ends_cannot_use_the_client(suite: Suite) -> None:
     with ThreadPoolExecutor(1) as executor:
         executor.submit(suite.ping_later)
         queued = executor.submit(suite.client.ping)

@@ -16,7 +16,7 @@ pytest_plugins = "pytester"
 
 
 @pytest.mark.parametrize("step", ["start_thread", "new_loop", "FinalizerGuard"])
-def test_a_thread_that_cannot_start_says_why_and_can_start_later(step):
+def test_a_failed_start_of_the_server_thread_names_the_cause_and_can_be_retried(step):
     thread = loop_thread.LoopThread()
     broken = mock.patch.object(loop_thread, step, side_effect=OSError("no way"))
     with broken, pytest.raises(StartError, match="OSError: no way"):
@@ -48,7 +48,7 @@ def test_a_running_server_accepts_clients_while_sockets_are_patched(redis_server
 
 
 @pytest.mark.slow
-def test_patches_during_the_first_import_reach_no_server_and_no_client(pytester):
+def test_mocks_active_during_the_first_import_do_not_affect_servers_or_their_clients(pytester):
     script = pytester.makepyfile("""
         import asyncio, socket, pytest
         from unittest import mock

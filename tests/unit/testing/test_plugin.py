@@ -187,7 +187,7 @@ def test_invalid_marker_options_fail_with_a_short_message(pytester: pytest.Pytes
 
 @pytest.mark.slow
 @pytest.mark.parametrize("marker", ["", "@pytest.mark.redis_faults(allow_errors=True)"])
-def test_fault_options_say_if_they_have_no_effect(pytester, marker):
+def test_pytest_names_the_fault_options_that_had_no_effect(pytester, marker):
     pytester.makepyfile(f"import pytest\n{marker}\ndef test_it(redis_server): redis_server.client().get('a')")
     result = pytester.runpytest_subprocess("--redis-fault-kinds=lost_request", "--redis-fault-seed=0")
     result.assert_outcomes(passed=1)

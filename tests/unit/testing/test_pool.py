@@ -38,7 +38,7 @@ def test_servers_are_reset_and_reused_for_the_same_options(pool: Pool) -> None:
         assert pool.thread.call(again.nodes[0].run, "DBSIZE") == 0
 
 
-def test_overlapping_loans_get_different_servers(pool: Pool) -> None:
+def test_servers_borrowed_from_the_pool_at_the_same_time_are_different(pool: Pool) -> None:
     with pool.lend(Server, {}) as first, pool.lend(Server, {}) as second:
         assert first is not second
     assert [is_running(first), is_running(second)] == [True, True]
@@ -74,7 +74,7 @@ def test_the_least_recently_used_servers_are_stopped_first(pool: Pool) -> None:
     assert list(map(is_running, lent)) == [True, False, True, True]
 
 
-def test_idle_groups_are_stopped_when_they_exceed_the_node_limit(pool: Pool, monkeypatch) -> None:
+def test_the_pool_stops_idle_clusters_when_they_exceed_its_node_limit(pool: Pool, monkeypatch) -> None:
     monkeypatch.setattr("pyredis_cluster.testing.fixtures.pool._MAX_IDLE_NODES", 5)
     lent = []
     for size in (1, 2, 3, 6):
@@ -88,7 +88,7 @@ def test_idle_groups_are_stopped_when_they_exceed_the_node_limit(pool: Pool, mon
 
 
 @pytest.mark.slow
-def test_servers_with_kept_data_are_not_evicted() -> None:
+def test_the_pool_keeps_servers_that_hold_data_running_if_keep_data_is_set() -> None:
     with contextlib.closing(Pool(keeps_data=True)) as pool:
         lent = []
         for seed in range(7):

@@ -113,7 +113,9 @@ def test_other_threads_cannot_schedule_callbacks(loop: ProgramLoop) -> None:
     assert "no threads" in refusals[0]
 
 
-def test_exceeding_the_time_limit_names_the_waiting_tasks(loop: ProgramLoop) -> None:
+def test_exceeding_the_virtual_time_limit_raises_an_error_that_names_the_waiting_tasks(
+    loop: ProgramLoop,
+) -> None:
     never = loop.create_future()
 
     async def wait_in_vain() -> None:

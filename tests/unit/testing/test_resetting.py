@@ -58,16 +58,16 @@ def write_and_reset(pool, cluster, clearers):
     return clearers
 
 
-def test_a_cluster_is_cleared_in_the_callers_thread(pool, cluster, clearers):
+def test_a_reset_clears_a_healthy_cluster_in_the_callers_thread(pool, cluster, clearers):
     assert any(write_and_reset(pool, cluster, clearers) == [True] * 6 for _ in range(_TRIES))
 
 
-def test_lagging_replicas_are_cleared_in_the_loops_thread(pool, cluster, clearers, monkeypatch):
+def test_a_reset_clears_lagging_replicas_in_the_event_loop_thread(pool, cluster, clearers, monkeypatch):
     monkeypatch.setattr(DirectNetwork, "pass_on_writes", lambda network: None)
     assert any(write_and_reset(pool, cluster, clearers) == [True] * 3 + [False] * 3 for _ in range(_TRIES))
 
 
-def test_a_cluster_with_a_fault_is_cleared_in_the_loops_thread(pool, cluster, clearers):
+def test_a_reset_clears_a_cluster_with_an_active_fault_in_the_event_loop_thread(pool, cluster, clearers):
     pool.thread.call(lambda: cluster.replicas[0].faults.error("BUSY later"))
     assert write_and_reset(pool, cluster, clearers) == [False] * 6
     assert pool.thread.call(lambda: cluster.replicas[0].faults.active) == {}

@@ -39,7 +39,7 @@ async def test_client_finds_the_new_primary_after_the_old_one_was_killed() -> No
 
 
 @pytest.mark.slow
-def test_a_group_fails_over_without_an_event_loop() -> None:
+def test_a_sentinel_group_fails_over_through_the_sync_api() -> None:
     with SentinelGroup(replicas=1, sentinels=1, quorum=1, master_name="other") as group:
         assert group.primary is group.servers[0]
         with group.client() as client:
@@ -58,7 +58,7 @@ def test_a_group_fails_over_without_an_event_loop() -> None:
 
 @virtual_time
 @pytest.mark.slow
-async def test_primary_that_sentinels_cannot_reach_is_replaced_and_follows_when_it_is_back() -> None:
+async def test_a_partitioned_primary_is_replaced_and_becomes_a_replica_after_the_partition_heals() -> None:
     async with SentinelGroup(down_after_ms=DOWN_AFTER_MS) as group:
         old = group.primary
         rest = [node for node in group.nodes if node is not old]
@@ -87,7 +87,7 @@ async def test_config_and_sentinel_config_reach_their_nodes() -> None:
             await group.fail_over()
 
 
-def test_the_dir_directive_is_refused() -> None:
+def test_a_sentinel_group_refuses_the_dir_directive() -> None:
     with pytest.raises(ValueError, match="in memory"):
         SentinelGroup(config={"dir": "/tmp"})
 
@@ -99,7 +99,7 @@ def test_unknown_sentinel_directives_are_refused() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("down_after_ms", "least_s", "most_s"), [(500, 0.5, 1.4), (1000, 1.9, 2.8)])
-def test_an_outage_has_its_real_length_if_down_after_is_at_least_a_second(
+def test_a_sentinel_failover_takes_as_long_as_in_redis_if_down_after_is_at_least_a_second(
     down_after_ms: int, least_s: float, most_s: float
 ) -> None:
     async def outage_s() -> float:

@@ -54,7 +54,7 @@ class TestServer:
             async with server.client() as client:
                 assert await client.keys() == [b"saved"]
 
-    async def test_a_paused_server_answers_on_no_connection(self) -> None:
+    async def test_a_paused_server_does_not_answer_until_it_is_resumed(self) -> None:
         async with Server() as server, server.client(socket_timeout=0.05, retry=None) as client:
             await client.ping()
             server.pause()

@@ -20,7 +20,7 @@ from tests.support.loopback import needs_address
 PASSWORD = 'a b"c/@é'
 
 
-async def test_a_value_with_spaces_is_one_value(tmp_path: Path) -> None:
+async def test_a_directive_value_with_spaces_is_not_split(tmp_path: Path) -> None:
     directory = tmp_path / "a b"
     directory.mkdir()
     async with Server(config={"requirepass": PASSWORD, "dir": str(directory)}) as server:
@@ -105,7 +105,7 @@ async def test_sentinels_and_their_clients_have_the_passwords(
         ("* -::*", "127.0.0.1"),
     ],
 )
-async def test_clients_find_the_address_of_bind(bind: str, host: str) -> None:
+async def test_cluster_clients_and_urls_use_the_address_of_the_bind_directive(bind: str, host: str) -> None:
     async with Cluster(primaries=1, config={"bind": bind}) as cluster, cluster.client() as client:
         assert await client.set("key", "value")
         assert cluster.url == f"redis://{host}:{cluster.nodes[0].port}"
@@ -115,7 +115,7 @@ async def test_clients_find_the_address_of_bind(bind: str, host: str) -> None:
 
 @pytest.mark.slow
 @needs_address("127.0.0.2")
-async def test_sentinels_find_the_address_of_bind() -> None:
+async def test_sentinels_fail_over_if_the_nodes_bind_to_another_loopback_address() -> None:
     config = {"bind": "127.0.0.2"}
     async with (
         SentinelGroup(replicas=1, config=config, sentinel_config=config, down_after_ms=300) as group,
@@ -151,7 +151,7 @@ async def test_directives_that_need_their_own_process_are_refused(name: str, val
             pass
 
 
-def test_directives_that_a_group_cannot_share_are_refused() -> None:
+def test_per_node_directives_such_as_port_are_refused_for_clusters_and_sentinel_groups() -> None:
     for name in ("Dir", "port", "cluster_enabled"):
         with pytest.raises(ValueError, match="cannot be set"):
             Cluster(config={name: "1"})
@@ -175,7 +175,7 @@ async def test_clients_get_the_password_of_their_configured_user() -> None:
             assert await client.acl_whoami() == "alice"
 
 
-async def test_users_are_restored_between_tests() -> None:
+async def test_clearing_a_server_restores_its_configured_acl_users() -> None:
     async with Server(config={"user": [*USERS, "default off"]}) as server:
         before = server.run("ACL", "LIST")
         server.run("ACL", "SETUSER", "default", "on", "nopass", "+@all")

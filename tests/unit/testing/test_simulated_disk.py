@@ -33,7 +33,7 @@ def test_files_can_be_written_renamed_truncated_and_removed(disk: SimulatedDisk)
     assert not disk.exists("/data/b")
 
 
-def test_an_open_file_is_not_renamed_replaced_or_removed(disk: SimulatedDisk) -> None:
+def test_renaming_replacing_or_removing_an_open_file_raises_permission_error(disk: SimulatedDisk) -> None:
     disk.create("/data/open")
     disk.create("/data/closed").close()
     for source, target in (("/data/open", "/data/new"), ("/data/closed", "/data/open")):
@@ -88,7 +88,9 @@ def test_writes_fail_on_a_full_or_broken_disk(disk: SimulatedDisk) -> None:
             attempt()
 
 
-def test_an_operation_fails_while_it_is_listed_in_failures(disk: SimulatedDisk) -> None:
+def test_an_injected_write_error_leaves_a_partial_write_and_ends_when_it_is_cleared(
+    disk: SimulatedDisk,
+) -> None:
     file = disk.create("/data/a")
     disk.failures["write"] = OSError(errno.ENOSPC, "No space left on device")
     disk.short_bytes = 3
@@ -100,7 +102,7 @@ def test_an_operation_fails_while_it_is_listed_in_failures(disk: SimulatedDisk) 
     assert (disk.read("/data/a"), disk.synced("/data/a")) == (b"hal and all", b"hal")
 
 
-def test_held_syncs_complete_only_at_finish_syncs(disk: SimulatedDisk) -> None:
+def test_delayed_disk_syncs_complete_only_when_finish_syncs_is_called(disk: SimulatedDisk) -> None:
     disk.holds_syncs = True
     file = disk.create("/data/a")
     file.write(b"x")

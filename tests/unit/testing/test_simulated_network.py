@@ -108,7 +108,7 @@ def test_data_lost_on_a_lossy_link_is_retransmitted(world: NetworkWorld) -> None
     _run_connected(world, scenario)
 
 
-def test_a_cut_holds_back_one_direction_until_it_heals(world: NetworkWorld) -> None:
+def test_a_one_way_partition_delays_data_in_that_direction_until_it_heals(world: NetworkWorld) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         world.cut(HERE, THERE)
         here.transport.write(b"forth")
@@ -196,7 +196,7 @@ def test_a_reader_that_pauses_stops_the_writer(world: NetworkWorld) -> None:
     _run_connected(world, scenario)
 
 
-def test_peers_notice_a_process_exit_but_not_a_power_loss(world: NetworkWorld) -> None:
+def test_the_peer_sees_the_connection_close_when_a_process_exits(world: NetworkWorld) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         world.end_process(THERE)
         await asyncio.sleep(1)
@@ -206,7 +206,9 @@ def test_peers_notice_a_process_exit_but_not_a_power_loss(world: NetworkWorld) -
     _run_connected(world, scenario)
 
 
-def test_a_host_without_power_is_silent(world: NetworkWorld) -> None:
+def test_a_host_without_power_sends_nothing_and_resets_the_connection_when_it_is_back(
+    world: NetworkWorld,
+) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         world.lose_power(THERE)
         here.transport.write(b"hello?")

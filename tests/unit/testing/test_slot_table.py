@@ -80,7 +80,7 @@ async def test_a_new_async_client_has_the_same_slot_table_as_a_plain_client(asyn
             assert layout(client) == layout(expected)
 
 
-def test_a_redirection_changes_one_slot_of_one_client(redis_cluster):
+def test_a_moved_redirection_updates_the_slot_table_of_only_the_redirected_client(redis_cluster):
     client, other = redis_cluster.client(), redis_cluster.client()
     before = layout(other)
     with plain(redis_cluster) as expected:
@@ -90,7 +90,7 @@ def test_a_redirection_changes_one_slot_of_one_client(redis_cluster):
     assert layout(other) == before
 
 
-def test_the_table_can_be_used_as_a_dict(redis_cluster):
+def test_the_slot_table_of_a_cluster_client_behaves_like_a_dict(redis_cluster):
     table = redis_cluster.client().nodes_manager.slots_cache
     copy = table.copy()
     assert table == copy
@@ -101,7 +101,7 @@ def test_the_table_can_be_used_as_a_dict(redis_cluster):
     assert table.get(8) is None
 
 
-def test_a_client_asks_the_next_node_after_an_error(redis_cluster):
+def test_a_cluster_client_asks_the_next_node_if_cluster_slots_fails(redis_cluster):
     for node in redis_cluster.nodes[1:]:
         node.faults.error("ERR no", commands="cluster|slots")
     assert len(redis_cluster.client().nodes_manager.slots_cache) == 16384
@@ -110,7 +110,7 @@ def test_a_client_asks_the_next_node_after_an_error(redis_cluster):
         redis_cluster.client()
 
 
-async def test_an_asynchronous_client_can_start_after_a_failure(async_redis_cluster):
+async def test_an_async_cluster_client_can_initialize_again_after_cluster_slots_failed(async_redis_cluster):
     client = async_redis_cluster.client()
     for node in async_redis_cluster.nodes:
         node.faults.error("ERR no", commands="cluster|slots", times=1)
@@ -120,7 +120,7 @@ async def test_an_asynchronous_client_can_start_after_a_failure(async_redis_clus
         assert await client.incr("n") == 1
 
 
-def test_a_client_reports_an_uncovered_slot(redis_cluster):
+def test_creating_a_cluster_client_raises_if_a_slot_is_not_covered(redis_cluster):
     for node in redis_cluster.nodes:
         node.run("CLUSTER", "DELSLOTS", 5)
     with pytest.raises(redis.exceptions.RedisClusterException, match="16383 of 16384 covered"):
@@ -128,7 +128,7 @@ def test_a_client_reports_an_uncovered_slot(redis_cluster):
     assert not is_lazy(redis_cluster.client(require_full_coverage=False))
 
 
-async def test_an_asynchronous_client_notices_a_missing_slot(async_redis_cluster):
+async def test_initializing_an_async_cluster_client_raises_if_a_slot_is_not_covered(async_redis_cluster):
     for node in async_redis_cluster.nodes:
         node.run("CLUSTER", "DELSLOTS", 5)
     with pytest.raises(redis.exceptions.RedisClusterException, match="16383 of 16384 covered"):
@@ -138,11 +138,13 @@ async def test_an_asynchronous_client_notices_a_missing_slot(async_redis_cluster
 @pytest.mark.parametrize(
     "reply", [None, b"OK", [], [[0]], [[0, 16382]], [[0, 9], [9, 16383]], [[0, 16384]], [[b"0", b"16383"]]]
 )
-def test_a_reply_without_each_slot_exactly_once_is_not_shortened(reply):
+def test_a_cluster_slots_reply_with_gaps_overlaps_or_bad_types_yields_no_slot_ranges(reply):
     assert _complete_ranges(reply) == []
 
 
-def test_an_unrecognized_nodes_manager_is_not_hooked(redis_cluster, monkeypatch):
+def test_a_client_builds_the_normal_slot_table_if_redis_pys_nodes_manager_is_patched(
+    redis_cluster, monkeypatch
+):
     initialize = redis.cluster.NodesManager.initialize
     monkeypatch.setattr(redis.cluster.NodesManager, "initialize", lambda self: initialize(self))
     client = redis_cluster.client()
@@ -150,7 +152,9 @@ def test_an_unrecognized_nodes_manager_is_not_hooked(redis_cluster, monkeypatch)
     assert client.incr("n") == 1
 
 
-async def test_an_unrecognized_async_nodes_manager_is_not_hooked(async_redis_cluster, monkeypatch):
+async def test_an_async_client_builds_the_normal_slot_table_if_its_nodes_manager_is_patched(
+    async_redis_cluster, monkeypatch
+):
     manager = redis.asyncio.cluster.NodesManager
     initialize = manager.initialize
     monkeypatch.setattr(manager, "initialize", lambda self, **options: initialize(self, **options))
@@ -166,7 +170,7 @@ async def test_the_debug_log_of_an_asynchronous_client_shows_no_failure(async_re
             assert "CLUSTER SLOTS failed" not in caplog.text
 
 
-async def test_a_listener_of_an_asynchronous_client_sees_all_slots(async_redis_cluster):
+async def test_a_slots_refresh_event_listener_of_an_async_client_sees_all_slots(async_redis_cluster):
     sizes = []
 
     class Listener(AsyncEventListenerInterface):

@@ -32,7 +32,7 @@ def test_markers_choose_the_version(redis_server, redis_cluster):
         ({"redis_version": "7.4", "config": {"redis-version": "8.6"}}, "but `config` has '8.6'"),
     ],
 )
-def test_wrong_versions_are_refused(kind, options, reason):
+def test_unknown_or_conflicting_versions_are_refused(kind, options, reason):
     with pytest.raises(ValueError, match=reason):
         kind(**options)
 
@@ -103,7 +103,7 @@ def test_an_unknown_unixsocketgroup_prevents_the_start(tmp_path):
 
 
 @virtual_time
-async def test_changed_certificates_are_loaded(tmp_path):
+async def test_valkey_reloads_changed_tls_certificates_and_ignores_damaged_ones(tmp_path):
     pytest.importorskip("trustme")
     files = create_certificates(str(tmp_path)).directives
     config = {**files, "tls-replication": True, "tls-auto-reload-interval": 1}
@@ -142,7 +142,7 @@ async def test_a_script_gets_an_error_for_a_key_of_another_node():
 
 
 @virtual_time
-async def test_the_next_test_gets_empty_command_logs():
+async def test_clearing_a_valkey_server_empties_its_command_logs():
     async with Server(valkey_version="8.1") as server:
         async with server.client() as client:
             await client.echo("x" * (1 << 20))

@@ -118,7 +118,7 @@ def test_other_threads_keep_the_real_time() -> None:
 
 @virtual_time
 @pytest.mark.slow
-async def test_faults_take_virtual_time() -> None:
+async def test_latency_and_pause_faults_run_on_virtual_time() -> None:
     async with Cluster(primaries=3, replicas_per_primary=0) as cluster:
         node = cluster.nodes[0]
         async with node.client() as client:
@@ -138,7 +138,7 @@ async def test_faults_take_virtual_time() -> None:
 
 @virtual_time
 @pytest.mark.slow
-async def test_a_partition_takes_virtual_time() -> None:
+async def test_a_partition_causes_a_failover_in_virtual_time() -> None:
     async with Cluster(primaries=3, replicas_per_primary=1) as cluster:
         minority = [cluster.nodes[0]]
         cluster.partition(minority, cluster.nodes[1:])

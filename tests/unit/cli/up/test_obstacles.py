@@ -31,6 +31,6 @@ def test_start_times_out_if_its_work_keeps_restarting():
         lines_of(StartStatus(work=Work("is busy", poll % 5, 10)) for poll in range(700))
 
 
-def test_start_fails_early_if_an_obstacle_persists():
+def test_up_fails_early_if_a_node_keeps_reporting_the_same_startup_problem():
     with pytest.raises(NotReadyError, match="Node a:1 is not ready: it gets no answer"):
         lines_of([StartStatus(obstacle="gets no answer")] * 40)

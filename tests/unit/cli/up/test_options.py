@@ -50,7 +50,9 @@ def test_each_node_gets_its_own_port_and_directory(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("bind", "announced"), [(("127.0.0.2",), "127.0.0.2"), (("0.0.0.0",), ""), ((), "")])
-def test_sentinels_are_told_where_nodes_listen(bind: tuple[str, ...], announced: str, tmp_path: Path) -> None:
+def test_nodes_and_sentinels_announce_a_specific_bind_address_but_not_a_wildcard(
+    bind: tuple[str, ...], announced: str, tmp_path: Path
+) -> None:
     wanted = options(tmp_path, bind=bind, shape=Shape(primaries=1, replicas=1, sentinels=1, port=7000))
     plans = create_node_directories(wanted, str(tmp_path))
     write_group_files(wanted, plans)
@@ -143,7 +145,7 @@ def test_directives_override_the_defaults_of_up(tmp_path: Path) -> None:
     assert config.text("loglevel") == "warning"
 
 
-def test_last_start_is_saved_and_read_back(tmp_path: Path) -> None:
+def test_the_options_of_the_last_start_are_saved_and_a_conflicting_port_is_refused(tmp_path: Path) -> None:
     assert read_last_start(str(tmp_path)) is None
     other = Shape(5, 0, 0, 7100)
     start = LastStart(
@@ -252,7 +254,7 @@ def test_replicas_and_sentinels_require_a_user_with_enough_rights(tmp_path: Path
     assert lines[-2:] == ['sentinel auth-user mymaster "admin"', 'sentinel auth-pass mymaster "s"']
 
 
-def test_users_have_the_rights_of_the_emulated_version(tmp_path: Path) -> None:
+def test_acl_users_in_the_config_file_get_the_permissions_of_the_emulated_version(tmp_path: Path) -> None:
     conf = tmp_path / "redis.conf"
     # Before 7.0, new users may use all channels.
     conf.write_text("redis-version 6.2\nuser default off\nuser admin on >s ~* +@all\n")

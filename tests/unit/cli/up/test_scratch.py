@@ -6,7 +6,7 @@ from pathlib import Path
 from pyredis_cluster.cli.up.directory.scratch import scratch_directory
 
 
-def test_only_directories_without_an_owner_are_deleted(tmp_path, monkeypatch):
+def test_only_scratch_directories_that_no_process_uses_are_deleted(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     root = tmp_path / "pyredis-cluster-nodes"
     with scratch_directory() as first:

@@ -16,7 +16,7 @@ def advice_on(*scripts, **fields):
     return choose_advice(faulted(*scripts, **{"failure": WRONG, **fields}))
 
 
-def test_expired_lock_gets_advice_on_its_lease():
+def test_the_advice_mentions_the_lease_if_a_lock_expired_during_the_fault():
     locked = partial(advice_on, "kill", "SET lock 1 NX EX 9")
     assert "lease" in locked(expired={b"lock"})
     assert "after NOSCRIPT" in locked(expired={b"lock"}, failure=NOSCRIPT)
@@ -37,7 +37,7 @@ def test_advice_for_a_lost_reply_depends_on_the_command():
     assert advice_on("lost_reply", "INCR a") == BROKEN
 
 
-def test_watch_loop_that_commits_twice_gets_its_own_advice():
+def test_the_advice_says_ran_twice_only_if_a_watch_transaction_commits_twice():
     plain = "MULTI; INCR a; EXEC"
     watched = f"WATCH a; {plain}"
     assert "ran twice" in advice_on("lost_reply", watched, f"{watched} @error; {watched}")
@@ -93,6 +93,6 @@ def test_race_without_a_single_command_fix_is_advised_to_use_a_transaction(scrip
     assert fix_of(script).startswith("WATCH the key")
 
 
-def test_torn_reads_and_half_written_data_get_their_own_advice():
+def test_the_advice_for_torn_reads_and_half_written_data_is_to_combine_the_requests():
     assert fix_of("GET a; GET b", Pattern.TORN_READ).startswith("Read everything")
     assert fix_of("SET a 1; SET b 1", Pattern.HALF_WRITTEN).startswith("Do both writes")

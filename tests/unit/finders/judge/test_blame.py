@@ -9,7 +9,7 @@ VIEW = [("app:1", "view")]
 
 
 @pytest.mark.parametrize(("second", "blamed"), [(("lib:6", "add"), "lib:5"), (("lib:9", "touch"), "app:1")])
-def test_a_package_is_blamed_if_one_of_its_functions_sends_both_requests(second, blamed):
+def test_a_finding_points_into_a_library_if_one_library_function_sends_both_requests(second, blamed):
     callers = [
         Caller(path=VIEW, in_packages=[("lib:1", "wrap"), last]) for last in (("lib:5", "add"), second)
     ]
@@ -17,19 +17,19 @@ def test_a_package_is_blamed_if_one_of_its_functions_sends_both_requests(second,
     assert common_call_site(*callers).line == "app:1"
 
 
-def test_two_calls_of_a_package_are_blamed_on_the_project():
+def test_a_finding_points_to_the_application_if_it_calls_a_library_twice():
     first = Caller(path=VIEW, in_packages=[("lib:5", "add")])
     second = Caller(path=[("app:2", "view")], in_packages=[("lib:6", "add")])
     assert line_to_change(first, second).line == "app:1"
 
 
-def test_a_helper_that_is_called_twice_is_not_blamed():
+def test_a_finding_points_to_the_caller_of_a_helper_that_is_called_twice():
     first = Caller(path=[("app:1", "view"), ("app:9", "send")])
     second = Caller(path=[("app:2", "view"), ("app:9", "send")])
     assert line_to_change(first, second).line == "app:1"
 
 
-def test_a_framework_that_only_dispatches_is_not_blamed():
+def test_a_finding_points_to_the_code_that_sends_the_request_and_not_to_flask():
     first = Caller(path=[("flask:1", "Flask.wsgi_app"), ("lib:1", "open_session")])
     second = Caller(source="lib:7", path=[("flask:2", "Flask.wsgi_app"), ("lib:7", "save_session")])
     assert line_to_change(first, second).line == "lib:7"

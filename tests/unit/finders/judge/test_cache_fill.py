@@ -39,22 +39,22 @@ def once(*work, first=None, again=None, value="1"):
 
 
 @pytest.mark.parametrize("request_", ["INCR misses", "HINCRBY stats misses 1"])
-def test_cache_that_counts_its_misses_is_still_a_cache_fill(request_):
+def test_filling_a_cache_twice_is_not_a_race_even_if_it_counts_its_misses(request_):
     assert verdict(cached(on_miss=[request_])) is None
 
 
-def test_duplicated_other_work_is_not_a_cache_fill():
+def test_filling_a_cache_twice_is_an_error_if_it_also_repeats_a_charge_or_a_mail():
     assert verdict(cached(on_miss=["INCR misses", "INCRBY charged 10"])) == ERROR
     assert verdict(cached(on_miss=["RPUSH mails 1"])) == ERROR
 
 
-def test_fill_with_two_different_results_is_still_reported():
+def test_filling_a_cache_with_two_different_values_is_reported_unless_the_key_is_named_cache():
     assert verdict(cached(is_random=True)) == WARNING
     assert verdict(cached("cache:page", is_random=True)) is None
     assert verdict(cached(is_random=True, ttl="")) == ERROR
 
 
-def test_lock_is_not_mistaken_for_a_cache():
+def test_a_race_on_a_lock_key_is_an_error_although_it_resembles_a_cache_fill():
     assert verdict(once(first=True, again=False)) == ERROR
     assert verdict(once(first="done", again="skipped")) == ERROR
     assert verdict(once(first=Response(201, b"ann"), again=Response(409, b"ann"), value="ann")) == ERROR
@@ -62,11 +62,11 @@ def test_lock_is_not_mistaken_for_a_cache():
 
 
 @pytest.mark.parametrize(("result", "value"), [(None, "1"), (True, "1"), (0, "0")])
-def test_idempotency_key_is_not_mistaken_for_a_cache(result, value):
+def test_a_race_on_an_idempotency_key_is_an_error_although_it_resembles_a_cache_fill(result, value):
     assert verdict(once("INCR orders", first=result, again=result, value=value)) == ERROR
 
 
-def test_cache_is_recognized_by_its_counters_if_its_value_is_not_returned():
+def test_warming_a_cache_twice_is_not_a_race_if_only_hit_and_miss_counters_differ():
     def warm(redis):
         if redis("GET page"):
             redis("INCR hits")
@@ -76,7 +76,7 @@ def test_cache_is_recognized_by_its_counters_if_its_value_is_not_returned():
     assert verdict(warm) is None
 
 
-def test_cache_with_randomly_named_parts_is_recognized():
+def test_filling_a_cache_twice_is_not_a_race_if_it_also_writes_randomly_named_keys():
     ids = itertools.count()
 
     def warm(redis):
@@ -91,7 +91,7 @@ def count(redis, *further):
     sends(f"SET n {number + 1} EX 60", *further)(redis)
 
 
-def test_counter_with_a_ttl_is_a_cache_only_if_declared():
+def test_a_lost_counter_update_is_an_error_unless_the_key_is_declared_as_a_cache():
     assert verdict(count) == ERROR
     assert verdict(count, caches=["n"]) is None
     assert verdict(once("INCR orders"), caches=["done"]) == ERROR
@@ -105,7 +105,7 @@ def test_counter_with_a_ttl_is_a_cache_only_if_declared():
         ("HGETALL page", "HSET page old 1", False),
     ],
 )
-def test_cache_fill_requires_a_missed_read(read, data, is_miss):
+def test_a_double_write_is_accepted_as_a_cache_fill_only_if_the_read_was_a_miss(read, data, is_miss):
     def get(redis):
         if b"html" not in redis(read):
             sends("HSET page body html", "EXPIRE page 60", "INCR misses")(redis)
@@ -115,7 +115,7 @@ def test_cache_fill_requires_a_missed_read(read, data, is_miss):
 
 
 @pytest.mark.parametrize(("ttl", "expected"), [("EX 60", None), ("", ERROR)])
-def test_missing_entry_of_a_refilled_cache_is_not_damage(ttl, expected):
+def test_a_race_that_deletes_a_refilled_key_is_accepted_only_for_a_cache_with_a_ttl(ttl, expected):
     def evict(redis):
         if redis("GET page") == b"old":
             redis("DEL page")
@@ -137,7 +137,7 @@ def test_missing_entry_of_a_refilled_cache_is_not_damage(ttl, expected):
         ("SET cache:other 1", "SET cache:other old", ERROR),
     ],
 )
-def test_cache_fill_requires_all_stale_keys_to_be_missed_caches(write, data, expected):
+def test_a_race_in_a_cache_fill_is_reported_if_it_also_overwrites_a_non_cache_key(write, data, expected):
     get_page = cached("cache:page", on_miss=[write], is_random=True)
 
     def get_both(redis):
@@ -147,7 +147,7 @@ def test_cache_fill_requires_all_stale_keys_to_be_missed_caches(write, data, exp
     assert verdict(get_both, pause=2, data=data) == expected
 
 
-def test_cache_fill_requires_the_result_to_come_from_the_cache():
+def test_a_duplicate_order_is_an_error_even_if_the_call_returns_a_value_from_another_key():
     def order(redis):
         once("INCR orders")(redis)
         return redis("GET greeting")

@@ -15,7 +15,7 @@ def test_cache_pattern_is_recognized_in_each_spelling(text):
 
 
 @pytest.mark.parametrize(("text", "key"), [("top a:*", b"top a:1"), ("t:*,*", b"t:1,2"), ("x y", b"x y")])
-def test_a_cache_pattern_may_contain_separators(text, key):
+def test_a_cache_key_pattern_may_contain_spaces_and_commas(text, key):
     caches = Caches([text])
     assert caches.patterns_matching([key]) == set(caches.patterns)
     assert not caches.is_declared(b"a:1")

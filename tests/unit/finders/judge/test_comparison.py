@@ -65,12 +65,12 @@ def test_comparison_ignores_only_the_parts_that_vary(samples, like, unlike):
     ]
 
 
-def test_a_large_value_is_not_kept_but_still_compared():
+def test_a_large_value_is_stored_as_a_digest_that_still_detects_a_difference():
     one, other = (freeze_value(bytes(200_000) + end) for end in (b"a", b"b"))
     assert (type(one), matches_samples(one, [other])) == (Digest, False)
 
 
-def test_any_value_matches_samples_of_different_types():
+def test_any_value_is_accepted_if_the_normal_runs_returned_different_types():
     assert matches_samples(5, [None, "text"])
 
 
@@ -87,11 +87,11 @@ def test_any_value_matches_samples_of_different_types():
         ([b"same", b"same"], False),
     ],
 )
-def test_a_value_varies_entirely_if_no_part_can_be_compared(samples, expected):
+def test_a_value_counts_as_entirely_random_if_no_part_is_stable_between_runs(samples, expected):
     assert varies_entirely(samples) is expected
 
 
-def test_a_random_body_does_not_hide_the_status():
+def test_responses_with_random_bodies_are_still_compared_by_their_status_code():
     samples = [Response(200, b"x"), Response(200, b"y")]
     assert matches_samples(Response(200, b"z"), samples)
     assert not matches_samples(Response(409, b"z"), samples)
@@ -107,7 +107,7 @@ def test_a_random_body_does_not_hide_the_status():
     ],
     ids=["string", "list", "hash", "large"],
 )
-def test_key_states_are_compared_with_their_samples(samples, like, unlike):
+def test_key_comparison_detects_changed_values_sizes_and_ttls_but_ignores_random_parts(samples, like, unlike):
     def state_after(request):
         return run_of(request).whole.after[b"a"]
 

@@ -34,21 +34,21 @@ def is_told(normal="GET a", *, listeners=(), repetition=Run(), **of_call):  # no
     return has_error_reached_test(evidence)
 
 
-def test_exception_reports_the_error_unless_it_is_an_assertion():
+def test_a_connection_error_counts_as_reaching_the_test_but_a_failed_assertion_does_not():
     assert is_told(error=CLOSED)
     assert is_told(error=CLOSED, listeners=[SUBSCRIBER])
     assert not is_told(error=WRONG)
     assert not is_told()
 
 
-def test_framework_reports_the_error_by_its_response_or_error_handler():
+def test_an_error_response_or_a_connection_error_in_a_view_counts_as_reaching_the_test():
     not_found = Response(404, b"", is_error=True)
     assert is_told(call("GET a", result=not_found), result=not_found)
     assert is_told(view_error=CLOSED)
     assert not is_told(view_error=error("Http404"))
 
 
-def test_unusual_result_reports_the_error_unless_it_may_mean_no_work():
+def test_a_changed_return_value_signals_the_error_unless_it_could_mean_nothing_to_do():
     assert is_told(call("GET a", result=True), result=False)
     assert not is_told(call("GET a", result=True), result=None)
     assert not is_told(call("GET a; LPOP jobs", result=True), result=False)
@@ -57,14 +57,14 @@ def test_unusual_result_reports_the_error_unless_it_may_mean_no_work():
     )
 
 
-def test_a_random_result_is_not_unusual():
+def test_a_return_value_that_varies_between_normal_runs_does_not_signal_the_error():
     normal = call("GET a", result="id-a")
     assert not is_told(normal, result="id-b", repetition=run_of(call("GET a", result="id-c")))
     assert is_told(normal, result=False, repetition=run_of(call("GET a", result="id-c")))
     assert is_told(normal, result="id-b", repetition=run_of(call("GET a", result="id-c", occurrence=2)))
 
 
-def test_call_missing_from_the_normal_run_has_no_unusual_result():
+def test_a_return_value_does_not_signal_the_error_if_the_normal_run_lacks_the_call():
     assert not is_told(call("EXISTS a", location=ELSEWHERE), result=False)
 
 
@@ -77,14 +77,14 @@ def test_exception_in_a_listener_thread_does_not_reach_the_test():
     assert in_thread(role=Role.CLIENT, listeners=[SUBSCRIBER])
 
 
-def test_a_thread_that_polls_an_empty_queue_is_a_listener():
+def test_an_error_in_a_thread_that_polls_an_empty_queue_does_not_reach_the_test():
     in_thread = partial(is_told, error=CLOSED, is_root=True)
     assert not in_thread("GET a; LPOP empty")
     assert in_thread("GET a; LPOP jobs")
     assert in_thread("GET a; LPOP empty", is_async=True)
 
 
-def test_error_reaches_the_test_if_any_call_reports_it():
+def test_a_connection_error_reaches_the_test_if_a_later_call_raises_it():
     assert has_error_reached_test(
         faulted("restart", "GET a", ["GET a @error", call("GET b @error", error=CLOSED)])
     )
@@ -99,7 +99,7 @@ def test_error_reaches_the_test_if_any_call_reports_it():
         (replace(HANG, is_connection_error=True), [], False),
     ],
 )
-def test_failure_of_the_test_shows_whether_the_error_reached_it(failure, listeners, expected):
+def test_a_test_that_fails_with_a_connection_error_counts_as_having_received_it(failure, listeners, expected):
     assert (
         has_error_reached_test(faulted("restart", "GET a", failure=failure, listeners=listeners)) == expected
     )

@@ -16,11 +16,13 @@ from tests.unit.finders.judge.examples import ELSEWHERE, call, faulted
         ("GET a", "GET a; GET b @retry", False),
     ],
 )
-def test_untraced_retry_is_recognized_by_earlier_or_extra_copies(normal, run, is_resent):
+def test_without_call_tracing_a_request_is_a_retry_if_sent_earlier_or_more_often_than_normal(
+    normal, run, is_resent
+):
     assert faulted("lost_reply", normal, run, is_traced=False).is_resent == is_resent
 
 
-def test_a_client_that_has_got_its_late_reply_does_not_retry():
+def test_a_request_repeated_after_a_late_reply_arrived_does_not_count_as_a_retry():
     evidence = faulted("late_reply", "GET a", "GET a; GET a @other", is_traced=False, was_only_slow=True)
     assert not evidence.is_resent
 
@@ -32,14 +34,14 @@ def test_client_retries_are_told_apart_from_application_retries():
     assert (len(by_application.client_repeats), len(by_application.application_repeats)) == (0, 1)
 
 
-def test_call_is_matched_with_the_nearest_normal_call_of_its_function():
+def test_a_call_in_a_fault_run_is_matched_to_the_nearest_call_of_its_function_in_the_normal_run():
     background = call("EXISTS b", location=ELSEWHERE)
     evidence = faulted("restart", [background, "GET a @fault", "GET c; GET d @untraced", background])
     assert evidence.twin_of(evidence.call) is evidence.normal.calls[1]
     assert evidence.twin_of(evidence.run.calls[-1]) is evidence.normal.calls[-1]
 
 
-def test_calls_count_as_known_only_if_both_runs_traced_them():
+def test_calls_are_compared_only_if_both_the_normal_run_and_the_fault_run_traced_them():
     assert faulted("restart", "GET a").knows_calls
     assert not faulted("restart", "GET a", "GET a @untraced").knows_calls
     assert not faulted("restart", "GET a @untraced", "GET a").knows_calls
@@ -48,5 +50,5 @@ def test_calls_count_as_known_only_if_both_runs_traced_them():
 @pytest.mark.parametrize(
     ("normal", "twin"), [("GET a; GET y", b"y"), ("GET x; GET a", b"x"), ("GET a; EXISTS y", b"x")]
 )
-def test_a_random_key_is_matched_by_its_position_and_command(normal, twin):
+def test_a_randomly_named_key_is_matched_to_the_normal_run_by_request_position_and_command(normal, twin):
     assert faulted("restart", normal, "GET a; GET x").twin_key(b"x") == twin

@@ -44,18 +44,18 @@ class TestAppliedTwice:
         assert verdict(faulted("lost_reply", "INCR a", "INCR a @error; INCR a")) == "error applied_twice"
         assert verdict(faulted("lost_reply", "SET a 1", "SET a 1 @error; SET a 1")) is None
 
-    def test_retry_is_reported_only_after_a_lost_reply(self):
+    def test_an_application_retry_after_a_lost_write_is_not_reported_as_applied_twice(self):
         assert verdict(faulted("lost_write", "INCR a", "INCR a @error; INCR a")) is None
 
     def test_request_that_is_always_sent_twice_is_not_reported(self):
         assert verdict(faulted("lost_reply", "INCR a; INCR a", "INCR a @error; INCR a")) is None
 
-    def test_findings_are_grouped_by_their_retry_loop(self):
+    def test_applied_twice_findings_are_grouped_by_the_function_that_retries(self):
         twice = "INCR a @error; INCR a"
         assert match_of(lost_reply("INCR a", twice)).cause == HANDLER.function
         assert match_of(lost_reply("INCR a", call(twice, handler=None))).cause == ""
 
-    def test_a_pop_has_its_own_advice(self):
+    def test_a_retried_pop_gets_different_advice_than_a_retried_increment(self):
         assert (
             match_of(faulted("lost_reply", "LPOP a", "LPOP a @error; LPOP a", data="RPUSH a 1 2")).advice
             == POPPED
@@ -68,7 +68,7 @@ class TestSwallowedError:
         assert verdict(lost_request(PUSH, LOST_PUSH)) == "error swallowed_error"
         assert verdict(lost_request(PUSH, LOST_PUSH, failure=None)) is None
 
-    def test_the_handler_is_blamed_if_it_is_known(self):
+    def test_a_swallowed_error_is_reported_at_its_except_clause_if_that_is_known(self):
         assert match_of(lost_request(PUSH, LOST_PUSH)).location == HANDLER
         assert match_of(lost_request(PUSH, call(LOST_PUSH, handler=None))).location == WORK
 
@@ -77,11 +77,11 @@ class TestSwallowedError:
         assert verdict(lost_request(script, f"{script} @lost @error")) == "error swallowed_error"
 
     @pytest.mark.parametrize("script", ["INCR a", "PUBLISH news a", "RPUSH log a; EXPIRE log 60"])
-    def test_lost_write_that_is_not_a_job_is_only_a_warning(self, script):
+    def test_a_swallowed_error_is_only_a_warning_if_the_lost_write_is_not_a_queued_job(self, script):
         run = script.partition(";")[0] + " @lost @error"
         assert verdict(lost_request(script, run)) == "warning swallowed_error"
 
-    def test_call_that_returns_none_instead_is_only_a_warning(self):
+    def test_a_swallowed_error_is_only_a_warning_if_the_call_returns_none_instead_of_its_result(self):
         assert verdict(lost_request(call(PUSH, result=1), LOST_PUSH)) == "warning swallowed_error"
 
     def test_unfinished_call_is_reported_only_if_the_test_hangs(self):
@@ -91,29 +91,29 @@ class TestSwallowedError:
         of_test = call(LOST_PUSH, ended=math.inf)
         assert verdict(lost_request(PUSH, of_test, failure=HANG)) == "warning swallowed_error"
 
-    def test_a_popped_element_is_lost_with_its_reply(self):
+    def test_a_swallowed_error_is_reported_if_the_lost_reply_held_a_popped_element(self):
         assert verdict(lost_reply("LPOP jobs", "LPOP jobs @error", data=PUSH)) == "error swallowed_error"
         assert verdict(lost_reply("LPOP jobs", "LPOP jobs @error")) == "dismissed degraded"
 
-    def test_another_call_is_not_blamed_for_a_lost_element(self):
+    def test_an_error_swallowed_by_an_unrelated_call_is_not_blamed_for_a_lost_list_element(self):
         normal = ["LPOP jobs", call("GET a", location=ELSEWHERE)]
         run = ["LPOP jobs @fault", call("GET a @error", location=ELSEWHERE)]
         assert verdict(lost_reply(normal, run, data=PUSH)) == "dismissed degraded"
 
-    def test_call_missing_from_the_normal_run_is_not_reported(self):
+    def test_a_swallowed_error_is_dismissed_in_a_call_that_the_normal_run_does_not_make(self):
         run = ["GET a @fault", call(LOST_PUSH, location=ELSEWHERE)]
         assert verdict(lost_request("GET a", run)) == "dismissed degraded"
 
     @pytest.mark.parametrize("request_", [PUSH, "PUBLISH news a"])
-    def test_successful_retry_is_not_reported(self, request_):
+    def test_a_successful_retry_is_not_reported_as_a_swallowed_error(self, request_):
         assert (
             verdict(lost_request(request_, f"{request_} @lost @error; {request_}")) == "warning wrong_result"
         )
 
-    def test_a_message_is_published_even_if_the_reply_is_lost(self):
+    def test_a_publish_whose_reply_is_lost_is_not_reported_as_a_swallowed_error(self):
         assert verdict(lost_reply("PUBLISH news a", "PUBLISH news a @error")) == "warning wrong_result"
 
-    def test_requests_without_effect_are_not_counted(self):
+    def test_a_swallowed_error_is_reported_only_if_a_write_that_changes_data_was_lost(self):
         script = "SADD a old; SADD a new"
         on_set = partial(lost_request, data="SADD a old")
         assert verdict(on_set(script, f"{script} @lost @error")) == "warning swallowed_error"

@@ -62,13 +62,13 @@ def test_connection_error_is_not_reported_as_lost_data():
     assert verdict(faulted("lost_request", MOVE, f"{MOVE} @lost", data="RPUSH a job")) is None
 
 
-def test_untraced_run_reports_only_moved_elements():
+def test_without_call_tracing_lost_data_is_only_a_warning_and_only_for_moved_elements():
     untraced = partial(crash, data="RPUSH a job", is_traced=False)
     assert verdict(untraced(MOVE)) == "warning lost_data"
     assert verdict(untraced("DEL a; RPUSH a job @fault")) is None
 
 
-def test_the_write_that_would_store_the_element_is_named():
+def test_a_lost_data_finding_names_the_lost_element_and_the_write_that_would_store_it():
     match = match_of(crash("LPOP a; INCR n @fault; RPUSH b job", data="RPUSH a job"))
     assert match.facts[-1].command == "rpush"
     assert match.template.startswith("{0} of {1} is lost")
@@ -79,5 +79,5 @@ def test_the_write_that_would_store_the_element_is_named():
     ("script", "fits"),
     [(MOVE, True), ("LREM a 1 job; RPUSH b job @fault", False), ("LPOP a; SADD b job @fault", False)],
 )
-def test_lmove_is_advised_where_it_fits(script, fits):
+def test_the_advice_suggests_lmove_only_for_a_pop_followed_by_a_list_push(script, fits):
     assert ("LMOVE" in match_of(crash(script, data="RPUSH a job")).advice) == fits

@@ -13,7 +13,7 @@ def read_outcome(*functions, **options):
     return Outcome(overlap, overlap.runs[0], Caches())
 
 
-def test_outcome_is_serial_if_it_matches_one_serial_order():
+def test_concurrent_calls_are_accepted_if_their_outcome_matches_running_them_one_by_one():
     ids = itertools.count()
 
     def create(redis):
@@ -26,12 +26,12 @@ def test_outcome_is_serial_if_it_matches_one_serial_order():
     assert outcome.has_serial_key_count()
 
 
-def test_keys_that_fit_different_orders_are_damaged():
+def test_keys_are_inconsistent_if_each_matches_a_different_order_of_the_two_calls():
     outcome = read_outcome(sends("SET a 1", "MSET b 1 same 0"), sends("MSET a 2 b 2"))
     assert sorted(outcome.damaged) == [b"a", b"b"]
 
 
-def test_key_that_matches_no_serial_order_takes_precedence_as_damage():
+def test_only_the_key_that_no_order_of_the_two_calls_explains_is_marked_inconsistent():
     outcome = read_outcome(sends("APPEND a x", "APPEND a x", "SET b 1"), sends("APPEND a y", "SET b 2"))
     assert outcome.damaged == [b"a"]
 

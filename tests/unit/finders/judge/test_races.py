@@ -36,10 +36,10 @@ class TestStaleWrite:
         assert verdict(count, sends("SET other 1")) is None
         assert verdict(sends("GET n", "INCR n")) is None
 
-    def test_outcome_of_one_serial_order_is_not_a_race(self):
+    def test_no_race_is_reported_if_running_the_calls_one_by_one_gives_the_same_outcome(self):
         assert verdict(sends("GET n", "SET n 1"), sends("SET n 2")) is None
 
-    def test_a_reply_that_varies_by_itself_is_not_stale(self):
+    def test_a_random_reply_such_as_srandmember_does_not_count_as_a_stale_read(self):
         def draw(redis):
             redis("SRANDMEMBER numbers -20")
             count(redis)
@@ -47,7 +47,7 @@ class TestStaleWrite:
         overlap = overlap_of(draw, pause=2, data="SADD numbers 1 2 3 4 5 6 7 8 9")
         assert PausedCall(overlap, overlap.runs[0], Caches()).stale_keys == {b"n"}
 
-    def test_a_write_after_the_pause_makes_no_read_stale(self):
+    def test_a_read_is_not_stale_if_the_other_call_writes_only_after_the_first_resumes(self):
         overlap = overlap_of(count)
         first_get, other_get, first_set, other_set = examples.run_of(
             "GET n; GET n; SET n 1; SET n 1"
@@ -55,7 +55,7 @@ class TestStaleWrite:
         run = Run(calls=(Call((first_get, first_set)), Call((other_get, other_set))))
         assert PausedCall(overlap, run, Caches()).stale_reads == []
 
-    def test_an_overwritten_key_is_damage_even_if_its_value_fits_one_order(self):
+    def test_overwriting_the_other_calls_value_after_a_stale_check_is_an_error(self):
         def set_default(redis, value):
             if not redis("EXISTS owner"):
                 redis(f"SET owner {value}")
@@ -68,14 +68,14 @@ class TestStaleWrite:
         overlap.runs[-1] = overlap_of(sends("GET n", "INCR n")).runs[0]
         assert find_race(overlap, Caches()) is None
 
-    def test_a_call_that_ends_before_its_pause_overlaps_nothing(self):
+    def test_no_race_is_reported_if_the_first_call_ends_before_it_can_be_paused(self):
         overlap = overlap_of(count)._replace(runs=overlap_of(sends("GET n")).runs)
         assert find_race(overlap, Caches()) is None
 
-    def test_secret_handed_out_twice_is_a_race(self):
+    def test_two_calls_that_both_read_and_delete_a_one_time_secret_are_a_race(self):
         assert verdict(partial(remove, found="secret"), data="SET a 1") == ERROR
 
-    def test_call_that_reacts_to_its_writes_reply_is_not_a_race(self):
+    def test_no_race_is_reported_if_the_call_checks_the_reply_to_its_write(self):
         def take(redis):
             if not redis("EXISTS a"):
                 return "missing"
@@ -86,7 +86,7 @@ class TestStaleWrite:
     @pytest.mark.parametrize(
         ("step", "expected"), [("BLPOP news 1", None), ("GET n", None), ("GET b", ERROR)]
     )
-    def test_a_wait_or_a_second_read_brings_the_call_up_to_date(self, step, expected):
+    def test_no_race_is_reported_if_the_call_blocks_or_rereads_the_key_before_writing(self, step, expected):
         def work(redis):
             number = int(redis("GET n") or 0)
             redis(step)
@@ -104,7 +104,7 @@ class TestStaleWrite:
             (["PERSIST id", "GET id"], True),
         ],
     )
-    def test_the_loser_of_a_conditional_write_adopts_the_winners_value(self, ending, is_race):
+    def test_no_race_is_reported_if_the_call_rereads_the_key_after_a_failed_setnx(self, ending, is_race):
         def register(redis):
             if redis("GET id") is None:
                 sends("INCR ids", *ending)(redis)
@@ -124,7 +124,7 @@ class TestStaleWrite:
 
         assert verdict(order) == ERROR
 
-    def test_the_report_prefers_a_damaged_key_and_then_a_shared_one(self):
+    def test_a_race_finding_names_the_write_to_the_wrong_key_or_else_to_the_key_that_was_read(self):
         def visit(redis):
             redis("GET seen")
             number = int(redis("GET n") or 0)
@@ -137,26 +137,28 @@ class TestStaleWrite:
         assert race_of(visit, pause=2).second.keys == [b"n"]
         assert race_of(pay).second.keys == [b"paid"]
 
-    def test_a_read_is_never_blamed_as_the_write(self):
+    def test_a_race_finding_names_the_write_and_not_a_read_that_precedes_it(self):
         def add_once(redis):
             if not redis("EXISTS n"):
                 sends("GET n", "INCR n")(redis)
 
         assert race_of(add_once).second.command == "incr"
 
-    def test_errors_are_told_apart_by_their_lines_but_warnings_are_not(self):
+    def test_race_errors_are_grouped_by_source_line_but_race_warnings_are_not(self):
         assert race_of(count).identity != race_of(partial(remove, found=1), data="SET a 1").identity
         assert race_of(remove, data="SET a 1").identity is None
 
 
 class TestComingLate:
-    def test_two_deletes_of_a_key_are_harmless(self):
+    def test_two_calls_that_both_delete_the_same_key_get_only_a_warning(self):
         assert verdict(remove, data="SET a 1") == WARNING
 
     @pytest.mark.parametrize(
         ("found", "missing", "expected"), [(204, 404, WARNING), (200, 404, ERROR), (204, 409, ERROR)]
     )
-    def test_second_delete_over_http_is_judged_by_its_status(self, found, missing, expected):
+    def test_a_double_delete_over_http_is_only_a_warning_if_the_statuses_are_204_and_404(
+        self, found, missing, expected
+    ):
         view = partial(remove, found=Response(found, b""), missing=Response(missing, b""))
         assert verdict(view, data="SET a 1") == expected
 
@@ -170,7 +172,9 @@ class TestComingLate:
             ('{"pin":"x7"}', b"The pin is deleted", WARNING),
         ],
     )
-    def test_a_command_may_confirm_a_second_delete_but_not_print_the_value(self, value, output, expected):
+    def test_a_double_delete_is_an_error_only_if_the_output_contains_the_deleted_value(
+        self, value, output, expected
+    ):
         def forget(redis):
             if not redis("GET a"):
                 return Response(1, b"", is_error=True)
@@ -179,7 +183,7 @@ class TestComingLate:
 
         assert verdict(forget, data=f"SET a {value}") == expected
 
-    def test_repeated_cleanup_is_harmless(self):
+    def test_a_cleanup_that_runs_twice_in_a_race_is_only_a_warning(self):
         def finish(redis):
             redis("INCR done")
             if redis("EXISTS open"):
@@ -187,13 +191,13 @@ class TestComingLate:
 
         assert verdict(finish, pause=2, data="SET open 1") == WARNING
 
-    def test_lost_toggle_is_not_mistaken_for_a_repeated_cleanup(self):
+    def test_two_concurrent_toggles_that_both_remove_a_member_are_an_error(self):
         def toggle(redis):
             redis("SREM likes ann" if redis("SISMEMBER likes ann") else "SADD likes ann")
 
         assert verdict(toggle, data="SADD likes ann") == ERROR
 
-    def test_late_write_that_changes_data_is_harmful(self):
+    def test_two_calls_that_both_reserve_the_same_seat_are_an_error(self):
         def reserve(redis):
             if redis("GET seat"):
                 raise RefusedError
@@ -209,7 +213,9 @@ class TestComingLate:
             ("SET log 1", TypeError, ERROR),
         ],
     )
-    def test_loser_that_reports_the_conflict_is_harmless(self, write, exception, expected):
+    def test_a_race_is_only_a_warning_if_the_losing_call_refuses_without_changing_data(
+        self, write, exception, expected
+    ):
         def claim(redis):
             if redis("EXISTS a"):
                 redis(write)
@@ -231,21 +237,21 @@ def cancel(redis):
 
 
 class TestDifferentOperations:
-    def test_overlap_of_different_operations_is_only_a_warning(self):
+    def test_a_race_between_two_different_functions_is_only_a_warning(self):
         assert verdict(start, cancel) == WARNING
 
-    def test_operation_that_undoes_the_others_write_is_harmful(self):
+    def test_a_race_is_an_error_if_one_function_overwrites_the_write_of_another(self):
         assert verdict(count, sends("INCRBY n 10")) == ERROR
         assert verdict(count, sends("SET n 10")) == ERROR
 
-    def test_a_write_that_keeps_the_other_change_undoes_nothing(self):
+    def test_a_race_between_two_functions_is_only_a_warning_if_both_writes_survive(self):
         def add_once(redis):
             if not redis("EXISTS n"):
                 redis("INCR n")
 
         assert verdict(add_once, sends("SET n 10")) == WARNING
 
-    def test_operation_that_crashes_is_harmful(self):
+    def test_a_race_between_two_functions_is_an_error_if_one_of_them_crashes(self):
         def start_and_check(redis):
             start(redis)
             if redis("GET started") == b"11":
@@ -257,7 +263,9 @@ class TestDifferentOperations:
         ("requests", "connection", "expected"),
         [(["WATCH a", "GET a"], 0, ERROR), (["WATCH a", "UNWATCH"], 0, WARNING), (["WATCH a"], 1, WARNING)],
     )
-    def test_overlap_despite_watch_is_harmful(self, requests, connection, expected):
+    def test_a_race_between_two_functions_is_an_error_if_it_happens_despite_watch(
+        self, requests, connection, expected
+    ):
         def watch_and_start(redis):
             for request in requests:
                 redis(request, connection)
@@ -266,7 +274,7 @@ class TestDifferentOperations:
         assert verdict(watch_and_start, cancel, pause=len(requests) + 1) == expected
 
     @pytest.mark.parametrize("shared", ["EXISTS other", "INCR other"])
-    def test_calls_that_share_one_line_are_still_different_operations(self, shared):
+    def test_a_race_between_two_functions_stays_a_warning_if_they_share_a_helper(self, shared):
         def send(redis, request):
             return redis(request)
 
@@ -279,7 +287,7 @@ class TestDifferentOperations:
 
         assert verdict(start_with_helper, cancel_with_helper) == WARNING
 
-    def test_keys_that_each_match_a_serial_order_are_harmless(self):
+    def test_two_calls_that_each_check_the_others_key_and_delete_their_own_get_only_a_warning(self):
         def leave(redis, own, other):
             if redis(f"EXISTS {other}"):
                 redis(f"DEL {own}")
@@ -305,22 +313,22 @@ class TestTornRead:
 
         assert verdict(show, sends("DEL a"), data="SET a 1") == "error torn_read"
 
-    def test_result_of_no_serial_order_is_a_torn_read(self):
+    def test_a_result_that_is_impossible_without_concurrency_is_reported_as_a_torn_read(self):
         assert while_finishing(state) == "error torn_read"
 
-    def test_a_page_or_a_collection_may_mix_old_and_new_parts(self):
+    def test_a_page_or_collection_that_mixes_old_and_new_data_is_not_a_torn_read_error(self):
         assert while_finishing(lambda redis: Response(200, state(redis).encode())) == "warning torn_read"
         assert while_finishing(lambda redis: [state(redis)]) is None
         assert while_finishing(lambda redis: f"{redis('SCARD done')} {redis('SCARD todo')}") is None
 
-    def test_a_random_part_is_not_impossible(self):
+    def test_a_result_that_contains_a_random_id_is_not_reported_as_a_torn_read(self):
         ids = itertools.count()
         assert (
             while_finishing(lambda redis: f"id{next(ids)} {redis('SCARD done')} {redis('SCARD todo')}")
             is None
         )
 
-    def test_a_number_within_its_usual_range_is_not_impossible(self):
+    def test_a_number_within_the_range_of_the_normal_runs_is_not_a_torn_read(self):
         noise = itertools.count()
 
         def age(redis):
@@ -354,7 +362,7 @@ class TestHalfWritten:
         assert verdict(store, load) == "error half_written"
         assert verdict(store, lambda redis: redis("MGET body status")) is None
 
-    def test_a_crash_that_a_serial_order_has_too_is_no_race(self):
+    def test_a_crash_that_also_happens_without_concurrency_is_not_reported_as_a_race(self):
         def copy(redis):
             redis(f"SET copy {redis('EXISTS body')}")
             return int(redis("GET status"))
@@ -362,7 +370,7 @@ class TestHalfWritten:
         assert verdict(sends("SET body hello", "SET status 200"), copy) is None
 
     @pytest.mark.parametrize("requests", [("GET a", "SET a 1"), ("SET a 1", "GET a")])
-    def test_a_crash_over_state_in_memory_is_not_blamed_on_a_single_write(self, requests):
+    def test_a_crash_caused_by_shared_python_state_is_not_reported_as_a_race(self, requests):
         shared = {"size": 1}
 
         def reload(redis):
@@ -373,7 +381,7 @@ class TestHalfWritten:
         assert verdict(reload, lambda redis: redis("EXISTS b") + shared["size"]) is None
 
 
-def test_harmful_race_is_an_error_unless_the_calls_share_an_object():
+def test_a_lost_update_is_an_error_but_only_a_warning_if_the_calls_share_a_python_object():
     def verdict_on(overlap):
         return examples.verdict(examples.faulted("concurrent_call", "GET n", overlaps=[overlap]))
 
@@ -393,7 +401,9 @@ def test_harmful_race_is_an_error_unless_the_calls_share_an_object():
         ("GET a", "SET a x{},1", "SET a x,1", [], False),
     ],
 )
-def test_a_value_that_varies_entirely_may_hide_a_lost_update(read, write, data, caches, expected):
+def test_overwriting_an_entirely_random_value_is_flagged_as_possibly_hiding_a_race(
+    read, write, data, caches, expected
+):
     def update(redis):
         redis(read)
         redis(write.format(uuid.uuid4().hex))

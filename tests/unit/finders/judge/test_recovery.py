@@ -34,13 +34,13 @@ def listening(run=BROKEN_READ, normal="GET a", fault="restart", **fields):
 
 
 class TestDeadListener:
-    def test_listener_is_reported_only_if_nothing_else_explains_the_failure(self):
+    def test_a_dead_listener_is_reported_only_if_nothing_else_explains_the_failure(self):
         assert verdict(listening()) == "error dead_listener"
         assert verdict(listening(failure=NOSCRIPT)) == "warning unexpected_error"
         assert verdict(listening(call(BROKEN_READ, error=CLOSED))) == "dismissed error_reported"
         assert find_follow_up(listening(failure=None)) is None
 
-    def test_listener_that_reconnects_in_the_follow_up_is_not_reported(self):
+    def test_a_failure_is_dismissed_if_the_listener_reconnects_when_the_run_is_repeated(self):
         assert find_follow_up(listening()).has_fault
         for follow_up in (listening(failure=None), listening(listeners=[])):
             assert verdict(listening(follow_up=follow_up.run)) == "dismissed slow_listener"
@@ -58,31 +58,31 @@ class TestDeadListener:
             verdict(listening(listeners=[SUBSCRIBER._replace(is_absent=False)])) == "dismissed slow_listener"
         )
 
-    def test_silent_connection_counts_only_if_the_client_noticed_it(self):
+    def test_a_black_hole_is_reported_as_dead_listener_only_if_the_client_got_an_error(self):
         assert verdict(listening(fault="black_hole")) == "error dead_listener"
         assert verdict(listening("GET a", fault="black_hole")) == "warning no_timeout"
 
-    def test_listener_whose_thread_survives_is_only_a_warning(self):
+    def test_a_disconnected_listener_whose_thread_survives_is_only_a_warning(self):
         assert verdict(listening(call(BROKEN_READ, is_root=True))) == "warning dead_listener"
         assert verdict(listening(call(BROKEN_READ, is_root=True, is_fatal=True))) == "error dead_listener"
 
-    def test_a_follow_up_that_misses_its_fault_proves_nothing(self):
+    def test_a_failure_stays_a_warning_if_the_fault_does_not_occur_when_the_run_is_repeated(self):
         untraced = listening("GET a; PUBLISH news a", failure=EXIT, is_traced=False)
         follow_up = replace(untraced.run, injection=untraced.run.injection._replace(hit=None))
         assert verdict(replace(untraced, follow_up=follow_up)) == "warning command_failed"
 
-    def test_another_rule_does_not_show_the_failure_of_its_follow_up(self):
+    def test_a_finding_of_another_rule_does_not_show_the_failure_of_the_listener_rerun(self):
         evidence = listening(call("GET a", error=CRASH), failure=CRASH, follow_up=Run(failure=WRONG))
         assert match_of(evidence).failure is None
 
-    def test_listeners_own_handler_is_blamed(self):
+    def test_a_dead_listener_is_reported_at_the_except_clause_of_the_listener(self):
         assert (
             match_of(listening([BROKEN_READ, call(BROKEN_READ, handler=ELSEWHERE, is_fatal=True)])).location
             == ELSEWHERE
         )
         assert match_of(listening(call(BROKEN_READ, handler=None))).location == WORK
 
-    def test_listener_in_another_process_is_only_a_warning(self):
+    def test_a_dead_listener_in_another_process_is_only_a_warning(self):
         assert verdict(listening("GET a", "GET a; GET b @untraced")) == "warning dead_listener"
         assert verdict(listening("GET a", "GET a; SUBSCRIBE news @untraced")) == "error dead_listener"
 
@@ -97,7 +97,9 @@ class TestDeadListener:
             ("BLPOP jobs 0", "LLEN jobs", False),
         ],
     )
-    def test_listener_under_run_is_reported_only_if_it_missed_something(self, awaited, later, is_dead):
+    def test_without_call_tracing_a_dead_listener_is_reported_only_if_it_missed_a_message(
+        self, awaited, later, is_dead
+    ):
         listener = SUBSCRIBER._replace(request=tuple(awaited.encode().split()))
         evidence = listening(f"GET a; {later}", listeners=[listener], failure=EXIT, is_traced=False)
         assert verdict(evidence) == ("error dead_listener" if is_dead else "warning command_failed")
@@ -118,26 +120,26 @@ class TestNoRecovery:
             SecondCall(WRONG, has_lost_listener=True),
         ],
     )
-    def test_failure_of_the_second_call_is_reported(self, second_call):
+    def test_no_recovery_is_reported_if_the_client_still_fails_after_the_fault_has_ended(self, second_call):
         assert verdict(relapsing(second_call)) == "error no_recovery"
 
     @pytest.mark.parametrize("failure", [None, WRONG, NOSCRIPT])
-    def test_second_failure_unrelated_to_the_connection_is_not_reported(self, failure):
+    def test_no_recovery_is_not_reported_if_the_later_failure_is_not_a_connection_error(self, failure):
         assert verdict(relapsing(SecondCall(failure))) == "dismissed error_reported"
 
     @pytest.mark.parametrize("control", [SecondCall(CLOSED, keeps_connections=True), SecondCall()])
-    def test_rule_requires_a_test_that_passes_twice_with_the_same_clients(self, control):
+    def test_no_recovery_is_reported_only_if_the_test_can_pass_twice_with_the_same_clients(self, control):
         assert verdict(relapsing(SecondCall(CLOSED), control)) == "dismissed error_reported"
 
-    def test_an_allowed_failure_is_not_examined(self):
+    def test_an_allowed_failure_is_dismissed_even_if_the_client_does_not_recover(self):
         assert verdict(relapsing(SecondCall(CLOSED), is_allowed=True)) == "dismissed allowed"
 
-    def test_second_call_follow_up_precedes_the_listener_follow_up(self):
+    def test_the_rerun_that_checks_recovery_comes_before_the_rerun_that_checks_listeners(self):
         assert not find_follow_up(
             relapsing(SecondCall(CLOSED), failure=WRONG, listeners=[SUBSCRIBER])
         ).has_fault
 
-    def test_a_client_that_cannot_be_followed_gets_a_warning(self):
+    def test_no_recovery_is_only_a_warning_if_the_clients_calls_cannot_be_traced(self):
         relapse = SecondCall(CLOSED)
         assert verdict(relapsing(relapse, normal=call("GET a", client=GLIDE))) == "warning no_recovery"
         with_both = ["GET a", call("GET b", client=GLIDE)]

@@ -22,7 +22,7 @@ class TestLostScript:
         assert verdict(flushed(f"{REFUSED}; {REFUSED}; GET a", is_traced=False)) == "error lost_script"
         assert verdict(flushed(REFUSED, failure=NOSCRIPT, is_allowed=True)) == "dismissed allowed"
 
-    def test_call_that_passes_without_its_script_is_only_a_warning(self):
+    def test_an_unhandled_noscript_is_only_a_warning_if_the_test_still_passes(self):
         assert verdict(flushed(REFUSED)) == "warning lost_script"
 
     @pytest.mark.parametrize(
@@ -31,16 +31,16 @@ class TestLostScript:
     def test_client_that_handles_noscript_is_not_reported(self, reaction):
         assert verdict(flushed(f"{REFUSED}; {reaction}")) is None
 
-    def test_loading_another_script_does_not_help(self):
+    def test_lost_script_is_still_reported_if_the_client_loads_a_different_script(self):
         assert verdict(flushed(f"{REFUSED}; SCRIPT LOAD return(1)")) == "warning lost_script"
 
-    def test_without_calls_only_a_recent_load_on_the_connection_counts(self):
+    def test_without_call_tracing_only_an_adjacent_script_load_counts_as_handling_noscript(self):
         untraced = partial(flushed, is_traced=False)
         assert verdict(untraced(f"{LOAD}; {REFUSED}")) is None
         assert verdict(untraced(f"{LOAD}; GET a; {REFUSED}")) == "error lost_script"
         assert verdict(untraced(f"{REFUSED}; {LOAD} @other")) == "error lost_script"
 
-    def test_untraced_command_is_not_reported_after_an_outage(self):
+    def test_noscript_after_an_outage_is_reported_only_if_calls_are_traced(self):
         assert verdict(flushed(REFUSED, fault="outage", is_traced=False)) is None
         assert verdict(flushed(REFUSED, fault="outage")) == "warning lost_script"
 
@@ -51,7 +51,7 @@ class TestLostScript:
     def test_noscript_inside_a_transaction_is_not_reported(self):
         assert verdict(flushed(f"SCRIPT FLUSH @unseen; MULTI; {CALL}; EXEC")) is None
 
-    def test_the_scripts_of_one_file_are_one_finding(self):
+    def test_lost_scripts_of_the_same_source_file_are_grouped_into_one_finding(self):
         assert match_of(flushed(REFUSED)).cause == "app.py"
         assert match_of(flushed(f"{REFUSED} @package")).cause == "lib.py"
         assert match_of(flushed(REFUSED, is_traced=False)).cause == "all scripts"
@@ -60,12 +60,12 @@ class TestLostScript:
 class TestScriptReload:
     RELOAD = f"{REFUSED}; {LOAD}; {REFUSED} @fault"
 
-    def test_flush_just_after_the_load_is_a_warning(self):
+    def test_a_failure_from_a_script_flush_right_after_script_load_is_a_warning(self):
         assert verdict(flushed(self.RELOAD, failure=WRONG)) == "warning script_reload"
         assert verdict(flushed(self.RELOAD)) is None
         assert verdict(flushed(f"GET a; {CALL} @fault", failure=WRONG)) == "warning wrong_result"
 
-    def test_restart_matches_only_if_the_call_raises_noscript(self):
+    def test_a_restart_gives_a_script_reload_warning_only_if_the_call_raises_noscript(self):
         restarted = partial(flushed, fault="restart", failure=WRONG)
         assert verdict(restarted(call(self.RELOAD, error=NOSCRIPT))) == "warning script_reload"
         assert verdict(restarted(call(self.RELOAD, error=WRONG))) == "warning wrong_result"
@@ -78,7 +78,7 @@ class TestScriptReload:
             (f"GET a; {LOAD}; {REFUSED}; GET a", "warning unexpected_error"),
         ],
     )
-    def test_rule_matches_only_if_the_client_reloads_scripts(self, script, expected):
+    def test_script_reload_is_reported_only_if_the_client_tries_to_reload_its_scripts(self, script, expected):
         assert verdict(flushed(script, fault="restart", failure=NOSCRIPT, is_traced=False)) == expected
 
 
@@ -88,12 +88,12 @@ class TestDemotedPrimary:
     def verdict_on(self, run, normal="SET a 1; SET b 1", **fields):
         return verdict(faulted("readonly", normal, run, **fields))
 
-    def test_second_refused_write_on_the_same_connection_is_reported(self):
+    def test_a_second_readonly_error_on_the_same_connection_is_reported_as_demoted_primary(self):
         assert self.verdict_on(self.TWICE) == "error demoted_primary"
         assert self.verdict_on(self.TWICE, failure=WRONG, is_allowed=True) == "dismissed allowed"
 
     @pytest.mark.parametrize("ending", [" @piped", " @other", "; SET b 1 @retry"])
-    def test_client_that_could_not_know_or_has_recovered_is_not_reported(self, ending):
+    def test_a_second_readonly_error_is_not_reported_if_pipelined_reconnected_or_retried(self, ending):
         assert self.verdict_on(self.TWICE + ending) is None
 
     def test_deliberate_write_to_a_replica_is_not_reported(self):

@@ -17,7 +17,7 @@ class TestNoTimeout:
         assert verdict(faulted("black_hole", "GET a", failure=WRONG)) == "warning wrong_result"
         assert verdict(faulted("black_hole", "GET a", listeners=[SUBSCRIBER])) is None
 
-    def test_the_advice_fits_the_settings(self):
+    def test_the_no_timeout_advice_depends_on_the_clients_socket_timeout(self):
         def advice_with(**settings):
             return match_of(faulted("black_hole", "GET a", failure=HANG, caller=Caller(**settings))).advice
 
@@ -42,7 +42,7 @@ class TestClientRetry:
         assert retried("INCR a", "lost_write") is None
         assert verdict(faulted("lost_request", "INCR a", "INCR a @lost; INCR a @retry")) is None
 
-    def test_client_that_locks_itself_out_is_a_warning(self):
+    def test_a_retried_set_nx_that_fails_on_the_clients_own_lock_is_a_warning(self):
         normal = f"{self.LOCK}; DEL lock"
         twice = f"{self.LOCK}; {self.LOCK} @retry"
         assert verdict(faulted("lost_reply", normal, twice)) == "warning client_retry"
@@ -88,6 +88,8 @@ class TestClientRetry:
         ("restart", When.BEFORE, "TypeError", "command_failed"),
     ],
 )
-def test_command_that_ends_with_the_injected_error_gets_the_matching_warning(fault, when, last_error, rule):
+def test_a_command_that_exits_with_the_injected_disconnect_is_reported_as_uncaught_disconnect(
+    fault, when, last_error, rule
+):
     failure = replace(EXIT, last_error=last_error)
     assert verdict(faulted(fault, "GET a", when=when, failure=failure, is_traced=False)) == f"warning {rule}"

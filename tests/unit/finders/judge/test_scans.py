@@ -23,10 +23,10 @@ def paged(run="SCAN 0", cursor=CURSOR, fault="reordered", **fields):
 
 class TestDroppedCursor:
     @pytest.mark.parametrize("result", [None, 0, 0.00223456789, Composite("set"), ("session:ann", False)])
-    def test_call_that_reads_only_one_page_is_reported(self, result):
+    def test_a_call_that_reads_only_the_first_scan_page_is_reported_as_dropped_cursor(self, result):
         assert verdict(paged(call("SCAN 0", result=result))) == "error dropped_cursor"
 
-    def test_scan_is_reported_only_if_the_pages_make_the_test_fail(self):
+    def test_dropped_cursor_is_reported_only_if_splitting_the_scan_into_pages_fails_the_test(self):
         assert verdict(paged(failure=None)) is None
         assert verdict(paged(fault="kill")) == "warning wrong_result"
         assert verdict(paged(cursor=b"0")) == "warning wrong_result"
@@ -43,7 +43,7 @@ class TestDroppedCursor:
     def test_cursor_that_is_used_or_returned_is_not_reported(self, run):
         assert verdict(paged(run)) == "warning wrong_result"
 
-    def test_new_scan_by_the_test_does_not_count_as_a_continuation(self):
+    def test_dropped_cursor_is_still_reported_if_a_later_call_runs_a_complete_scan(self):
         assert verdict(paged(["SCAN 0", "SCAN 0; SCAN 2147483646"])) == "error dropped_cursor"
 
     @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ class TestDroppedCursor:
             call("SCAN 0", result=("7ffffffe", 0)),
         ],
     )
-    def test_cursor_that_may_be_hidden_in_the_result_is_only_a_warning(self, run):
+    def test_dropped_cursor_is_only_a_warning_if_the_return_value_may_contain_the_cursor(self, run):
         assert verdict(paged(run)) == "warning dropped_cursor"
 
 
@@ -66,14 +66,14 @@ def reordered(request, result, fault="reordered", **fields):
     )
 
 
-def test_a_scan_is_repeated_without_its_duplicate():
+def test_scan_duplicate_is_reported_only_if_the_test_passes_without_the_duplicate():
     scan = partial(reordered, "SCAN 0", (2, 1, 1))
     assert verdict(scan(follow_up=Run())) == "warning scan_duplicate"
     assert verdict(scan(follow_up=reordered("SCAN 0", (2, 1)).run)) == "warning reply_order"
     assert match_of(scan(follow_up=Run(failure=CRASH))).failure is CRASH
 
 
-def test_other_runs_do_not_request_a_scan_follow_up():
+def test_a_test_is_rerun_without_duplicates_only_after_a_reordered_scan_fails_it():
     assert find_follow_up(reordered("HKEYS a", ())) is None
     assert find_follow_up(reordered("SCAN 0", (), "kill")) is None
     assert find_follow_up(reordered("SCAN 0", (), failure=None)) is None
