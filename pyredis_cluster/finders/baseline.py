@@ -41,7 +41,11 @@ class _Entry(NamedTuple):
         return cls(name, "", rest)
 
     def has_same_subject(self, found: _Entry) -> bool:
-        """Return whether both entries name the same function, even from different directories."""
+        """Return whether both entries name the same function, or the same request shape.
+
+        One path may be a suffix of the other, because the baseline may have been written from another
+        directory.
+        """
         if self.subject != found.subject:
             return False
         if self.path == found.path:
@@ -112,9 +116,10 @@ class Baseline:
         return any(listed.name == found.name and listed.has_same_subject(found) for listed in self._entries)
 
     def has_legacy_entry(self, name: str, command: str, wrappers: Iterable[str]) -> bool:
-        """Return whether an old-format file lists a request by its command or by a wrapper function.
+        """Return whether an old-format baseline lists a finding without its real call site.
 
-        The version that wrote it did so wherever it could not find the real call site.
+        When the old version could not find the call site, it listed the command, or one of the `wrappers`:
+        functions that pass on every command, such as a custom `execute_command`.
         """
         if not self.is_outdated:
             return False
@@ -124,14 +129,20 @@ class Baseline:
         return any(self.has(f"{name} {wrapper}") for wrapper in wrappers if wrapper)
 
     def was_classified_as_test(self, entry: str) -> bool:
-        """Return whether the version that wrote the file treated this entry's code as a test."""
+        """Return whether an old-format baseline lacks this entry because its file was taken for a test.
+
+        The old version decided that by the name of the file or its folder, such as `test*`.
+        """
         if not self.is_outdated:
             return False
         folder_and_file = _Entry.parse(entry).path.split("/")[-2:]
         return any(_was_test_name(name) for name in folder_and_file)
 
     def save(self, entries: Iterable[str], superseded: Iterable[str] = ()) -> str:
-        """Add entries, and remove `superseded` ones. Returns a line for the report. Raises OSError."""
+        """Add `entries` to the file, and remove the old-format lines in `superseded`.
+
+        Returns a line for the report. Raises OSError.
+        """
         assert self.path is not None
         new = sorted({entry for entry in entries if not self.has(entry)})
         removed = {_Entry.parse(entry) for entry in superseded}

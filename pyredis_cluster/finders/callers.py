@@ -42,11 +42,11 @@ class Caller(NamedTuple):
     path: Sequence[tuple[str, str]] = ()
     """The lines and functions of the application from the test down to `source`."""
     in_packages: Sequence[tuple[str, str]] = ()
-    """Those of installed packages from there down to the client."""
+    """The lines and functions of installed packages between `source` and the Redis client."""
     wrapper: str = ""
     """The project's function that wraps all commands, such as an `execute_command`, if there is one."""
     client: str = ""
-    """The class of the connection, if the next two settings of it are known."""
+    """The class name of the client's connection. If it is empty, the next two fields are unknown."""
     timeout_s: float | None = None
     has_keepalive: bool = False
 
@@ -89,7 +89,10 @@ def find_caller(address: str) -> Caller:
 
 
 def common_caller(stacks: Iterable[Stack]) -> Caller:
-    """Return the caller that these stacks share, or `UNKNOWN` if they have none or several."""
+    """Return the caller of a request, given the stacks that may have sent it.
+
+    Return `UNKNOWN` if no stack has a call site, or if the stacks have different call sites.
+    """
     callers = [caller for caller in map(_describe_caller, stacks) if caller.source]
     call_sites = {caller.source for caller in callers}
     if len(call_sites) != 1:
@@ -98,7 +101,7 @@ def common_caller(stacks: Iterable[Stack]) -> Caller:
 
 
 def _describe_caller(stack: Stack) -> Caller:
-    """Describe the code in one stack that has called the Redis client."""
+    """Build a `Caller` from one stack: the call site, the test, and the settings of the connection."""
     with_wrappers = _calling_frames(stack)
     frames = _calling_frames(_strip_wrappers(stack))
     if not frames or _is_test(frames[0]):  # A test that calls a wrapper itself is a test of the wrapper.
@@ -130,7 +133,11 @@ def _describe_caller(stack: Stack) -> Caller:
 
 
 def _find_call_site(frames: Stack, project_frames: Stack) -> FrameType:
-    """Return the innermost project frame, or a package's frame if the test calls the package."""
+    """Return the frame to report as the sender of a request.
+
+    This is the project's innermost frame. If that is the test itself, or there is none, an installed package
+    is under test, and the innermost of all `frames` is used.
+    """
     if project_frames and not _is_test(project_frames[0]):
         return project_frames[0]
     return frames[0]
@@ -146,7 +153,11 @@ def _find_origin(frames: Stack) -> str:
 
 
 def _find_wrapper(wrapper_frames: Stack, source: FrameType) -> str:
-    """Return the innermost wrapper with the same role and owner as the call site, or ""."""
+    """Return the name of the application's function that passes on every command, or "" if there is none.
+
+    An example is a custom `execute_command`. It must be the same kind of code as the call site `source`, so
+    that a wrapper in an installed package is not attributed to the project.
+    """
     for frame in wrapper_frames:
         if _role_and_owner(frame) == _role_and_owner(source):
             return PROJECT.function_of(frame)
@@ -154,7 +165,10 @@ def _find_wrapper(wrapper_frames: Stack, source: FrameType) -> str:
 
 
 def _frames_from_test_to(source: FrameType, frames: Stack) -> Stack:
-    """Return the frames between the test and `source` that have the role and owner of `source`."""
+    """Return the application's frames that lead from the test to the call site `source`, outermost first.
+
+    Frames of another kind of code, such as a framework between two functions of the project, are left out.
+    """
     path = [source]
     outer_frames = frames[frames.index(source) + 1 :]
     for frame in outer_frames:
@@ -178,7 +192,10 @@ def _calling_frames(stack: Stack) -> Stack:
 
 
 def _strip_wrappers(stack: Stack) -> Stack:
-    """Return the frames outside any wrapper of all commands, such as a custom `execute_command`."""
+    """Drop the innermost frames that only pass a command on, such as a custom `execute_command`.
+
+    Otherwise, such a wrapper would be reported as the call site of every request.
+    """
     first_outside = 0
     client_function = ""
     for position, frame in enumerate(stack):
@@ -224,6 +241,7 @@ def _is_test(frame: FrameType) -> bool:
 
 
 def _is_in_tests(frame: FrameType) -> bool:
+    """Return whether a frame runs any code of a test file or conftest.py, including helpers."""
     return PROJECT.file_of(frame).role in (Role.TEST, Role.HELPER)
 
 

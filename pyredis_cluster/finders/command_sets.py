@@ -6,10 +6,10 @@ LIST_POPS: Final = frozenset({"lpop", "rpop", "blpop", "brpop"})
 POPS: Final = LIST_POPS | {
     "lmpop", "blmpop", "spop", "zpopmin", "zpopmax", "bzpopmin", "bzpopmax", "zmpop", "bzmpop", "json.arrpop",
 }  # fmt: skip
-"""These remove the element that they return."""
+"""Commands that remove the element that they return."""
 MOVES: Final = frozenset({"lmove", "blmove", "lmovem", "blmovem", "rpoplpush", "brpoplpush"})
 CONSUMING: Final = POPS | MOVES | {"xreadgroup"}
-"""A worker takes a job with one of these."""
+"""Commands with which a worker takes a job from a queue."""
 PUSHES: Final = frozenset({"lpush", "rpush"})
 PRODUCING: Final = PUSHES | {"rpoplpush", "brpoplpush", "xadd"}
 """These add a job to a queue."""
@@ -29,4 +29,4 @@ EXPIRES: Final = frozenset({"expire", "pexpire", "expireat", "pexpireat"})
 EVALSHAS: Final = frozenset({"evalsha", "evalsha_ro"})
 SCRIPT_CALLS: Final = EVALSHAS | {"eval", "eval_ro", "fcall", "fcall_ro"}
 SCRIPT_LOADING: Final = frozenset({"script-load", "script-exists"})
-"""A client makes sure with these that the server has a script."""
+"""Commands with which a client makes sure that the server has a script."""

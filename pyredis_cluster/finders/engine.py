@@ -22,9 +22,10 @@ _BEYOND_BUDGET: Final = Obstacle("beyond the budget", "Set a higher fault budget
 
 
 class RunSpec(NamedTuple):
-    """The specification of one run: its test, its fault `point` (None for a control run), and its time limit.
+    """The instructions for one run: the test, the fault to inject, and the time limit.
 
-    `FollowUp` says how a run that `is_follow_up` differs.
+    `point` is None for a control run, which has no fault. `is_follow_up` marks a run that a rule has
+    requested to rule out a harmless cause; see `FollowUp`.
     """
 
     test: Test
@@ -32,7 +33,7 @@ class RunSpec(NamedTuple):
     limit_s: float
     is_follow_up: bool = False
     calls: tuple[Call, ...] = ()
-    """The pair of a `concurrent_call`."""
+    """For the fault `concurrent_call`, the two calls that are to overlap."""
     end_s: float = math.inf
     """The monotonic time at which the point has used its share of the search."""
 
@@ -44,7 +45,10 @@ _Reported = TypeVar("_Reported", bound=ReportedRun)
 
 
 class Engine(ABC, Generic[_Reported]):
-    """Runs at most `budget` steps of `plan`, and confirms failures. Subclasses decide what is reported."""
+    """The loop that runs a test once for each planned fault, and repeats a failing run to confirm it.
+
+    It makes at most `budget` steps of `plan`. Subclasses decide which runs are reported.
+    """
 
     def __init__(self, plan: list[Step], budget: int, tally: Tally) -> None:
         self.plan = plan
@@ -60,7 +64,7 @@ class Engine(ABC, Generic[_Reported]):
 
     @abstractmethod
     def limit_s(self, test: Test, step: Step | None) -> float:
-        """Return the time limit for the run of a step, or for a control."""
+        """Return the time limit for the run of a step, or with None for a run without a fault."""
 
     @abstractmethod
     def hang_key(self, step: Step) -> object:
@@ -79,11 +83,14 @@ class Engine(ABC, Generic[_Reported]):
         """Return whether the second run of a step confirms the first."""
 
     def confirmation_key(self, reported: _Reported) -> object:
-        """Return a key that groups reported runs. Only one run of each group is confirmed."""
+        """Return a key that is equal for runs with the same finding. Only one of them is confirmed."""
         return reported.group
 
     def limit_to_share(self, step: Step, execute: Execute) -> Execute:
-        """Wrap `execute` in the step's time limit, if any. The wrapper may raise NotReachedError."""
+        """Return `execute`, limited to the time that this step may use.
+
+        By default, there is no limit. The returned function may raise NotReachedError when that time is up.
+        """
         return execute
 
     async def work(self, execute: Execute, advance: Callable[[], object] = lambda: None) -> None:
@@ -106,7 +113,10 @@ class Engine(ABC, Generic[_Reported]):
         self.tally.skip(step.functions, step.point.fault.kind, obstacle)
 
     async def _find_reason_to_skip(self, step: Step, execute: Execute) -> Obstacle | None:
-        """Return why to skip a step: the policy, an unrepeatable test or the budget. None means run it."""
+        """Return why a step must be skipped, or None if it should run.
+
+        The subclass may have a reason, the test may fail even without a fault, or the budget may be used up.
+        """
         obstacle = None
         if self._budget > 0 and step.test not in self.unrepeatable:
             obstacle = await self.find_obstacle(step, self._hangs[self.hang_key(step)], execute)
@@ -138,7 +148,11 @@ class Engine(ABC, Generic[_Reported]):
             await self._confirm(reported, step, execute)
 
     async def _run_first(self, step: Step, execute: Execute) -> tuple[Step, Run]:
-        """Run a step. If its exact request never arrives, retry with the n-th request of its command."""
+        """Make the first run of a step, and return the step that was used and its run.
+
+        A point may select its request by script and key pattern. If no such request arrives, as with random
+        keys, run again and select the request only by its command and count, such as the second INCR.
+        """
         run = await self.run(step, execute)
         if run.hit is None and step.point.exact and not (run.injection.obstacle or run.failure):
             step = step._replace(point=step.point._replace(exact=None))  # Its keys may be random.
@@ -146,7 +160,7 @@ class Engine(ABC, Generic[_Reported]):
         return step, run
 
     def _count_run(self, step: Step, run: Run) -> None:
-        """Add a step's run to the counts of hangs, and of tried or unreached points."""
+        """Update the statistics after a step's run: whether it hung, and whether its fault was injected."""
         if run.failure and run.failure.is_timeout:
             self._hangs[self.hang_key(step)] += 1
         if run.hit is None:
@@ -164,7 +178,11 @@ class Engine(ABC, Generic[_Reported]):
         self.tally.skip(step.subjects, step.point.fault.kind, obstacle)
 
     async def _confirm(self, reported: _Reported, step: Step, execute: Execute) -> None:
-        """Rerun a test without and with its fault, and mark the finding as void, confirmed or flaky."""
+        """Check a finding by running its test again, first without the fault and then with it.
+
+        If the test fails even without the fault, the finding is marked as void. Otherwise, it is confirmed if
+        it shows again, and flaky if it does not.
+        """
         control = await self.run_control(step.test, execute)
         if control.failure is not None:
             reported.is_void = True
@@ -181,7 +199,10 @@ class Engine(ABC, Generic[_Reported]):
         return await execute(RunSpec(step.test, step.point, self.limit_s(step.test, step), calls=step.calls))
 
     async def run_control(self, test: Test, execute: Execute) -> Run:
-        """Run a test without a fault. If it fails, it gets no more faults."""
+        """Run a test without a fault.
+
+        If it fails, mark it as unrepeatable, so that it gets no more faults.
+        """
         run = await execute(RunSpec(test, None, self.limit_s(test, None)))
         if run.failure is not None:
             self.unrepeatable[test] = run.failure

@@ -19,17 +19,17 @@ class Trait(Flag):
     OPT_IN = auto()
     """The search tries it only on request, because most applications accept the risk."""
     OF_SEARCH = auto()
-    """The strict mode does not have it."""
+    """Only the bug search has it, and not the strict mode."""
     OF_CALL = auto()
     """It happens to a call of the application, not to the servers."""
     DERIVED = auto()
     """It needs no run, because its effect can be read from the normal run."""
     REFUSES = auto()
-    """The servers refuse requests until the client reacts, and so can tell whether it does."""
+    """The server answers with an error until the client reacts, so the requests show whether it does."""
     OF_NODES = auto()
     """It stops a node or changes its role, replication or slots, and so clashes with a test's own faults."""
     ANY_TIME = auto()
-    """It can happen at each `When`."""
+    """It can happen before a request, after its reply, or while the client waits; see `When`."""
     PREPARED = auto()
     """It is prepared at an earlier request, which its points name as `since`."""
     CUTS = auto()
@@ -45,7 +45,11 @@ class Trait(Flag):
 
 
 class Need(NamedTuple):
-    """A requirement of a fault, with the options of `run` and of Python that satisfy it."""
+    """What a test must have for a fault to apply, such as a replica.
+
+    `what` describes it in the report. `for_run` and `for_python` name the options or fixtures that provide
+    it.
+    """
 
     what: str
     for_run: str = ""
@@ -76,7 +80,7 @@ class Description:
     """The properties of a fault that options, rules and reports use."""
 
     text: str
-    """The fault in a report. `{}` stands for the request, and `{when}` for a `When`."""
+    """The wording in a report. `{}` stands for the request, and `{when}` for a `When`."""
     traits: Trait = Trait.NONE
     advice: str = ""
     """Shown for a failure whose cause no rule names."""
@@ -86,7 +90,11 @@ class Description:
 
 
 class Fault(Enum):
-    """A fault. Unless it has the trait `OF_CALL`, it needs a declaration in `inject/kinds.py`."""
+    """The kinds of things that the bug finders can make go wrong, such as a lost reply or a failover.
+
+    Each value holds the fault's texts and traits. The code that injects a fault into the servers is in
+    `inject/kinds.py`. Faults with the trait `OF_CALL` do not touch the servers, and have no code there.
+    """
 
     LOST_REQUEST = Description(
         text="{} is lost before it runs",

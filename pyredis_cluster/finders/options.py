@@ -43,12 +43,15 @@ class Group(Enum):
 
 @dataclass(frozen=True, eq=False)
 class Option(Generic[_Value]):
-    """An option: `--NAME` for `run`, `--redis-NAME` for pytest, and `redis_NAME` in pytest's ini file."""
+    """The declaration of one option of the bug finders.
+
+    It is `--NAME` for `run`, `--redis-NAME` for pytest, and `redis_NAME` in pytest's ini file.
+    """
 
     name: str
     group: Group
     help: str
-    """Names other options as `run` spells them."""
+    """The help text. It spells other options as `run` does; `help_in` adapts them for pytest."""
     parse: Callable[[str], _Value | None] | None = None
     """Converts a text, or raises ValueError. A result of None leaves the option unset. Flags have none."""
     metavar: str | None = None
@@ -522,7 +525,7 @@ class OptionValues:
         ]
 
     def _options_without_tool(self) -> list[Option[Any]]:
-        """Return the given options that need a tool which is not turned on."""
+        """Return the given options that have no effect, because their search or check is turned off."""
         if self.is_search:
             return []
         if self.is_check:
@@ -530,7 +533,7 @@ class OptionValues:
         return [*self.given_in(Group.SEARCH), *self.given_in(Group.BASELINE)]
 
     def _check_combination(self) -> None:
-        """Raise ValueError for options that exclude each other, or that lack their tool."""
+        """Raise ValueError if options exclude each other, or need a search or check that is not turned on."""
         if len(self.get_all(CHECK_FOR)) > 1:
             raise ValueError(f"{self.name_of(CHECK_FOR)} accepts one service: run the tests once for each")
         if self.is_search and self.is_set(FAULTS):
@@ -560,7 +563,10 @@ class OptionValues:
 
 
 def _parse_argument(option: Option[Any], argument: Any, resolve_path: Callable[[str], Path]) -> list[Any]:
-    """Convert a parser's result for one option. The list is empty if it is not set. Raises ValueError."""
+    """Convert the raw argument of one option into a list of parsed values.
+
+    The list is empty if the option is not set. Raises ValueError.
+    """
     if argument is None:
         return []
     if option.parse is None:

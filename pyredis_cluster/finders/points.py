@@ -15,10 +15,10 @@ _POINT: Final = re.compile(
 
 
 class Moment(NamedTuple):
-    """Identifies a request across runs: `incr:2` is the second INCR.
+    """Identifies a request by its command and count: `incr:2` is the second INCR of a run.
 
-    The position among all requests would not do, because a fault adds requests of other commands.
-    An exact moment counts only those with one script and shape of key, as in `eval@9f2c:1`.
+    The position among all requests would not be stable, because a fault adds requests such as retries. An
+    *exact* moment, such as `eval@9f2c:1`, counts only the requests with the same script and key pattern.
     """
 
     command: str
@@ -29,10 +29,11 @@ class Moment(NamedTuple):
 
 
 class Point(NamedTuple):
-    """One fault at one request. For a stale read, `since` is the first write that the replica lacks.
-    For a concurrent call, it is the first request of the earlier call that runs meanwhile.
+    """An injection point: one `fault` at the request `at`, such as `lost_reply:incr:2`.
 
-    If the command of `at` is used in several ways, `exact` identifies the request. It is no part of the name.
+    For a stale read, `since` is the first write that the replica lacks. For a concurrent call, it is the
+    first request of the other call. If the command is used with several scripts or key patterns, `exact`
+    identifies the request more precisely; it is not part of the point's name.
     """
 
     fault: Fault
@@ -42,7 +43,10 @@ class Point(NamedTuple):
     exact: Moment | None = None
 
     def with_exact_name(self) -> Point:
-        """Return the point under a name that is stable even if the order of requests varies."""
+        """Return this point with its `exact` moment as its name, such as `lost_reply:eval@9f2c:1`.
+
+        That name finds the same request even if the order of the requests varies between runs.
+        """
         if self.exact is None:
             return self
         return self._replace(at=self.exact, exact=None)
@@ -76,7 +80,7 @@ def parse_point(text: str) -> Point:
 
 
 def _is_valid_for_fault(point: Point) -> bool:
-    """Return whether the point's fault allows its `when` and its `since`."""
+    """Return whether a point's optional parts, `when` and `since`, make sense for its kind of fault."""
     if point.when is not When.BEFORE and not point.fault.has(Trait.ANY_TIME):
         return False
     if point.fault is Fault.CONCURRENT_CALL:  # Without `since`, the call overlaps with itself.
@@ -87,7 +91,10 @@ def _is_valid_for_fault(point: Point) -> bool:
 
 
 class Obstacle(NamedTuple):
-    """The reason why a point was not tried, with advice. Empty `advice` means that nothing was missed."""
+    """The reason why an injection point was not tried, with advice for the user.
+
+    Without `advice`, skipping it does no harm, and its function is not reported as unchecked.
+    """
 
     reason: str
     advice: str = ""
@@ -99,7 +106,7 @@ DIFFERING: Final = Obstacle("the requests differ from run to run", "Make the tes
 
 
 class NotReachedError(Exception):
-    """A run cannot show the effect of its fault, because of `obstacle`."""
+    """Raised when a fault could not be injected, or its run proves nothing. `obstacle` says why."""
 
     def __init__(self, obstacle: Obstacle) -> None:
         super().__init__(obstacle.reason)

@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple
 
 
 class Part(Enum):
-    """What is left out if a name is missing."""
+    """A feature of the bug finders that is turned off if a private name that it needs is missing."""
 
     RUNS = "all repeated runs"
     RACES = "concurrent_call"
@@ -25,9 +25,10 @@ class Part(Enum):
 
 
 class PrivateName(NamedTuple):
-    """A dotted `path` in a module. Its last word may be an attribute of instances, or a name in a function.
+    """A private attribute of Python or another package that the feature `part` relies on.
 
-    Where releases differ, that word has alternatives, separated by `|`.
+    `path` is a dotted name in `module`. Its last word may also be an instance attribute, or a name that a
+    function uses. If releases differ, that word lists alternatives, separated by `|`.
     """
 
     part: Part
@@ -127,6 +128,10 @@ def describe_missing_names(part: Part) -> str:
 
 
 def _is_missing(name: PrivateName) -> bool:
+    """Return whether a module lacks this private name, although its version should have it.
+
+    A module that is not imported does not count, except for those of pytest.
+    """
     if name.package == "_pytest" and name.package in sys.modules:
         try:
             importlib.import_module(name.module)  # The names of these modules are private, too.

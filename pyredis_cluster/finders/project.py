@@ -174,9 +174,10 @@ def _qualified_name(frame: FrameType) -> str:
 
 @lru_cache(maxsize=1024)
 def _given_and_real_paths(path: str) -> tuple[str, ...]:
-    """Return a path as it is given, and with its links resolved.
+    """Return a path as it is given, and with its symbolic links resolved.
 
-    Both count: Homebrew links to the folder of Python, and Nix and uv can fill a folder with links to files.
+    Either may be the one that shows where the file belongs: Homebrew links to the folder of Python, and Nix
+    and uv can fill a folder with links to files.
     """
     given = os.path.normpath(path)
     if not os.path.isabs(path):  # such as `<string>`

@@ -41,16 +41,17 @@ async def find_races(
     caches: Caches,
     found: dict[object, Race],
 ) -> None:
-    """Pause each of the `pausable` calls wherever the other can matter. Raises NotReachedError.
+    """Search two calls for races, by pausing one at each useful place while the other runs.
 
-    `usual` has the records of those calls that the test has made on the stage's data. New races are added to
-    `found`, by their identity. All are needed, because the user may have accepted the first.
+    `pausable` has the numbers of the calls to pause. `usual` maps a call's number to its record from the
+    test, if that began with the same data. Every new race is added to `found`, because the user may have
+    accepted the first. Raises NotReachedError if the pair cannot be checked fully.
     """
     await _RaceSearch(stage, usual, caches, found).try_pauses(pausable)
 
 
 class _RaceSearch:
-    """The runs of one pair. Its calls have the numbers 0 and 1."""
+    """The search for races between two calls, which have the numbers 0 and 1."""
 
     def __init__(
         self, stage: Stage, usual: Mapping[int, Call], caches: Caches, found: dict[object, Race]
@@ -65,7 +66,10 @@ class _RaceSearch:
         self._may_have_missed_race = False
 
     async def try_pauses(self, pausable: Sequence[int]) -> None:
-        """Try each pause of these calls, and collect the races. Raises NotReachedError."""
+        """Run the calls one after the other, and then with each useful pause, and collect the races.
+
+        Raises NotReachedError if the calls hang, or if random values could have hidden a race.
+        """
         await self._run_serial_orders()
         for paused in pausable:
             as_first = self._serial[paused][0]
@@ -79,13 +83,17 @@ class _RaceSearch:
             raise NotReachedError(_ALL_RANDOM)
 
     async def _run_serial_orders(self) -> None:
+        """Run the calls one after the other, once in each order, and keep the records for comparison."""
         for first in (0, 1):
             async with self._stage.run_schedule([first], is_serial=True) as scheduled:
                 _check_serial(scheduled, first, self._usual.get(first))
                 self._serial[first].append(scheduled.run)
 
     async def _find_confirmed_race(self, paused: int, round_trips: int) -> Race | None:
-        """Pause a call after this many round trips. Return a new race if every round shows it."""
+        """Pause a call after this many round trips while the other runs, and repeat that a few times.
+
+        Return the race if it is new and shows every time, or else None.
+        """
         turns = [paused] * round_trips + [1 - paused]
         runs: list[Run] = []
         for _ in range(_ROUNDS):
@@ -117,7 +125,11 @@ class _RaceSearch:
 
 
 def _check_serial(scheduled: ScheduledRun, first: int, usual: Call | None) -> None:
-    """Raise NotReachedError if running the calls apart from their test has changed how they behave."""
+    """Raise NotReachedError if the repeated calls misbehave even when they run one after the other.
+
+    They may hang, fail, leave background tasks, or send other commands than in the test. Overlapping them
+    would then prove nothing.
+    """
     call = scheduled.run.calls[first]
     errors = [each.error for each in scheduled.run.calls if each.error]
     # Any other error comes from compiled code, such as that of a SQLite connection in the wrong thread.

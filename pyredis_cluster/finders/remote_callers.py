@@ -30,7 +30,11 @@ class RemoteCallers:
         """The environment variables with which a pytest process finds this listener."""
 
     def find_caller(self, address: str) -> Caller:
-        """Ask each pytest process for the caller. This blocks the servers, so the sender keeps waiting."""
+        """Ask the connected pytest processes which code is using the client at `address`.
+
+        Returns `UNKNOWN` if none knows. This blocks the servers on purpose, so that the sender is still
+        waiting for its reply while its stack is inspected.
+        """
         with contextlib.suppress(BlockingIOError):
             while True:  # Accept all processes that have connected since the last question.
                 peer, _ = self._listener.accept()

@@ -78,9 +78,10 @@ class SearchRequest:
     """The time that the user has set for the search."""
 
     def limit_s(self, default_s: float) -> float:
-        """Return the search's time limit.
+        """Return the time limit of the whole search, in seconds.
 
-        A baseline update gets twice the default, to cover faster machines.
+        It is the user's limit, or infinite if the user has set a number of runs, or else `default_s`. A
+        baseline update gets twice the default, so that it also lists what a faster machine would find later.
         """
         if self.time_s is not None:
             return self.time_s
@@ -90,7 +91,11 @@ class SearchRequest:
 
 
 class Search(Engine[MatchedRun]):
-    """Runs the bug search over `tests`. With `traces`, it first repeats each test under the tracer."""
+    """The bug search: repeats `tests` with faults, and reports only failures that a rule recognizes.
+
+    With `traces`, each test is first repeated under the tracer to record its calls. That is not possible for
+    an external command.
+    """
 
     def __init__(
         self, tests: Sequence[Test], request: SearchRequest, time: TimeBudget, *, traces: bool = True
@@ -113,7 +118,7 @@ class Search(Engine[MatchedRun]):
         self._normal = {} if traces else {test: test.run for test in tests}
         """The normal run of each test, once it has been made."""
         self._settled: set[object] = set()
-        """The `variant_key` each step whose verdict another test would not change."""
+        """The `variant_key` of each step whose result would be the same in any other test."""
         self._follow_ups: dict[object, Run] = {}
         self.results.missing_packages = missing_packages(request.harmless_packages)
         ignore_comments = survey_tests(tests, request.caches, self.results)
@@ -122,7 +127,11 @@ class Search(Engine[MatchedRun]):
         )
 
     async def complete_plan(self, execute: Execute) -> None:
-        """Add the steps that concern calls, which need the normal runs. Await this before `work`."""
+        """Add the steps for races, application crashes and removed TTLs, or the single step of a replay.
+
+        Finding them takes traced runs of the tests, so the constructor cannot do it. Await this before
+        `work`.
+        """
         if self._request.only is None:
             steps = await self._plan_call_steps(execute)
         else:
@@ -135,7 +144,10 @@ class Search(Engine[MatchedRun]):
             await self._plan_for_command(execute)
 
     async def _plan_call_steps(self, execute: Execute) -> list[Step]:
-        """Return the steps of the chosen kinds that concern calls. Unpairable calls count as not checked."""
+        """Trace the promising tests, and return the steps for races, application crashes and removed TTLs.
+
+        Calls that might race, but cannot be repeated, are recorded as not checked.
+        """
         kinds = set(kinds_with(Trait.OF_CALL)).intersection(self._request.choice.kinds)
         if not kinds:
             return []
@@ -161,7 +173,10 @@ class Search(Engine[MatchedRun]):
         return [step for step in steps if step is not None]
 
     async def _run_traced(self, test: Test, kinds: Collection[str], execute: Execute) -> None:
-        """Make a test's traced normal run. If that is impossible, count its functions as not checked."""
+        """Run a test under the tracer without a fault, unless that has been done.
+
+        If time is short or the test fails, record its functions as not checked with these `kinds`.
+        """
         if test not in self._normal and self._time.has_half_left:
             self._normal[test] = await self.run_control(test, execute)
         if test not in self._normal:
@@ -178,7 +193,11 @@ class Search(Engine[MatchedRun]):
         return [(test, run) for test, run in self._normal.items() if test not in self.unrepeatable]
 
     async def _plan_for_command(self, execute: Execute) -> None:
-        """Reorder the plan for a command: steps that can prove a bug first, and the rest on request."""
+        """Adapt the plan to an external command, whose calls cannot be traced.
+
+        Steps that can prove a bug come first. Most of the others can only give warnings, and are dropped
+        unless the user has set a budget or made warnings fail the run.
+        """
         # Warnings are not confirmed, so one control run must show that the command can be repeated.
         await self.run_control(self._tests[0], execute)
         chosen, rest = split_command_plan(self.plan)
@@ -190,7 +209,11 @@ class Search(Engine[MatchedRun]):
             self.skip_step(step, _ONLY_WARNINGS)
 
     async def run(self, step: Step, execute: Execute) -> Run:
-        """Run or derive a step. Discard the run if the test tried to control a node that the fault killed."""
+        """Run the test with the step's fault, or derive the result from its normal run if that is enough.
+
+        A run is discarded if it failed only because the test tried to control a node that the fault had
+        killed.
+        """
         if not step.needs_run:
             return derive_evidence(step.point, self._normal[step.test]).run
         run = await super().run(step, execute)
@@ -206,13 +229,19 @@ class Search(Engine[MatchedRun]):
         return TimeShare(step, self._time, execute).execute
 
     def hang_key(self, step: Step) -> object:
-        """Group hangs by call site, unless that is unknown or only the client's timeouts matter."""
+        """Return a key for counting similar hangs: usually the call site and the fault.
+
+        For a silent connection or an unknown call site, it is the `wait_key`.
+        """
         if step.point.fault.has(Trait.SILENT) or not step.subject.caller.source:
             return wait_key(step)
         return step.site, step.point.fault
 
     def confirmation_key(self, reported: MatchedRun) -> object:
-        """Confirm each finding once for each level. With a baseline, any new entry must be confirmed, too."""
+        """Return a key that is equal for runs of which only one needs to be confirmed.
+
+        These have the same finding and level and, if a baseline is used, the same line in it.
+        """
         if self._request.baseline.path:
             return reported.group, reported.level, reported.entries[0]
         return reported.group, reported.level
@@ -266,7 +295,7 @@ class Search(Engine[MatchedRun]):
                 self.results.retries += 1
 
     def _mark_settled(self, step: Step, evidence: Evidence) -> None:
-        """Note the variants of a step that need not be tried in other tests."""
+        """If this run's result would be the same in any test, skip the equivalent steps of other tests."""
         if not _is_conclusive(evidence):
             return
         for fault in _equivalent_faults(evidence):
@@ -284,7 +313,10 @@ class Search(Engine[MatchedRun]):
         return bool(matches)
 
     async def _gather_evidence(self, step: Step, run: Run, execute: Execute) -> Evidence:
-        """Return the evidence of a run, after making any extra runs that the rules need."""
+        """Collect the records that the rules need to judge a run.
+
+        This may run the test again: to see which results are random, or because a rule has requested it.
+        """
         normal = self._normal[step.test]
         evidence = Evidence(normal, run) if step.needs_run else derive_evidence(step.point, normal)
         evidence = replace(evidence, caches=self._request.caches, is_of_command=not self._traces)
@@ -296,7 +328,7 @@ class Search(Engine[MatchedRun]):
         return evidence
 
     async def _run_follow_up(self, step: Step, follow_up: FollowUp, execute: Execute) -> Run:
-        """Make the run that a rule has asked for, or reuse one with the same test and question."""
+        """Make the additional run that a rule has requested, or reuse an equal one of the same test."""
         key = step.test, follow_up.question
         if key not in self._follow_ups:
             point = step.point if follow_up.has_fault else None
@@ -330,7 +362,10 @@ def _may_have_random_result(evidence: Evidence) -> bool:
 
 
 def _is_conclusive(evidence: Evidence) -> bool:
-    """Return whether the outcome is independent of the test's assertions, so other tests add nothing."""
+    """Return whether it would be pointless to try this fault at the same call site in other tests.
+
+    That is so if the error reached the test, or if the client coped with the fault without repeating a write.
+    """
     run = evidence.run
     if not evidence.knows_calls or run.injection.listeners:
         return False
@@ -343,7 +378,11 @@ def _is_conclusive(evidence: Evidence) -> bool:
 
 
 def _equivalent_faults(evidence: Evidence) -> list[Fault]:
-    """Return this fault, plus those with the same outcome if the call gives up at its first error."""
+    """Return the faults whose outcome at this request is known from this run.
+
+    That is the run's own fault. If the call simply raises after a lost request, a restart and an outage would
+    end the same way, and are included.
+    """
     call = evidence.call
     gives_up_at_once = call.error is not None and call.requests[-1] is evidence.hit
     if evidence.fault is not Fault.LOST_REQUEST or not gives_up_at_once:

@@ -53,7 +53,11 @@ def find_sender_stacks(address: str) -> list[Stack]:
 
 
 def _likely_senders(clients: list[tuple[Stack, str]], port: str) -> list[Stack]:
-    """Return the likely senders when no stack is certain. `clients` has (stack, port) pairs."""
+    """Guess which stacks have sent a request, when no stack has both its connection and the user's code.
+
+    `clients` has each stack that is inside a client library, with the local port of its connection or "".
+    `port` is that of the request's connection.
+    """
     senders = [stack for stack, used_port in clients if used_port == port]
     if not senders:
         senders = [stack for stack, _ in clients if not _DETACHED.isdisjoint(map(package_of, stack))]
@@ -132,7 +136,10 @@ def _other_threads() -> list[Stack]:
 
 
 def _task_stacks(loops: set[asyncio.AbstractEventLoop]) -> Iterator[Stack]:
-    """Yield the stack of each task. One that begins in a client is extended by the stack that awaits it."""
+    """Yield the stack of each task in these event loops.
+
+    If a client library has created the task, append the stack that awaits it, which has the user's code.
+    """
     for loop in loops:
         for task in asyncio.all_tasks(loop):
             stack = _task_frames(task)
@@ -203,7 +210,10 @@ def _find_event_loops(threads: list[Stack]) -> set[asyncio.AbstractEventLoop]:
 
 
 def _find_uvloop_candidates(frame: FrameType) -> list[object]:
-    """Return the loops and runners in a frame that may run uvloop, which has no frames itself."""
+    """Return the event loops and runners among a frame's variables, if the frame may be running one.
+
+    This finds uvloop, which is compiled, and so has no frame of its own.
+    """
     if _RUNNING_METHODS.isdisjoint(frame.f_code.co_names):
         return []
     variables = dict(frame.f_locals)

@@ -26,7 +26,11 @@ _MAX_HANGS: Final = 3
 
 
 class Campaign(Engine[FailedRun]):
-    """The strict fault runs of one test. Create it from the test's normal run."""
+    """Repeats one test with each chosen fault, and reports every failure.
+
+    This is the strict mode. `normal_run` is the record of the test without a fault, from which the injection
+    points are chosen.
+    """
 
     def __init__(self, choice: Choice, normal_run: Run) -> None:
         self._choice = choice
@@ -59,7 +63,10 @@ class Campaign(Engine[FailedRun]):
         return step.point.fault.kind
 
     async def find_obstacle(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
-        """Give up a kind of fault that keeps causing hangs, unless it is one of the default kinds."""
+        """Return a reason to skip a step if its kind of fault has already caused three timeouts.
+
+        The default kinds are never skipped.
+        """
         kind = step.point.fault.kind
         if kind not in KINDS and hangs >= _MAX_HANGS:
             return Obstacle(kind)
@@ -73,7 +80,7 @@ class Campaign(Engine[FailedRun]):
         return run
 
     async def judge(self, step: Step, run: Run, execute: Execute) -> FailedRun | None:
-        """Count a run as allowed or passed, or else return its failure."""
+        """Return a `FailedRun` if the test has failed. Otherwise, count the run as passed or allowed."""
         if _differs_before_fault(run, step.test.run):
             self._results.is_unsteady = True
         if run.is_allowed:
@@ -90,7 +97,11 @@ class Campaign(Engine[FailedRun]):
 
     @property
     def has_tried_nothing(self) -> bool:
-        """Whether no fault was injected, unless the budget or a client's WAIT is the reason."""
+        """Whether the test must be reported because no fault was injected into it.
+
+        A budget of 0, and a client that prevents stale reads with WAIT, are acceptable causes, and give
+        False.
+        """
         return self._results.has_tried_nothing
 
     def summary(self) -> str:

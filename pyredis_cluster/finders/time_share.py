@@ -14,7 +14,10 @@ from pyredis_cluster.server import real_time
 
 
 class TimeShare:
-    """Limits the runs of one step to its share of the time. A run that it stops is not judged as a hang."""
+    """Limits the total time of all runs for one step, so that one step cannot use up the whole search.
+
+    A run that is stopped for this reason counts as not reached, and not as a hang.
+    """
 
     def __init__(self, step: Step, budget: TimeBudget, execute: Execute) -> None:
         self._step = step
@@ -45,7 +48,7 @@ class TimeShare:
 
 
 def _is_cut_short(spec: RunSpec, run: Run, left_s: float) -> bool:
-    """Return whether the end of the share stopped a run before it had a result."""
+    """Return whether a run was stopped because its step ran out of time, and not because it hung."""
     if spec.calls:
         return run.hit is None
     if run.failure and run.failure.is_timeout:

@@ -26,7 +26,11 @@ class Digest:
 
 @dataclass(frozen=True, slots=True)
 class Composite:
-    """A dictionary, a set, or an object of the class `kind`. The order of its fields means nothing."""
+    """An immutable copy of a dict, a set or an object.
+
+    `kind` is "dict", "set" or the name of the class. `fields` has its (name, value) pairs, whose order is not
+    significant.
+    """
 
     kind: str
     fields: tuple[tuple[Value, Value], ...] = ()
@@ -117,9 +121,9 @@ def _iter_attributes(instance: object) -> Iterator[tuple[str, object]]:
 
 
 def instance_dict(value: object) -> dict[str, Any]:
-    """Return the `__dict__` of an instance.
+    """Return the `__dict__` of an object, without running any of its code.
 
-    It is empty for a lazy proxy, which overrides even that attribute.
+    Return an empty dict if it has none, or if its class overrides `__dict__`, as a lazy proxy does.
     """
     descriptors = (vars(kind)["__dict__"] for kind in type(value).__mro__ if "__dict__" in vars(kind))
     descriptor = next(descriptors, None)

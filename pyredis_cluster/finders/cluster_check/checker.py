@@ -44,11 +44,12 @@ class _ShardCoverage:
 
 
 class Checker:
-    """Checks each request against the cluster's rules, without changing it. `allowed` lists accepted cases.
+    """Checks each request for what would fail on a cluster or a managed service, and then runs it.
 
-    `locate` finds the callers and tests of requests that come from another process. With a `profile`, the
-    check reports what that service would refuse, and with `for_cluster` also the rest. INFO and HELLO
-    then report the version of an older service, so that libraries send the commands that they would there.
+    `allowed` lists the cases that the user accepts. `locate` finds the caller of a request from another
+    process. With a `profile`, only the rules of that service are checked, unless `for_cluster` adds those of
+    a cluster. If the service runs an older Redis, INFO and HELLO report that version, so that libraries send
+    the same commands as they would there.
     """
 
     def __init__(
@@ -129,14 +130,18 @@ class Checker:
         return not self.is_paused and is_application(session)
 
     def _note_wanted_scripts(self, command: str, argv: Request) -> None:
-        """Remember the digests in EVALSHA and SCRIPT EXISTS."""
+        """Remember the SHA-1 digests of the scripts that EVALSHA or SCRIPT EXISTS asks for."""
         if command in EVALSHAS:
             self._wanted_scripts.add(argv[1].lower())
         elif command == "script|exists":
             self._wanted_scripts.update(digest.lower() for digest in argv[2:])
 
     def _is_harmless(self, session: Session, command: str, argv: Request) -> bool:
-        """Return whether this is the suite's own flush, or a reload of a script that the node lacked."""
+        """Return whether it does not matter that this request reaches only one node of a cluster.
+
+        That holds for a flush that the application has not sent, and for SCRIPT LOAD after EVALSHA or SCRIPT
+        EXISTS with the same script: such a client loads the script wherever it is missing.
+        """
         if command == "script|load":
             digest = hashlib.sha1(argv[2], usedforsecurity=False).hexdigest().encode()
             return digest in self._wanted_scripts
@@ -219,7 +224,11 @@ class Checker:
             note_caller(finding, caller, test)
 
     def _needs_caller(self, finding: Finding) -> bool:
-        """Return whether to look up the caller of a finding's latest request. The lookup is slow."""
+        """Return whether to look up the caller of a finding's latest request.
+
+        The lookup is slow, so a frequent finding gets it only once in each test, and whenever its count
+        doubles.
+        """
         if self._locate is not None:  # Only the other process knows which test is running.
             return True
         if self._test and finding.tests[-1:] != [self._test]:  # This is the first time in this test.
@@ -228,7 +237,11 @@ class Checker:
         return finding.count < _MAX_CALLER_LOOKUPS or is_power_of_two
 
     def _select_findings(self, session: Session, violation: violations.Violation) -> Findings:
-        """Return the collection to which a violation belongs. Commands such as KEYS have their own."""
+        """Return the collection of findings in which to count a violation.
+
+        On a cluster, a command such as KEYS is correct if the client sends it to every shard. Its findings
+        are therefore kept apart, together with the nodes that it has reached, until the test ends.
+        """
         server = session.server
         if server.cluster is None or violation.rule not in _FOR_ALL_NODES:
             return self._findings
@@ -279,7 +292,7 @@ def _routing_keys(session: Session, entry: Entry, argv: Request) -> list[bytes]:
 def _merge_violations(
     of_profile: list[violations.Violation], of_cluster: list[violations.Violation]
 ) -> list[violations.Violation]:
-    """Return the profile's violations, plus the cluster's violations of other rules."""
+    """Combine both lists. If both have a violation of the same rule, keep only the profile's."""
     names = {violation.rule.name for violation in of_profile}
     return of_profile + [violation for violation in of_cluster if violation.rule.name not in names]
 

@@ -155,14 +155,20 @@ class _LineKey(NamedTuple):
 
 
 def _line_keys(finding: Finding) -> list[_LineKey]:
-    """Return a key for each line of a finding. Only a profile's rules include the command."""
+    """Return a grouping key for each line of a finding: the rule and the line.
+
+    For a rule of a managed service, the key also has the command.
+    """
     # One line may send several commands that a service refuses, each with its own fix.
     command = finding.command if finding.source else ""
     return [_LineKey(finding.rule, command, line) for line in finding.lines]
 
 
 def _finding_to_join(finding: Finding, by_key: dict[_LineKey, Finding]) -> Finding | None:
-    """Return the earlier finding with the same rule and line as this one, or None."""
+    """Return the earlier finding into which to merge this one, or None.
+
+    It has the same rule and line. A finding without a line joins one with the same rule and command.
+    """
     for location in _line_keys(finding):
         if location in by_key:
             return by_key[location]

@@ -66,7 +66,7 @@ def check_request(profile: Profile, session: Session, entry: Entry, argv: Reques
 def _check_fixed_settings(profile: Profile, name: str, argv: Request) -> list[Violation]:
     """Return a violation if a request needs a database or keyspace events that the service lacks.
 
-    These are not breaches, because a server with the service's settings needs no rule for them.
+    `breaches` does not check these, because they follow from the service's configuration.
     """
     setting = profile.find_fixing_rule("databases")
     if setting is not None and _highest_database(name, argv) >= int(setting.value["databases"]):

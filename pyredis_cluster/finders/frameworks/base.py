@@ -19,7 +19,11 @@ NO_ROW_LOCKS: Final = Obstacle(
 
 
 class Framework:
-    """The base class of the framework adapters. A subclass overrides only what its framework needs."""
+    """The base class of the adapters for frameworks, such as Flask or Django.
+
+    An adapter reads the responses of the framework's test client, and lets two of its requests run at the
+    same time. A subclass overrides only what its framework needs.
+    """
 
     packages: tuple[str, ...]
     result_class = ""
@@ -40,11 +44,17 @@ class Framework:
         return False
 
     def read_outcome(self, result: Any) -> CallOutcome:
-        """Return the value of an instance of `result_class`, and any exception that it holds."""
+        """Convert a result, such as an HTTP response, to a comparable value.
+
+        Also return any exception of the application that the framework has caught and stored in the result.
+        """
         raise NotImplementedError
 
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
-        """Copy an instance of `client_class`. With `blocks_loop`, the application blocks its event loop."""
+        """Return a copy of a test client that can be used at the same time as the original.
+
+        `blocks_loop` tells that the application uses a blocking Redis client inside its event loop.
+        """
         raise NotImplementedError
 
     def clean_up(self) -> None:
@@ -52,9 +62,10 @@ class Framework:
 
     @contextlib.contextmanager
     def allow_overlap(self) -> Iterator[ThreadSetUp]:
-        """Prepare the framework for overlapping calls. Yield a context manager for each extra thread.
+        """Set the framework up during the block, so that two calls can run at the same time.
 
-        At its end, it raises NotReachedError if the calls could not overlap as they would in production.
+        Yields a function that returns a context manager, which each new thread must enter. On exit, raises
+        NotReachedError if the calls could not overlap as they would in production.
         """
         yield contextlib.nullcontext
 

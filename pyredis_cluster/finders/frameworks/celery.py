@@ -31,7 +31,10 @@ class Celery(Framework):
 
     @contextlib.contextmanager
     def allow_overlap(self) -> Iterator[ThreadSetUp]:
-        """Restore the global flag that each eager task sets while it runs."""
+        """Restore Celery's global "a task is running" flag on exit.
+
+        Each eager task sets and resets this flag, so overlapping tasks could leave it set.
+        """
         state = sys.modules.get("celery._state")
         if state is None:
             yield contextlib.nullcontext

@@ -39,7 +39,10 @@ class Django(Framework):
 
     @contextlib.contextmanager
     def allow_overlap(self) -> Iterator[ThreadSetUp]:
-        """Share the connections that are in a transaction, and roll them back afterwards."""
+        """Let other threads use the test's open database transactions, and roll back their writes on exit.
+
+        Raises NotReachedError if the calls took row locks that have no effect in this setup.
+        """
         is_used = "django.db.models" in sys.modules and sys.modules["django.conf"].settings.configured
         if not is_used or asyncio._get_running_loop():
             yield contextlib.nullcontext

@@ -15,7 +15,7 @@ from pyredis_cluster.finders.frameworks.base import CallOutcome, Framework, Thre
 
 
 class Flask(Framework):
-    """The adapter for Flask. It separates the contexts that requests share only in tests."""
+    """The adapter for Flask. It gives each request its own context, as a production server does."""
 
     packages = ("werkzeug",)
     result_class = "Response"
@@ -37,7 +37,10 @@ class Flask(Framework):
 
     @contextlib.contextmanager
     def allow_overlap(self) -> Iterator[ThreadSetUp]:
-        """Give each request its own application context, which `with client` does not preserve."""
+        """Patch Flask's test client during the block, so that each request has its own application context.
+
+        The context is not kept after the request, even inside `with client`.
+        """
         if "flask.testing" not in sys.modules:
             yield contextlib.nullcontext
             return
@@ -77,7 +80,10 @@ def _copy_globals(client: Any) -> dict[str, Any]:
 
 
 def _is_pushed_by_test(flask: Any) -> bool:
-    """Return whether the application context that a client has kept was pushed before the request, too."""
+    """Return whether the test itself has pushed the current application context.
+
+    It has then been pushed twice: by the test, and by the client that keeps it after a request.
+    """
     context = vars(flask.globals).get("app_ctx")
     return len(getattr(context, "_cv_tokens", ())) > 1
 

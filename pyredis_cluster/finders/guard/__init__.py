@@ -1,1 +1,6 @@
-"""Keeps the extra calls of the search within their test. `guard.py` has the rules."""
+"""Keeps the extra calls of the race search from having side effects, such as sending a mail twice.
+
+An *extra call* is an application call that the search repeats. A *side effect* is any change outside the
+test's process. The *rehearsal* is an earlier run of the test that only records its side effects. `guard.py`
+has the rules.
+"""

@@ -1,4 +1,4 @@
-"""Decides what happens when code is about to have an effect outside the test's process."""
+"""Decides whether a side effect, such as a write to a file or to another server, is recorded or blocked."""
 
 from __future__ import annotations
 
@@ -26,28 +26,38 @@ _is_named_by_tempfile = re.compile(r"tmp[a-z0-9_]{8}").match
 
 
 class Phase(Enum):
-    """The part of a test run that is executing."""
+    """The stage of a test run, which decides whether a side effect is recorded or blocked."""
 
     UNWATCHED = auto()
     TEST = auto()
-    """The test's own code, whose effects are only noted."""
+    """The test's body in the rehearsal. Side effects are recorded, and allowed."""
     TEARDOWN = auto()
-    """The end of its fixtures, which may also clean up."""
+    """The teardown of the fixtures in the rehearsal. It may also remove files and stop processes."""
     EXTRA_CALLS = auto()
-    """Calls that the test has not made, whose effects are refused."""
+    """The search is repeating calls of the test. All side effects are blocked."""
     REST = auto()
-    """The test's own code after extra calls. It may only have the effects that it had in the rehearsal."""
+    """The rest of the test's body after the extra calls.
+
+    Only side effects seen in the rehearsal are allowed.
+    """
     LAST_TEARDOWN = auto()
-    """The end of its fixtures after extra calls, with the same limit."""
+    """The teardown of the fixtures after the extra calls, with the same restriction as `REST`."""
 
 
 class Refused(Abandoned):
-    """Aborts an extra call, or the rest of its test, before it has an effect outside the process."""
+    """Raised in application code to stop it just before a side effect that is not allowed.
+
+    An example is a call that the search has repeated, and that is about to send a mail.
+    """
 
 
 @dataclass
 class Rehearsed:
-    """The effects that a test had in its rehearsal, which it may therefore have again."""
+    """What a test did in its rehearsal, the run without repeated calls.
+
+    Later runs may do the same again: start background work at these lines, use these libraries, and have
+    these side effects.
+    """
 
     handover_lines: set[str] = field(default_factory=set)
     libraries: set[str] = field(default_factory=set)
@@ -56,9 +66,10 @@ class Rehearsed:
 
 
 class Boundary:
-    """Tracks what a test may touch, and passes any other effect to `on_effect`.
+    """Receives the side effects of a test run, and records or blocks them, depending on the `phase`.
 
-    `scratch` holds `tmp_path`.
+    It also knows which files are temporary, and so may be changed freely. `on_effect` is called with each
+    reported side effect. `scratch` is the directory that contains pytest's `tmp_path`.
     """
 
     def __init__(
@@ -77,21 +88,25 @@ class Boundary:
 
     @property
     def is_watched(self) -> bool:
-        """Whether the test or an extra call is running."""
+        """Whether the test's body, or a call that the search repeats, is running under the guard."""
         return self.phase in (Phase.TEST, Phase.EXTRA_CALLS, Phase.REST)
 
     @property
     def sees_effects(self) -> bool:
-        """Whether the test, an extra call or a watched teardown is running."""
+        """Whether side effects are checked now: in the test's body, a repeated call or the teardown."""
         return self.is_watched or self.is_tearing_down
 
     @property
     def is_rehearsal(self) -> bool:
-        """Whether effects are only noted."""
+        """Whether this is the rehearsal, the run in which side effects are recorded but never blocked."""
         return self.phase in (Phase.TEST, Phase.TEARDOWN)
 
     def report_effect(self, effect: Obstacle) -> None:
-        """Report an effect before it happens. Raises Refused, or PermissionError in a teardown."""
+        """Handle a side effect that is about to happen.
+
+        In the rehearsal, pass it to `on_effect` and remember it. In a call that the search repeats, pass it
+        to `on_effect` and raise Refused. In the rest of that test, allow it only if the rehearsal had it too.
+        """
         if self.phase in (Phase.REST, Phase.LAST_TEARDOWN):
             self._refuse_if_new(effect)
             return
@@ -102,7 +117,11 @@ class Boundary:
             self.rehearsed.effects.add((_current_project_line(), effect.advice))
 
     def _refuse_if_new(self, effect: Obstacle) -> None:
-        """Refuse an effect that the rehearsal did not have. The results of the extra calls stay valid."""
+        """Block a side effect, unless the same line had the same kind of side effect in the rehearsal.
+
+        Raises Refused, or PermissionError during teardown. `on_effect` is not called, so that the races found
+        before this point are still reported.
+        """
         if (_current_project_line(), effect.advice) in self.rehearsed.effects:
             return
         if self.phase is Phase.LAST_TEARDOWN:  # After a BaseException, pytest would skip the other fixtures.
@@ -169,7 +188,7 @@ def is_called_by_runner(frame: FrameType) -> bool:
 
 
 def is_called_by(*modules: str) -> bool:
-    """Return whether one of these modules is on the stack below the project's innermost frame."""
+    """Return whether the current code was called by one of these modules, with no project code in between."""
     prefixes = tuple(f"{name}." for name in modules)
     for frame in frames_from(sys._getframe(1)):
         if f"{frame.f_globals.get('__name__')}.".startswith(prefixes):

@@ -13,7 +13,11 @@ from pyredis_cluster.finders.guard.sql import NOT_ROLLED_BACK, Statement, is_tem
 
 
 class DjangoWatch:
-    """Reports Django's SQL writes, unless they are never committed or the database `is_flushed`."""
+    """Reports the SQL writes of Django that would remain in the database after the test.
+
+    Writes that are never committed are allowed. So are all writes if the database `is_flushed` after the
+    test.
+    """
 
     def __init__(self, boundary: Boundary, *, is_flushed: bool) -> None:
         self._boundary = boundary
@@ -52,7 +56,10 @@ class DjangoWatch:
             yield
 
     def _check_statement(self, connection: Any, statement: Statement) -> None:
-        """Note a write within a transaction, and report any other statement with a lasting effect."""
+        """Report a SQL statement as a side effect if a rollback could not undo it.
+
+        For a write inside a transaction, only remember the connection, in case it commits later.
+        """
         if not self._boundary.is_watched or statement is Statement.HARMLESS:
             return
         if self._is_disposable(connection):
@@ -63,7 +70,10 @@ class DjangoWatch:
             self._boundary.report_effect(NOT_ROLLED_BACK)
 
     def _check_commit(self, connection: Any) -> None:
-        """Report the commit of noted writes. Except in a rehearsal, roll them back first."""
+        """Report a commit as a side effect if the test has written on this connection.
+
+        Outside the rehearsal, the writes may come from repeated calls, so roll them back first.
+        """
         if not self._boundary.is_watched or connection not in self._written:
             return
         if not self._boundary.is_rehearsal:

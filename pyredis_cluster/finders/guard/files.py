@@ -68,7 +68,11 @@ class FileWatch:
             yield
 
     def check_write(self, file: object) -> None:
-        """Check a call of one of the `WRITING_METHODS` on `file`, which may have been opened earlier."""
+        """Report a write to an already open file as a side effect, unless the file may be changed.
+
+        `file` is the object whose method, such as `write`, is called: a stream, a CSV writer or the `os`
+        module.
+        """
         is_os_module = file is os.write.__self__  # type: ignore[attr-defined]
         if is_os_module:
             self._check_descriptor_write()
@@ -79,7 +83,10 @@ class FileWatch:
             self._check_stream_write(file)
 
     def _check_stream_write(self, file: io.IOBase) -> None:
-        """Check a write to a file object. A pipe leads to another process; standard streams are allowed."""
+        """Report a write to an open file or pipe as a side effect.
+
+        Standard streams, in-memory streams, logs and temporary files are allowed.
+        """
         buffer = getattr(file, "buffer", file)
         raw = getattr(buffer, "raw", buffer)
         if not isinstance(raw, io.FileIO) or raw.closed or raw.fileno() <= _LAST_STANDARD_FD:
@@ -98,7 +105,7 @@ class FileWatch:
             self._boundary.report_effect(Obstacle(reason, MOCK_IT))
 
     def _check_open(self, path: Any, mode: object, flags: int) -> None:
-        """Check a file that is opened for writing."""
+        """Report the opening of a file for writing as a side effect, unless it is temporary or a log."""
         if isinstance(path, int) or (flags & os.O_APPEND and _is_log(path)):
             return  # The writes to a descriptor are checked.
         # `tempfile` opens the folder in which it then creates its file.
@@ -106,12 +113,13 @@ class FileWatch:
             self._check_change(path)
 
     def _check_sqlite_open(self, path: Any) -> None:
-        """Check a SQLite database that is opened, which creates a missing file."""
+        """Report the opening of a SQLite database if that would create a file that is not temporary."""
         name = os.fsdecode(path)
         if not is_temporary_sqlite(name, self._boundary):
             self._check_creation(name.removeprefix("file:").partition("?")[0])
 
     def _check_creation(self, path: Any, *_: object) -> None:
+        """Report the creation of a file or folder, unless it exists already or is temporary."""
         if not os.path.exists(path):
             self._check_change(path)
 
@@ -121,7 +129,10 @@ class FileWatch:
             self._boundary.add_temporary(os.fsdecode(path))
 
     def _check_removal(self, path: Any, folder_fd: int) -> None:
-        """Check a removal. `folder_fd` is negative unless the path is relative to an open folder."""
+        """Report `os.remove` or `os.rmdir` as a side effect, unless it is a step of `shutil.rmtree`.
+
+        `folder_fd` is negative unless the path is relative to an open folder.
+        """
         # `rmtree` removes by relative names, and its folder was checked.
         if folder_fd < 0 or not is_called_by("shutil"):
             self._check_tree_removal(path)
@@ -132,6 +143,7 @@ class FileWatch:
             self._check_change(path)
 
     def _check_source_and_target(self, source: Any, target: Any, *_: object) -> None:
+        """Check both paths of a rename or a link as changed files."""
         self._check_change(source)
         self._check_change(target)
 

@@ -52,10 +52,11 @@ _WATCHING: Final[list[Guard]] = []
 
 
 class Guard:
-    """Installs the watches for files, network, SQL, threads and compiled code, which report to `boundary`.
+    """Detects the side effects of a test run, and reports them to `boundary`, which may block them.
 
-    Audit events show new files, connections and processes. A profile function shows the use of open files
-    and of SQL drivers, compiled code, and work that is handed to the background.
+    It watches files, the network, SQL, threads and compiled code. Python's audit events show new files,
+    connections and processes. A profile function shows the use of open files, SQL drivers and compiled code,
+    and the start of background work.
     """
 
     def __init__(
@@ -103,18 +104,24 @@ class Guard:
 
     @contextlib.contextmanager
     def observe_test(self) -> Iterator[None]:
-        """Watch the test's own code in a rehearsal. Its effects are reported, but not prevented."""
+        """Watch the test's body during the block, and record its side effects without blocking them."""
         with self._stop_on_exit(then=Phase.TEARDOWN):
             self._start(Phase.TEST)
             yield
 
     def guard_test(self) -> contextlib.AbstractContextManager[None]:
-        """Return a context manager for the test's body, which is guarded from the first extra call on."""
+        """Return a context manager for the body of a test whose calls the search repeats.
+
+        Watching begins only with `refuse_effects`, and ends when this context exits.
+        """
         return self._stop_on_exit(then=Phase.UNWATCHED)
 
     @contextlib.contextmanager
     def refuse_effects(self) -> Iterator[None]:
-        """Report and prevent the effects of the extra calls in the block. Use it inside `guard_test`."""
+        """Block and report all side effects during the block, in which the search repeats calls.
+
+        Afterwards, the test may only have the side effects of its rehearsal. Use this inside `guard_test`.
+        """
         self._has_made_extra_calls = True
         try:
             with self._files.watch_open_files():
@@ -129,7 +136,11 @@ class Guard:
 
     @contextlib.contextmanager
     def watch_teardown(self) -> Iterator[None]:
-        """Watch the teardown of the fixtures, if this is a rehearsal or extra calls were made."""
+        """Watch the fixtures' teardown for side effects during the block.
+
+        This applies in the rehearsal, and after the search has repeated calls. In other runs, it does
+        nothing.
+        """
         phase = self._boundary.phase
         if phase is not Phase.TEARDOWN and not self._has_made_extra_calls:
             yield
@@ -214,7 +225,10 @@ class Guard:
             self._handovers.check(caller)
 
     def _check_python_call(self, frame: FrameType) -> None:
-        """Check a Python function that starts or resumes."""
+        """Check a Python function that starts or resumes for SQL, background work and compiled code.
+
+        Also abort it if it belongs to a repeated call that should have ended by now.
+        """
         if self._boundary.phase is not Phase.EXTRA_CALLS and isinstance(GATE.get(), Actor):
             _stop_if_abandoned(frame)
         code = frame.f_code
@@ -236,7 +250,11 @@ class Guard:
 
 
 def _stop_if_abandoned(frame: FrameType) -> None:
-    """Abort an extra call that hung and resumes after its pair, when the patches may be gone."""
+    """Raise Refused in a repeated call that had hung, and wakes up after the race search has ended.
+
+    It must not go on, because the test's mocks may be gone by now. In any other thread, only remove the
+    profile function.
+    """
     if not isinstance(GATE.get(), Actor):
         sys.setprofile(None)
     elif PROJECT.file_of(frame).is_project_code:
@@ -249,6 +267,7 @@ def _add_audit_hook() -> None:
 
 
 def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
+    """Pass one of Python's audit events to all active guards."""
     # Without a profile function, any event is a chance to set one.
     if event in _FREQUENT_EVENTS and sys.getprofile() is not None:
         return

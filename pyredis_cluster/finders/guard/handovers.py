@@ -58,7 +58,10 @@ class HandoverWatch:
         """The modules of these methods."""
 
     def note_existing_workers(self) -> None:
-        """Note the queues and workers that exist before the fixtures are set up. O(objects)."""
+        """Remember the queues, and the objects running in other threads, that exist before the test.
+
+        Work that is handed to them may be done after the test has ended. O(objects).
+        """
         queues = (queue.Queue, queue.SimpleQueue, asyncio.Queue)
         self._old_queues = {id(each): each for each in gc.get_objects() if issubclass(type(each), queues)}
         for thread_id, innermost in sys._current_frames().items():
@@ -70,7 +73,11 @@ class HandoverWatch:
                     self.worker_modules.add(str(frame.f_globals.get("__name__")))
 
     def check(self, caller: FrameType | None, receiver: object = None) -> None:
-        """Check a frame that calls one of the `HANDOVERS` on `receiver`, or fills a compiled queue."""
+        """Check code that hands work to a thread, task, timer or queue (the `receiver`).
+
+        In the rehearsal, remember the line, and report a queue that is older than the test. In later runs,
+        report any line that did not hand work over in the rehearsal.
+        """
         line = _responsible_line(caller)
         if line is None:
             return
@@ -124,9 +131,9 @@ def _discards_records(handler: object) -> bool:
 
 
 def _responsible_line(caller: FrameType | None) -> str | None:
-    """Return the project's line that hands work over.
+    """Return the project's line that starts background work, searching outwards from `caller`.
 
-    Return None for sleeps, Redis clients and our own code.
+    Return None if the work comes from a sleep, a Redis client or pyredis-cluster itself.
     """
     for frame in frames_from(caller):
         if frame.f_globals is vars(tracer) or frame.f_globals.get("__package__") == __package__:

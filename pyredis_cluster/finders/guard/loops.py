@@ -21,7 +21,10 @@ _Checks = dict[str, Callable[..., None]]
 
 
 class LoopWatch:
-    """Forwards the I/O of compiled event loops to the network and handover watches."""
+    """Detects the connections, subprocesses and tasks of event loops that are written in C.
+
+    Their I/O raises no audit events, so their methods are patched to call the other watches.
+    """
 
     def __init__(self, boundary: Boundary, network: NetworkWatch, handovers: HandoverWatch) -> None:
         self._boundary = boundary
@@ -70,6 +73,7 @@ class LoopWatch:
         return not self._network.is_own_address(peer)
 
     def _uvloop_checks(self) -> _Checks:
+        """Map methods of uvloop's loop to the checks that must run before them."""
         return {
             "create_connection": self._check_connection,
             "create_unix_connection": self._check_unix_connection,
@@ -83,6 +87,7 @@ class LoopWatch:
         }
 
     def _proactor_checks(self) -> _Checks:
+        """Map methods of the Windows proactor to the checks that must run before them."""
         return {
             "connect": self._network.check_socket,
             "send": self._check_send,
@@ -94,12 +99,14 @@ class LoopWatch:
     def _check_connection(
         self, protocol_factory: object, host: Any = None, port: Any = None, **options: Any
     ) -> None:
+        """Report a `create_connection` of uvloop if it leads to a server outside this process."""
         if options.get("sock") is not None:
             self._network.check_socket(options["sock"])
         else:
             self._network.check_address((host or "", int(port) if str(port).isdigit() else port))
 
     def _check_unix_connection(self, protocol_factory: object, path: Any = None, **options: Any) -> None:
+        """Report a `create_unix_connection` of uvloop if it leads to a server outside this process."""
         if options.get("sock") is not None:
             self._network.check_socket(options["sock"])
         else:
@@ -111,6 +118,7 @@ class LoopWatch:
             self._boundary.report_effect(Obstacle("their tests send datagrams with uvloop", advice))
 
     def _check_send(self, sock: Any, *_: object, **options: object) -> None:
+        """Report data that is sent to a pipe, or to a socket outside this process."""
         if hasattr(sock, "getpeername"):
             self._network.check_socket(sock)
         else:  # a pipe
@@ -124,16 +132,20 @@ class LoopWatch:
             self._boundary.report_effect(PROCESSES)
 
     def _check_handover(self, *_: object, **options: object) -> None:
+        """Check the code that creates a task or timer on uvloop, since that starts background work."""
         if self._boundary.sees_effects:
             self._handovers.check(sys._getframe(2))
 
 
 def _add_checks(kind: type, checks: _Checks, patches: contextlib.ExitStack) -> None:
+    """Patch each named method of a class to call its check first, until `patches` is closed."""
     for name, check in checks.items():
         patches.enter_context(patch.object(kind, name, _wrap_with_check(getattr(kind, name), check)))
 
 
 def _wrap_with_check(method: Any, check: Callable[..., None]) -> Any:
+    """Return a method that passes its arguments to `check`, and then calls `method`."""
+
     @wraps(method)
     def checked(loop: object, /, *args: Any, **options: Any) -> Any:
         check(*args, **options)

@@ -32,7 +32,7 @@ class _OpenSocket(NamedTuple):
 
 
 class NetworkWatch:
-    """Reports connections to servers outside this process. `handlers` maps audit events to checks."""
+    """Reports traffic to servers outside this process. `handlers` maps audit events to checks."""
 
     def __init__(self, boundary: Boundary) -> None:
         self._boundary = boundary
@@ -160,6 +160,7 @@ def _get_peer_address(sender: _socket.socket) -> Any:
 
 
 def _is_this_host(host: str) -> bool:
+    """Return whether a host name or IP address is localhost, a loopback address or a wildcard."""
     try:
         address = ipaddress.ip_address(host)
     except ValueError:

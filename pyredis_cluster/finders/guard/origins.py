@@ -59,6 +59,7 @@ def _is_unimportable_submodule(outer: ModuleType, module: ModuleType) -> bool:
 
 
 def _modules_behind_view(view: memoryview) -> tuple[str, ...]:
+    """Return the compiled modules of the object whose memory a view exposes, such as an `mmap`."""
     try:
         return compiled_modules_behind(view.obj)
     except ValueError:  # It was released.
@@ -102,7 +103,10 @@ def _modules_behind_bases(key: _ById) -> tuple[str, ...]:
 
 @lru_cache(maxsize=4096)
 def _find_compiled_module(key: _ById) -> str:
-    """Return the module of a compiled class, or "" for a class written in Python."""
+    """Return the name of the extension module that defines a class, or "" for a Python class.
+
+    `__module__` alone is not enough, because some binding tools leave it out or shorten it.
+    """
     kind = key.kind
     name = vars(kind).get("__module__")
     if not isinstance(name, str):
@@ -154,4 +158,5 @@ def _find_exporting_extension(kind: type) -> str:
 
 
 def _exports(module: object, kind: type) -> bool:
+    """Return whether `module` is a compiled extension that has this class under its own name."""
     return _is_extension(module) and vars(module).get(kind.__name__) is kind

@@ -33,7 +33,10 @@ _Matters = Callable[[object, object], bool]
 
 
 class _Namespace(NamedTuple):
-    """The `live` attributes or items of an object, and their `copy` from the time of the snapshot."""
+    """The attributes or items of one object: the `live` mapping, and a `copy` from the time of the snapshot.
+
+    `matters` decides whether a changed value counts as a patch.
+    """
 
     live: Mapping[Any, object]
     copy: dict[Any, object]
@@ -41,9 +44,11 @@ class _Namespace(NamedTuple):
 
 
 class PatchSnapshot:
-    """A snapshot of a test's patches, settings, directory, environment and `with` blocks.
+    """Records the mocks and settings that are active at one line of a test, to compare them later.
 
-    `frames` are the running frames of the test, and `arguments` those of the call. O(imported names).
+    The search repeats an earlier call at a later line only if they are still the same. The snapshot also
+    covers the working directory, the environment and the open `with` blocks. `frames` are the running frames
+    of the test, and `arguments` those of the call. O(imported names).
     """
 
     def __init__(self, frames: Iterable[FrameType], arguments: Iterable[object]) -> None:
@@ -128,21 +133,30 @@ def _has_changed(namespace: _Namespace) -> bool:
 
 
 def _is_patched(old: object, new: object) -> bool:
-    """Return whether a function, class, property or mock was replaced. In libraries, only this matters."""
+    """Return whether a change from `old` to `new` replaces a function, class, property or mock.
+
+    This is the only kind of change that counts in the modules of libraries.
+    """
     if old is None:  # Libraries often set a missing one on first use.
         return False
     return callable(old) or callable(new) or isinstance(old, property)
 
 
 def _is_replaced(old: object, new: object) -> bool:
-    """Return whether an argument's attribute was patched, toggled, or given another class."""
+    """Return whether a change from `old` to `new` looks like reconfiguration, and not like changing data.
+
+    That is a replaced function, a changed boolean, or an object replaced by one of another class.
+    """
     if _is_patched(old, new) or type(old) is bool:
         return True
     return type(old) not in _DATA and type(old) is not type(new)
 
 
 def _is_reconfigured(old: object, new: object) -> bool:
-    """Return whether a project's global was replaced, or has another string such as a URL."""
+    """Return whether a change to one of the project's globals looks like a changed setting.
+
+    In addition to the cases of `_is_replaced`, any changed string counts, such as a URL.
+    """
     if type(old) is str and type(new) is str:
         return old != new
     return _is_replaced(old, new) or type(old) is str

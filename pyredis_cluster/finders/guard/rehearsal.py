@@ -22,7 +22,11 @@ CallId = tuple[SourceLocation | None, int]
 
 
 class Rehearsal(Tracer):
-    """Traces a run without extra calls, and attributes each outside effect to all earlier calls."""
+    """Traces an ordinary run of a test, to find out which of its calls are safe to repeat.
+
+    A call is unsafe if a side effect happens during or after it, because the later code may send off
+    something that the call has left in memory.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -44,16 +48,21 @@ class Rehearsal(Tracer):
             yield
 
     def watch(self, span: Span, frame: FrameType) -> Any:
+        """Remember each traced function outside the Redis client, and return its trace function."""
         if span.role is not Role.CLIENT:
             self._spans.append(span)
         return super().watch(span, frame)
 
     def note_effect(self, effect: Obstacle) -> None:
-        """Attribute an effect to each span that has none yet, unless the test causes it between calls."""
+        """Mark all calls that have begun so far as unsafe to repeat, because of this side effect.
+
+        A call keeps its first reason. A side effect that the test function itself causes between calls is
+        ignored.
+        """
         if self.is_on and not self.running and _is_in_test_itself():
             return
-        uncharged_count = len(self._spans) - len(self._effects)
-        self._effects += [effect] * uncharged_count
+        unmarked_count = len(self._spans) - len(self._effects)
+        self._effects += [effect] * unmarked_count
 
     def obstacles(self) -> dict[CallId, Obstacle | None]:
         """Map each call of the run to the reason why it must not be repeated, or to None."""
@@ -65,7 +74,7 @@ class Rehearsal(Tracer):
 
 
 def _is_in_test_itself() -> bool:
-    """Return whether a test function is running, with nothing but the standard library below it."""
+    """Return whether the current code was called by a test function, and not by the application."""
     for frame in frames_from(sys._getframe(1)):
         if (role := PROJECT.role_of(frame)) is not Role.MACHINERY:
             return role is Role.TEST
@@ -73,7 +82,7 @@ def _is_in_test_itself() -> bool:
 
 
 def _outlived_ancestors(span: Span) -> Iterator[Span]:
-    """Yield the spans that started `span` in another thread or task, and ended before it did."""
+    """Yield the callers that started `span` as background work, and returned before it had finished."""
     # A generator does no work by itself. The event loop closes an unfinished one in a task of its own.
     if not span.is_project_code or span.facts["is_generator"]:
         return

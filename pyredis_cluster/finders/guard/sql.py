@@ -43,7 +43,7 @@ class Statement(Enum):
 
     @classmethod
     def classify(cls, text: str) -> Statement:
-        """Classify a statement."""
+        """Return whether a SQL statement is harmless, a write that a rollback undoes, or something else."""
         verb = first_keyword(text)
         if _SECOND_STATEMENT.search(text):
             return cls.OTHER
@@ -82,7 +82,10 @@ def is_temporary_sqlite(name: str, boundary: Boundary) -> bool:
 
 
 def check_driver_call(receiver: object, boundary: Boundary) -> None:
-    """Report a call of one of the `DRIVER_METHODS` on a driver's connection or cursor."""
+    """Report the direct use of a SQL driver, such as `cursor.execute`, as a side effect.
+
+    It is allowed for Django, SQLAlchemy and coverage.py, and on a temporary SQLite database.
+    """
     if is_called_by(*ORMS, "coverage") or _uses_temporary_sqlite(receiver, boundary):
         return
     boundary.report_effect(_UNSEEN)

@@ -18,9 +18,10 @@ _ROW_LOCK: Final = re.compile(r"\bFOR (NO KEY )?(UPDATE|SHARE)\b|\bpg_advisory",
 
 
 class SqlAlchemyWatch:
-    """Reports SQLAlchemy's writes, unless they are in the test's own transaction and it is rolled back.
+    """Reports the SQL writes of SQLAlchemy that would remain in the database after the test.
 
-    Extra calls may write only if `allows_writes`, which says that the test was seen to roll its writes back.
+    Writes in a transaction that the test rolls back are allowed. Calls that the search repeats may write only
+    with `allows_writes`, which means that such a rollback was seen in the rehearsal.
     """
 
     def __init__(self, boundary: Boundary, *, allows_writes: bool) -> None:
@@ -28,7 +29,7 @@ class SqlAlchemyWatch:
         self._allows_writes = allows_writes
         self._test_thread = threading.get_ident()
         self._uncommitted: WeakSet[Any] = WeakSet()
-        """The connections with writes whose fate is open."""
+        """The connections with writes that are neither committed nor rolled back yet."""
         self._extra_connections: WeakSet[Any] = WeakSet()
         """The connections that only extra calls have used, in other threads than the test's."""
         self.has_seen_rollback = False
@@ -70,7 +71,11 @@ class SqlAlchemyWatch:
             self._extra_connections.add(connection)
 
     def _check_statement(self, connection: Any, cursor: object, sql: str, *_: object) -> None:
-        """Note a write, and report it if no rollback will undo it. Also report an extra call's row lock."""
+        """Report a SQL statement as a side effect if no rollback will undo it.
+
+        Remember any other write, in case it is committed later. In a call that the search repeats, also
+        report row locks, which would not work there as they do in production.
+        """
         if threading.get_ident() == self._test_thread:
             self._extra_connections.discard(connection)
         phase = self._boundary.phase
@@ -91,16 +96,20 @@ class SqlAlchemyWatch:
         self._uncommitted.add(connection)
 
     def _may_extra_calls_write(self, connection: Any) -> bool:
-        """Return whether the connection is the test's own, and the only writer of its engine.
+        """Return whether a call that the search repeats may write on this connection.
 
-        A second transaction could wait for a lock of the first forever, where not even Ctrl-C ends it.
+        The connection must be the test's own, which is rolled back, and no other connection of its engine may
+        have uncommitted writes. Two transactions could deadlock, and not even Ctrl-C would end that.
         """
         if not self._allows_writes or connection in self._extra_connections:
             return False
         return all(other is connection for other in self._uncommitted if other.engine is connection.engine)
 
     def _check_commit(self, connection: Any, *_: object) -> None:
-        """Report the commit of noted writes. If extra calls have made them, roll them back first."""
+        """Report a commit as a side effect if the connection has uncommitted writes.
+
+        Outside the rehearsal, the writes may come from repeated calls, so roll them back first.
+        """
         if connection not in self._uncommitted:
             return
         self._uncommitted.discard(connection)
@@ -134,5 +143,6 @@ def _is_autocommit(connection: Any) -> bool:
 
 
 def _roll_back_in_driver(connection: Any) -> None:
+    """Roll back on the driver's connection, bypassing SQLAlchemy and its events. Ignore any error."""
     with contextlib.suppress(Exception):  # The connection is closed, or belongs to another thread.
         connection.connection.rollback()

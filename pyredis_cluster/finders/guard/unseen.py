@@ -33,7 +33,10 @@ _MOCK_IT: Final = "Replace it with a mock in the test, or check them with try_in
 
 
 class UnseenWatch:
-    """Reports the use of code whose effects cannot be watched. The user has declared `packages` harmless."""
+    """Reports the use of code whose side effects cannot be observed, such as C extensions.
+
+    `packages` are exempt, because the user has declared them harmless.
+    """
 
     def __init__(self, boundary: Boundary, packages: Collection[str]) -> None:
         self._boundary = boundary
@@ -45,17 +48,17 @@ class UnseenWatch:
         """The module or class of each harmless built-in function, by its id and the function's name."""
 
     def check_built_in_call(self, function: Any, caller: FrameType) -> None:
-        """Check the call of a built-in function or method."""
+        """Report the call of a compiled function as a side effect, unless it is known to be harmless."""
         owner = function.__self__
         kind = type(owner)
-        home = owner if kind is ModuleType or issubclass(kind, type) else kind
-        key = (id(home), function.__name__)
+        module_or_class = owner if kind is ModuleType or issubclass(kind, type) else kind
+        key = (id(module_or_class), function.__name__)
         if key in self._cleared_built_ins:
             return
         # Static methods and the functions of pybind11 have an owner that does not tell where they are from.
-        is_known_by_home = kind is ModuleType or (owner is not None and not function.__module__)
-        if self._check_built_in(function, caller) and is_known_by_home:
-            self._cleared_built_ins[key] = home
+        is_cacheable = kind is ModuleType or (owner is not None and not function.__module__)
+        if self._check_built_in(function, caller) and is_cacheable:
+            self._cleared_built_ins[key] = module_or_class
 
     def _check_built_in(self, function: Any, caller: FrameType) -> bool:
         """Report the call of a built-in function, unless it is harmless. Returns whether it is."""
@@ -69,7 +72,10 @@ class UnseenWatch:
         return self._check_module(origin, caller, f"{origin}.{name}")
 
     def check_python_call(self, frame: FrameType, code: CodeType) -> None:
-        """Check a Python function that starts or resumes, and the objects that it can reach."""
+        """Report a starting Python function if it can reach compiled code that may have side effects.
+
+        A repeated call is also reported if it enters a library that the rehearsal did not use.
+        """
         if id(code) in self._cleared:
             return
         file = PROJECT.file_of(frame)
@@ -83,13 +89,13 @@ class UnseenWatch:
             self._cleared[id(code)] = code
 
     def check_return_value(self, value: object, frame: FrameType) -> None:
-        """Check a value that a function returns to the project's code."""
+        """Report a value that is returned to the project's code, if it comes from unknown compiled code."""
         caller = frame.f_back
         if caller is not None and PROJECT.file_of(caller).is_project_code:
             self._check_value(value, caller)
 
     def check_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
-        """Check an audit event that no other watch handles."""
+        """Report an audit event that no other watch handles, unless it is known to be harmless."""
         package, _, _ = event.partition(".")
         if event in harmless.AUDIT_EVENTS or package in harmless.AUDIT_EVENTS or package in self._declared:
             return
@@ -102,7 +108,11 @@ class UnseenWatch:
             self._check_module(arguments[0], caller)
 
     def _check_library(self, frame: FrameType) -> bool:
-        """Return whether a library is known. Record it in a rehearsal, and report a new one later."""
+        """Return whether a frame's library is harmless, or was used in the rehearsal.
+
+        The rehearsal records each library. If a call that the search repeats enters another one, report that
+        as a side effect, since the test may have no mock for it.
+        """
         package = package_of(frame)
         libraries = self._boundary.rehearsed.libraries
         if self._boundary.is_rehearsal:
@@ -120,7 +130,10 @@ class UnseenWatch:
         return False
 
     def _check_value(self, value: object, frame: FrameType) -> bool:
-        """Check a value that a frame may use. Returns whether it is harmless wherever it is used."""
+        """Report each compiled module that implements `value` and may have side effects.
+
+        Return True if there is no such module.
+        """
         is_harmless = True
         for origin in compiled_modules_behind(value):
             # `check_built_in_call` sees the use of these, and knows more about them.
@@ -152,6 +165,7 @@ class UnseenWatch:
 
 
 def _is_called_by_python(frame: FrameType) -> bool:
+    """Return whether a frame runs inside a finalizer or an import hook, which Python calls by itself."""
     return any(outer.f_code.co_name in _CALLED_BY_PYTHON for outer in frames_from(frame))
 
 

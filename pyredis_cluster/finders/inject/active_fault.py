@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class FaultSettings(NamedTuple):
-    """The options of a run that change what its fault does."""
+    """The options of a run that change what its fault does. `outage_s` is the duration of an outage."""
 
     outage_s: float
     is_follow_up: bool
@@ -36,9 +36,10 @@ class FaultSettings(NamedTuple):
 
 
 class ActiveFault:
-    """A fault in progress. It begins at the request `arrival`, while `traffic` holds all requests.
+    """A fault that is being injected, with the steps that several kinds of faults have in common.
 
-    It offers the steps that the declarations in `kinds.py` share, and decides how long the fault lasts.
+    It begins at the request `arrival`, while `traffic` keeps all requests waiting. It also tracks how long
+    the fault lasts.
     """
 
     def __init__(
@@ -59,9 +60,9 @@ class ActiveFault:
         self.when = When.BEFORE
         """When the fault has happened. A request that had to wait in one run may get its reply in another."""
         self.has_happened = False
-        """Whether the fault has come about, and only lasts or is being undone."""
+        """Whether the fault is fully in place, so that it counts even if it cannot be undone."""
         self.is_permanent = False
-        """Whether the fault has come about, and goes on until `end`."""
+        """Whether the fault is in place, and lasts until `end` is called."""
         self.is_over = False
         """Whether `end` was called."""
         self.has_awaited_request = False
@@ -72,7 +73,7 @@ class ActiveFault:
         """The events until the test ended, if the fault lasted so long. Later ones only undo it."""
         self._loop = asyncio.get_running_loop()
         self._due_s: float | None = None
-        """When the current phase of a passing fault ends."""
+        """The monotonic time at which the current `keep_active` ends, if it has a limit."""
         self._skipped_s: dict[object, float] = {}
         """The pauses that each thread or task has skipped in this phase."""
         self._is_hurried = False
@@ -80,9 +81,9 @@ class ActiveFault:
         self._is_awaited: Callable[[Session, Arrival | None], bool] = lambda session, arrival: False
 
     async def run(self, point: Point, cause: Callable[[ActiveFault], Awaitable[None]]) -> None:
-        """Run the coroutine function `cause` at the point's time.
+        """Inject the fault by awaiting `cause`, before or after the request runs, as `point.when` says.
 
-        Raises NotReachedError and `Shard`'s errors.
+        Raises NotReachedError, and the errors of `Shard`.
         """
         self.shard.deployment.on_end.append(self.end)
         try:
@@ -111,9 +112,10 @@ class ActiveFault:
             self._woken.set()
 
     def fast_forward(self, seconds: float) -> float:
-        """Deduct a client's skipped backoff from the fault's remaining time. Return the seconds deducted.
+        """Shorten a temporary fault, because a client skips a pause of `seconds` between its retries.
 
-        The phase ends when the real time and the skipped pauses of one client add up to its duration.
+        The fault ends when the real time and the skipped pauses of one client add up to its duration. Returns
+        the seconds by which it was shortened.
         """
         due_s = self._due_s  # The servers' thread may reset it.
         if due_s is None:
@@ -134,9 +136,10 @@ class ActiveFault:
         self._woken.set()
 
     async def keep_active(self, limit_s: float = math.inf, *, holds_client: bool = False) -> None:
-        """Resume traffic, and keep the fault for `limit_s` real seconds, or until it is woken.
+        """Let requests run again, and leave the fault in place for up to `limit_s` real seconds.
 
-        With `holds_client`, the requests of the faulted connection stay held.
+        Returns earlier if the fault is ended, or the request given to `wake_at` arrives. With `holds_client`,
+        the requests of the connection that got the fault keep waiting.
         """
         self.has_happened = True
         self.is_permanent = limit_s == math.inf
@@ -169,7 +172,11 @@ class ActiveFault:
             timer.cancel()
 
     async def _reply_before_fault(self) -> None:
-        """Execute the request, and send any reply so that it arrives together with the fault."""
+        """Run the request now, for a fault that comes after it.
+
+        The reply is delayed, so that the client notices the fault before it can send its next request. Raises
+        NotReachedError if the request is only queued in a transaction.
+        """
         await self.shard.catch_up()
         with withhold_replies(self.session):
             self.traffic.release(self.session)
@@ -190,7 +197,11 @@ class ActiveFault:
             raise MissingError("the request was still waiting at the end")
 
     async def run_request_alone(self) -> None:
-        """Execute the request, and wait until it completes. Later requests of its client stay held."""
+        """Run only the request that gets the fault, and wait until it has completed.
+
+        If it blocks, as BLPOP can, other clients may run meanwhile. Later requests of its own client keep
+        waiting.
+        """
         self.traffic.release(self.session)
         if self.session.blocked is not None:
             # The command may wait for another client.

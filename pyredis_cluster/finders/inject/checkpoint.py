@@ -71,7 +71,10 @@ class Checkpoint:
             self._timed = {location: copy for location, copy in originals.items() if copy and copy.is_timed}
 
     def shelve(self, shelf: Shelf) -> None:
-        """Move the large values of this and older checkpoints to `shelf`, as far as the disk has room."""
+        """Save memory by moving the large values of this and older checkpoints to the temporary file `shelf`.
+
+        If the disk is full, they stay in memory.
+        """
         with contextlib.suppress(OSError):
             shelve(self._timed, shelf)
             for view in self._views:
@@ -88,7 +91,10 @@ class Checkpoint:
         return locations
 
     def differences(self) -> Copies:
-        """Copy the keys whose values differ from the checkpoint. A deleted key has None."""
+        """Return the current content of each key that differs from the checkpoint.
+
+        A deleted key maps to None.
+        """
         originals = self._original_copies(self.changed())
         present = Checkpoint(self.deployment)._original_copies(set(originals))
         differences: Copies = {}
@@ -109,7 +115,10 @@ class Checkpoint:
         return {location: unshelve(self._timed.get(location, copy)) for location, copy in originals.items()}
 
     def write(self, copies: Copies, *, is_original: bool = False) -> None:
-        """Write keys to their owners. With `is_original`, the time since the checkpoint is added to TTLs."""
+        """Store each of these keys on the primary that owns it, or delete it if its copy is None.
+
+        With `is_original`, the copies date from the checkpoint, and get the TTLs that they had left then.
+        """
         for node in self._primaries():
             server = node.server
             delay_ms = server.state.keyspace.now_ms - self._time_ms if is_original else 0

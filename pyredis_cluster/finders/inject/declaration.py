@@ -16,7 +16,11 @@ if TYPE_CHECKING:
 
 
 class Declaration(ABC):
-    """The base class of a fault. Static methods say when it applies, and an instance injects it once."""
+    """The base class for the code that injects one kind of fault.
+
+    Its static methods decide at which requests the fault can be tried. An instance injects the fault in one
+    run.
+    """
 
     depends_on_previous_request: ClassVar[bool] = False
     """Whether a slow fault is tried again at a similar request that follows a different one."""
@@ -33,7 +37,10 @@ class Declaration(ABC):
 
     @staticmethod
     def prepared_at(sent: Sent, history: History) -> Moment | None:
-        """Return the earlier request at which a `PREPARED` fault begins (`Point.since`), or None."""
+        """Return the earlier request at which the fault must be set up, or None if it needs no setup.
+
+        For a stale read, that is the write that the replica must miss. The result becomes `Point.since`.
+        """
         return None
 
     def __init__(self, point: Point, driver: FaultDriver) -> None:
@@ -41,15 +48,24 @@ class Declaration(ABC):
         self.driver = driver
 
     def is_prepared_for(self, request: PendingRequest) -> bool:
-        """Return whether the request at the point can get the fault in this run. If not, it runs as usual."""
+        """Return whether the fault's setup has worked, so that it can be injected at this request.
+
+        If not, the request runs as usual.
+        """
         return True
 
     @abstractmethod
     def inject(self, request: PendingRequest) -> None:
-        """Cause the fault at the request that the point names. Must execute or hold that request."""
+        """Inject the fault at this request.
+
+        An implementation must either run the request or keep it waiting.
+        """
 
     def intercept_other(self, request: PendingRequest) -> bool:
-        """Handle a request other than the one at the point. Return whether it is held."""
+        """Look at a request other than the one that gets the fault.
+
+        Return True if the request is kept waiting, and False if the caller should run it.
+        """
         return False
 
     async def clean_up(self) -> None:  # noqa: B027 - most faults leave nothing behind
@@ -57,15 +73,19 @@ class Declaration(ABC):
 
 
 class TaskDeclaration(Declaration):
-    """A kind of fault that a task causes while all requests are held."""
+    """The base class for faults that take several asynchronous steps, such as a failover.
+
+    Subclasses implement `cause`, which runs in a task while the requests of all clients are kept waiting.
+    """
 
     def inject(self, request: PendingRequest) -> None:
-        """Hold all requests, and start `cause`."""
+        """Make the requests of all clients wait, and start `cause` in a task."""
         self.driver.activate(self.point, request, self.cause)
 
     @abstractmethod
     async def cause(self, active: ActiveFault) -> None:
-        """Cause the fault. Held requests resume when this returns, or when it awaits `active.keep_active`.
+        """Inject the fault.
 
-        Raises NotReachedError, and the errors of `Shard`.
+        Waiting requests go on when this returns, or when it awaits `active.keep_active`. Raises
+        NotReachedError, and the errors of `Shard`.
         """

@@ -39,7 +39,10 @@ class PendingRequest(NamedTuple):
 
 
 class FaultDriver:
-    """Runs the fault of one run. Use it in the servers' loop, unless a method allows any thread."""
+    """Runs the task that injects the fault of one run, and records the outcome in `injection`.
+
+    Call its methods in the servers' event loop, unless their docstrings allow any thread.
+    """
 
     def __init__(
         self, traffic: Traffic, listeners: Listeners, own_errors: OwnErrors, settings: FaultSettings
@@ -58,13 +61,13 @@ class FaultDriver:
         self._held: PendingRequest | None = None
 
     def note(self, **fields: Any) -> None:
-        """Set fields of `injection`."""
+        """Update the record of the fault's outcome, `injection`, with these field values."""
         self.injection = self.injection._replace(**fields)
 
     def activate(
         self, point: Point, request: PendingRequest, cause: Callable[[ActiveFault], Awaitable[None]]
     ) -> None:
-        """Hold the request at `point` and all others, and run the coroutine function `cause` in a task."""
+        """Make this request and all others wait, and inject the fault by running `cause` in a task."""
         self.shard = request.shard
         self.active = ActiveFault(
             request.arrival,
@@ -76,7 +79,7 @@ class FaultDriver:
         self.hold_during(request, self.active.run(point, cause))
 
     def hold_during(self, request: PendingRequest, work: Coroutine[Any, Any, None]) -> None:
-        """Hold this request and all others until the coroutine `work` has finished changing the servers."""
+        """Make this request and all others wait, while the coroutine `work` changes the servers in a task."""
         self._held = request
         self._traffic.stop()
         self._traffic.hold(request.arrival.session, request.arrival.argv)
@@ -84,7 +87,10 @@ class FaultDriver:
         self._task = self.loop.create_task(self._work_then_resume(work))
 
     def take_held(self, argv: Request) -> PendingRequest | None:
-        """Return and forget the held request if `argv` is that request. Otherwise return None."""
+        """Return the request that `hold_during` made wait, if `argv` is that request arriving again.
+
+        It is returned only once. In all other cases, return None.
+        """
         held = self._held
         if held is None or argv is not held.arrival.argv:
             return None
@@ -119,10 +125,10 @@ class FaultDriver:
             self.loop.call_soon_threadsafe(self.active.end)
 
     def backoff_pauses(self, seconds: float) -> Iterator[float]:
-        """Yield the real pauses that replace a client's backoff of `seconds`. Any thread may call this.
+        """Yield the durations that a client should really sleep, in place of a retry pause of `seconds`.
 
-        Before the fault, the client pauses as usual. Afterwards, its backoff is deducted from the duration of
-        the fault, and it pauses only while the servers recover.
+        Before the fault, that is the full pause. Afterwards, the pause is skipped and the fault is shortened
+        by the same time, so the client sleeps only while the servers recover. Any thread may call this.
         """
         # Read these first: the fault may begin in the servers' thread during the usual pause.
         active = self.active

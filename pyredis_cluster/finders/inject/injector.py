@@ -55,12 +55,13 @@ class Injector:
         is_detailed: bool = False,
         is_follow_up: bool = False,
     ) -> None:
-        """Create an injector. `deployments` returns the deployments that the test currently uses.
+        """Create an injector.
 
-        Some faults, such as a failover, take time, and the servers are of no use meanwhile. `stopped` is
-        called when that begins, with an event that is set when it ends. With `finds_callers`, each request
-        gets its caller, from `locate` if that is in another process. See `Recorder` and `RunSpec` for the
-        rest.
+        `deployments` returns the deployments that the test currently uses. `stopped` is called when a fault
+        makes the servers unusable for a while, with an event that is set when they are back. With
+        `finds_callers`, the call site of each request is recorded, using `locate` if the application runs in
+        another process. `is_detailed` also records replies and key contents. For `is_follow_up`, see
+        `FollowUp`.
         """
         self.point = point
         self.timeout: Failure | None = None
@@ -127,7 +128,11 @@ class Injector:
                 proceed(session, argv)
 
     def _intercept_application(self, session: Session, argv: Request, proceed: Proceed) -> None:
-        """Hold a request if it must wait for the fault or for a listener. Otherwise, run it."""
+        """Handle a request of the application: delay it if necessary, or else record and run it.
+
+        It is delayed while the fault is being injected, or while a disconnected subscriber or consumer gets
+        time to reconnect.
+        """
         if self._traffic.hold_if_stopped(session, argv):
             return
         arrival = Arrival.from_request(session, argv, proceed)
@@ -149,7 +154,7 @@ class Injector:
             self._record_and_run(arrival)
 
     def _record_and_run(self, arrival: Arrival) -> None:
-        """Record a request, and execute it after any step of the fault that is due at it."""
+        """Record a request, and run it. If it is the request that `point` names, inject the fault."""
         shard = find_shard(arrival.session, self._deployments())
         sent = self._recording.recorder.add(arrival, possible_faults(arrival, shard))
         is_hit = self.point is not None and sent.is_at(self.point)
@@ -249,7 +254,10 @@ class Injector:
         self._final = self.record()
 
     def second_call(self, failure: Failure | None) -> SecondCall:
-        """Return the record of the test's second call, which ended with `failure`."""
+        """Return the outcome of calling the test again after the fault, to see whether its clients recover.
+
+        `failure` is how that second call failed, or None if it passed.
+        """
         first_run = self._recording.finish()
         return SecondCall(
             failure,

@@ -76,7 +76,11 @@ def copy_test_clients(invocation: partial[Any], *, blocks_loop: bool) -> partial
 
 
 def shared_state(one: partial[Any], other: partial[Any]) -> dict[str, Value]:
-    """Return the simple attributes of the object that both calls are methods of, if there is one."""
+    """Return the attributes of `self`, if both calls are methods of the same object, or else an empty dict.
+
+    Only simple values, such as numbers and strings, are included. Comparing them before and after the calls
+    shows whether the calls share state in memory.
+    """
     if not one.args or not other.args:
         return {}
     instance = one.args[0]
@@ -93,8 +97,9 @@ def shared_state(one: partial[Any], other: partial[Any]) -> dict[str, Value]:
 def snapshot_arguments(invocations: Iterable[partial[Any]], packages: Collection[str]) -> Callable[[], None]:
     """Save the content of the calls' arguments, and return a function that restores it.
 
-    Only the application's own objects are rewound: those of the project, and of the `packages` under test.
-    The state of another library's object may stand for something that cannot be rewound, like a transaction.
+    This covers dicts, lists, sets, and the attributes of objects from the project or the `packages` under
+    test. Objects of other libraries are left alone, because their state may mirror something that cannot be
+    restored, such as a transaction.
     """
     arguments = [argument for invocation in invocations for argument in all_arguments(invocation)]
     own_objects = [argument for argument in arguments if _is_application_object(argument, packages)]
@@ -116,9 +121,10 @@ def snapshot_arguments(invocations: Iterable[partial[Any]], packages: Collection
 
 
 def capture_thread_settings() -> Callable[[], None]:
-    """Save the project's thread-local settings and mocks. Return a function that applies them.
+    """Save this thread's values in the project's `threading.local` objects.
 
-    Other values, such as connections, belong to their thread.
+    Return a function that sets them in the thread that calls it. Only simple values and callables, such as
+    mocks, are copied; connections and the like belong to their thread.
     """
     settings = []
     for local in _thread_locals():
@@ -148,7 +154,11 @@ def is_project_module(module: object) -> bool:
 
 
 def _is_application_object(value: object, packages: Collection[str]) -> bool:
-    """Return whether all stateful classes of an object come from the project or `packages`."""
+    """Return whether an object's class is the application's, so that its attributes may be restored.
+
+    The class and its bases must come from the project or `packages`, apart from basic ones such as `object`
+    and `ABC`. A Redis client never counts.
+    """
     for base in type(value).__mro__:
         package = _package_of(base)
         if package in _STATELESS_BASES or package in packages:

@@ -45,9 +45,9 @@ _Class = TypeVar("_Class", bound=type[Declaration])
 
 
 def declare(fault: Fault) -> Callable[[_Class], _Class]:
-    """Return a decorator that registers a fault's class.
+    """Return a class decorator that registers the class as the implementation of `fault`.
 
-    It raises TypeError for a duplicate or abstract one.
+    The decorator raises TypeError if the class is abstract, or the fault already has one.
     """
 
     def register(declaration: _Class) -> _Class:
@@ -114,7 +114,11 @@ class StaleRead(Declaration):
         return write.moment
 
     def intercept_other(self, request: PendingRequest) -> bool:
-        """Pause replication before the write, and give up if the client then waits for the replica."""
+        """Pause replication just before the write that the replica is to miss.
+
+        If the client later sends WAIT, resume it and give the fault up, since the read can no longer be
+        stale.
+        """
         if request.sent.moment == self.point.since:
             self.driver.shard = request.shard
             self.driver.hold_during(request, self._pause_replication(request.shard))
@@ -217,7 +221,10 @@ class Failover(TaskDeclaration):
 
 @declare(Fault.RESHARD_HALF)
 class ReshardHalf(TaskDeclaration):
-    """Moves the request's first key, and leaves its slot open until the client has followed the ASK."""
+    """Starts a slot migration, and moves only the request's first key, so that the client gets ASK.
+
+    The migration is finished once the client has followed that redirection.
+    """
 
     _migration: MigrationSteps[LocalNode] | None = None
     _has_sent_asking = False
@@ -231,7 +238,10 @@ class ReshardHalf(TaskDeclaration):
         self._migration = await active.shard.begin_migration(active.arrival.keys[0])
 
     def intercept_other(self, request: PendingRequest) -> bool:
-        """Finish the migration before the first request that is no part of the redirection."""
+        """Finish the migration at the first request that does not follow the ASK redirection.
+
+        If the client went to the new node without ASKING, leave the migration open, so that this bug shows.
+        """
         migration = self._migration
         active = self.driver.active
         if migration is None or active is None:
@@ -319,7 +329,7 @@ class BlackHole(TaskDeclaration):
 
 @declare(Fault.REORDERED)
 class Reordered(TaskDeclaration):
-    """Reverses the unordered replies about the request's keys until the test ends."""
+    """Reverses the order of replies such as SMEMBERS or SCAN for the request's keys, until the test ends."""
 
     @staticmethod
     def applies_to(arrival: Arrival, shard: Shard) -> bool:
@@ -327,7 +337,7 @@ class Reordered(TaskDeclaration):
 
     @staticmethod
     def applies_in_run(sent: Sent, history: History) -> bool:
-        """Return whether this is the first unordered reply since its keys last changed."""
+        """Return whether this is the first request such as SMEMBERS for its keys since they last changed."""
         write = history.last_write_before(sent)
         for earlier in history.earlier_with_same_keys(sent):
             if Fault.REORDERED in earlier.faults:
@@ -373,7 +383,7 @@ class LateReply(TaskDeclaration):
 
 @declare(Fault.RACE)
 class Race(TaskDeclaration):
-    """Holds the request until another connection has used one of its keys."""
+    """Delays the request until another connection uses one of its keys. One of the two must be a write."""
 
     # Without call sites, the SET after a GET must not be taken for the SET that has prepared the test.
     depends_on_previous_request = True

@@ -1,4 +1,7 @@
-"""Follows the listeners that a fault has disconnected, and gives them time to come back."""
+"""Tracks the listeners that a fault has disconnected, and gives them time to reconnect.
+
+A *listener* is a client that is subscribed to a channel, or blocked in a command such as BLPOP.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ class Listeners:
 
     @property
     def is_any_absent(self) -> bool:
-        """Whether a listener has not come back for all its keys or channels."""
+        """Whether a disconnected client has not yet subscribed or blocked again as before."""
         return any(waiter.missing for waiter in self._waiters)
 
     def before_request(self, arrival: Arrival) -> None:
@@ -48,7 +51,11 @@ class Listeners:
             waiter.note_request(arrival)
 
     def must_postpone(self, arrival: Arrival) -> bool:
-        """Return whether a request has to wait for a listener that is absent, or has only just come back."""
+        """Return whether to delay a request, so that a reconnecting listener does not miss its message.
+
+        In a follow-up run, it waits a few seconds for listeners that are still disconnected. In a search, a
+        PUBLISH also waits briefly after a listener has subscribed again.
+        """
         if not self._waiters:
             return False
         would_be_missed = any(waiter.missing and waiter.would_miss(arrival) for waiter in self._waiters)
@@ -66,7 +73,7 @@ class Listeners:
         return real_time.monotonic() < self._deadline_s
 
     async def settle(self) -> None:
-        """Wait until all listeners are back or their time is up, and keep their states for `record`."""
+        """Wait until all listeners have reconnected or their time is up, and save their states."""
         await until(lambda: not self.is_any_absent or not self._should_keep_waiting(), math.inf, "")
         # A second call of the test may start new listeners, which must not count as the old ones.
         self._settled_states = self._present_states()

@@ -72,9 +72,10 @@ def _words_per_element(name: str, argv: Request) -> int:
 
 
 def _reordered_page(name: str, argv: Request, scan: Callable[[Request], Any], *, repeats: bool) -> Reply:
-    """Answer one request of a scan, whose true handler is `scan`.
+    """Answer one request of a scan in a legal but unusual way.
 
-    The client gets an empty page, then each true page reversed, and with `repeats` the first element again.
+    `scan` is the real command handler. The client first gets an empty page, and then each real page reversed.
+    With `repeats`, a last page has the first element again.
     """
     cursor_position = _SCANS[name]
     width = _words_per_element(name, argv)

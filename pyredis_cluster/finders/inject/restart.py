@@ -8,7 +8,8 @@ from pyredis_cluster.deployment.node import LocalNode, kill_keeping_data
 class Restart:
     """A restart in two steps: the constructor kills `node`, and `recover` starts it with the same data.
 
-    What a test has set by CONFIG SET, ACL or REPLICAOF stands for the files of a real server, and is kept.
+    Changes made with CONFIG SET, ACL or REPLICAOF are kept, because a production server would have them in
+    its configuration files.
     """
 
     def __init__(self, node: LocalNode) -> None:
@@ -18,7 +19,10 @@ class Restart:
         kill_keeping_data(node)
 
     async def recover(self) -> None:
-        """Start the node again, unless the test has done so. Raises StartError."""
+        """Start the node again with its earlier settings, users and role, unless the test has started it.
+
+        Raises StartError.
+        """
         if self._node.is_up:
             return
         await self._node.start()

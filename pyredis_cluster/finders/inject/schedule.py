@@ -21,12 +21,18 @@ _POLLS: Final = 2
 
 
 class Abandoned(BaseException):
-    """Ends a call that would wait forever. A retry loop with `except Exception` does not catch it."""
+    """Raised in a concurrent call to abort it, for example because it would wait forever.
+
+    It is a BaseException, so that a retry loop with `except Exception` does not catch it.
+    """
 
 
 @dataclass(slots=True)
 class Turn:
-    """One round trip of the call `actor`. `ready` lists the calls that could have run instead."""
+    """One round trip to Redis by one of several concurrent calls.
+
+    `actor` is the number of that call, and `ready` lists all calls that were ready to send at that time.
+    """
 
     actor: int
     ready: list[int]
@@ -36,10 +42,11 @@ class Turn:
 
 
 class Schedule:
-    """Decides which call sends next. It follows `plan`, and then lets each call run until it ends or waits.
+    """Lets concurrent calls send to Redis one at a time, in a chosen order.
 
-    If it `is_serial`, no call starts while another waits. If no call makes progress for `timeout_s`, the
-    waiting ones are abandoned. All methods need the lock `changed`.
+    `plan` lists the calls that get the first turns. After that, each call runs until it ends or has to wait.
+    With `is_serial`, each call must end before the next begins. If no call makes progress for `timeout_s`,
+    the calls are aborted. Hold the lock `changed` while using any method.
     """
 
     def __init__(
@@ -75,7 +82,11 @@ class Schedule:
         """When a call last ended, or took a turn without polling."""
 
     def take_turn(self, actor: int, caller: Caller | None) -> bool:
-        """Give a call the next turn if it is due, and return whether it was. Raises Abandoned."""
+        """Return True, and record its turn, if the call number `actor` may send now.
+
+        Otherwise, note that it is waiting at the call site `caller`, and return False. Raises Abandoned if
+        the calls have been aborted, or have made no progress for too long.
+        """
         last = self.turns[-1] if self.turns else None
         if actor in self.ended:
             self.has_stragglers = True
@@ -115,7 +126,10 @@ class Schedule:
         return self.load_timeout.is_exceeded(self._now_s() - self._progress_s, self.timeout_s)
 
     def _choose_next(self, ready: list[int]) -> int | None:
-        """Return the call that gets the next turn, or None while the previous call is still working."""
+        """Return the number of the call that may send next, or None while the previous call is still busy.
+
+        The plan comes first, then the call that had the last turn, and then any other call that is `ready`.
+        """
         last = self.turns[-1] if self.turns else None
         if last is not None and last.actor not in self.ended:
             if self._is_serial:
@@ -139,7 +153,7 @@ class Schedule:
         return turn.actor not in self._waiting and not is_blocked
 
     def _is_polling(self, actor: int) -> bool:
-        """Return whether a waiting call has repeated the same request since the last write."""
+        """Return whether a call keeps sending the same request while no data changes, as for a busy lock."""
         caller = self._waiting[actor]
         if caller is None:
             return False

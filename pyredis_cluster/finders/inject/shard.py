@@ -39,7 +39,7 @@ _MIN_VOTERS: Final = 3
 
 
 class Shard:
-    """The node that has received a request, and its replicas.
+    """The node that has received a request and its replicas, with operations such as a failover.
 
     The coroutines advance the servers' clock, so a failover takes little real time. They raise TimeoutError
     if the nodes do not become ready, and MissingError if the nodes are stopped meanwhile or were not ready
@@ -156,7 +156,10 @@ class Shard:
                 node.server.work(expire, (node.server.state,))
 
     async def replace_primary(self, kill: Callable[[], object]) -> None:
-        """End the node by calling `kill`, and wait for the failover. Held writes are lost."""
+        """Stop the node by calling `kill`, and wait until a replica has taken over.
+
+        Writes that `hold_replication` has kept from the replicas are lost.
+        """
         node_id = get_cluster_driver(self.node).my_id if self._is_cluster else ""
         kill()
         for faults, _ in self._holds:
@@ -187,7 +190,10 @@ class Shard:
             yield
 
     def _demote(self, *, closes_clients: bool = True) -> None:
-        """Make the node a replica of its successor. A sentinel sends the same, but many seconds later."""
+        """Make the former primary a replica of the node that has taken over.
+
+        A sentinel would do the same, but only many seconds later.
+        """
         successor = next((node for node in self._replicas if node.is_up and not node.is_replica), None)
         if successor is None:
             raise MissingError("no replica has taken over")
@@ -272,7 +278,10 @@ class Shard:
         await self._advance_clock_until(self._poll_health)
 
     def _poll_health(self) -> bool:
-        """Return whether all data nodes are ready. In a cluster, also speed up the shard's gossip."""
+        """Return whether all data nodes are ready and, in a cluster, no longer suspect this node.
+
+        In a cluster, also make the shard's nodes announce their replication offsets, to shorten the wait.
+        """
         nodes = self._running()
         if not self._is_cluster:
             data_nodes = [node for node in nodes if node.server.sentinel is None]

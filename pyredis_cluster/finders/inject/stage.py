@@ -41,7 +41,10 @@ _ONE_LOOP: Final = Obstacle(
 
 
 class Actor:
-    """Runs one call under a schedule, and acts as the `Gate` for its requests."""
+    """Runs one of several concurrent calls, and makes each of its requests wait for its turn.
+
+    It is the `Gate` at which the call's Redis client waits. `value` or `error` holds the call's outcome.
+    """
 
     def __init__(self, number: int, function: Callable[[], Any], schedule: Schedule) -> None:
         self._number = number
@@ -72,20 +75,23 @@ class Actor:
             await real_time.sleep(_TASK_POLL_S)
 
     def run(self) -> None:
-        """Make a blocking call."""
+        """Wait for the first turn, and then run the call in this thread."""
         with self._track_call():
             self.wait(has_begun=False)
             self.value = self._function()
 
     async def run_in_task(self) -> None:
-        """Make an asynchronous call."""
+        """Wait for the first turn, and then await the call in this task."""
         with self._track_call():
             await self.wait_in_task(has_begun=False)
             self.value = await self._function()
 
     @contextlib.contextmanager
     def _track_call(self) -> Iterator[None]:
-        """Route the block's requests through this gate, store its result or error, and note its end."""
+        """Make the block's requests wait for this call's turns, and store its result or exception.
+
+        The exception is not propagated. On exit, tell the schedule that the call has ended.
+        """
         token = GATE.set(self)
         try:
             yield
@@ -101,7 +107,10 @@ class Actor:
                 self._schedule.end(self._number)
 
     def record(self, requests: Sequence[Sent]) -> Call:
-        """Return the record of the call, given the requests of all calls. Each turn is one operation."""
+        """Return the `Call` record with this call's requests and its result or error.
+
+        `requests` are the recorded requests of all concurrent calls.
+        """
         operations = []
         own_requests: list[Sent] = []
         for turn in self._schedule.turns:
@@ -118,7 +127,7 @@ class Actor:
 
 
 def _find_current_caller() -> Caller:
-    """Return the call site of the request that is passing an actor's gate."""
+    """Return the call site of the request that the current thread or task is about to send."""
     caller = _caller_below_actor(frames_from(sys._getframe(2)))
     if caller.source or not asyncio._get_running_loop():
         return caller
@@ -130,14 +139,14 @@ def _find_current_caller() -> Caller:
 
 
 def _caller_below_actor(stack: Stack) -> Caller:
-    """Return the caller of a request, using only the frames of the scheduled call."""
+    """Return the call site in a stack, ignoring the frames of `Actor` and of the code that started it."""
     actor_methods = (Actor.run.__code__, Actor.run_in_task.__code__)
     frames_of_call = list(takewhile(lambda frame: frame.f_code not in actor_methods, stack))
     return common_caller([frames_of_call])
 
 
 class ScheduledRun(NamedTuple):
-    """The result of running the calls once. It `is_stuck` if they had to be abandoned."""
+    """The result of running the concurrent calls in one order. `is_stuck` means that they hung."""
 
     run: Run
     schedule: Schedule
@@ -154,10 +163,11 @@ class _CurrentRun(NamedTuple):
 
 
 class Stage:
-    """Runs `calls` concurrently in a given order. Install it as an `Interceptor` and as the default `Gate`.
+    """Runs `calls` concurrently, and controls the order in which their requests reach Redis.
 
-    `reset` restores the state before each run. `usual` has the calls' records from a normal run, if any.
-    `timeout_s` is the least wait for progress. It grows with the calls' duration and the machine's load.
+    Install it as an `Interceptor` and as the default `Gate`. Set `reset` to a function that restores the data
+    before each run. `usual` has the calls' records from a normal run, if there is one. The calls are aborted
+    after `timeout_s` without progress, or later if they are slow or the machine is busy.
     """
 
     def __init__(
@@ -236,12 +246,12 @@ class Stage:
         return current.actors[number]
 
     def wait(self) -> None:
-        """Block a thread that has not inherited the gate of its call."""
+        """Block until the running call's next turn. This is for threads that have no `Actor` of their own."""
         if actor := self._running:
             actor.wait()
 
     async def wait_in_task(self) -> None:
-        """Suspend a task that has not inherited the gate of its call."""
+        """Wait for the running call's next turn. This is for tasks that have no `Actor` of their own."""
         if actor := self._running:
             await actor.wait_in_task()
 
@@ -264,7 +274,10 @@ class Stage:
             self._limit_blocking(session, current)
 
     def _limit_blocking(self, session: Session, current: _CurrentRun) -> None:
-        """Abandon the run and close the connection if its present request stays blocked for too long."""
+        """Start a timer for a request that has blocked, such as BLPOP.
+
+        If it is still blocked after the schedule's timeout, abort the run and close the connection.
+        """
         schedule = current.schedule
         blocked = session.blocked
         began_s = real_time.monotonic()

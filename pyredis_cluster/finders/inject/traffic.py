@@ -1,4 +1,7 @@
-"""Holds the requests of all clients while a fault is injected, so that runs are repeatable."""
+"""Makes the requests of all clients wait while a fault is injected, so that runs are repeatable.
+
+A request is *held* if the server has received it, but does not run it yet.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ _TO_SENTINELS: Final = _OF_SERVERS | {b"hello", b"subscribe", b"psubscribe"}
 
 
 class Traffic:
-    """Stops and resumes the requests to all servers. Use it only in their event loop."""
+    """Pauses and resumes the processing of requests on all servers. Use it only in their event loop."""
 
     def __init__(self, stopped: Callable[[asyncio.Event], object]) -> None:
         """Create a running `Traffic`. Each `stop` calls `stopped` with an event that `resume` sets."""
@@ -41,7 +44,7 @@ class Traffic:
         return self._earlier_stops_s + real_time.monotonic() - stopped_at_s
 
     def stop(self) -> None:
-        """Hold all further requests until `resume`."""
+        """Make all further requests wait until `resume` is called."""
         if self._resumed is None:
             self._resumed = asyncio.Event()
             self._stopped_at_s = real_time.monotonic()
@@ -49,7 +52,10 @@ class Traffic:
 
     @contextlib.contextmanager
     def mark_unavailable(self) -> Iterator[None]:
-        """Tell `stopped` that the servers are down during the block, without holding requests."""
+        """Tell the `stopped` callback that the servers are down during the block.
+
+        Requests are not delayed.
+        """
         back = asyncio.Event()
         self._stopped(back)
         try:
@@ -58,7 +64,10 @@ class Traffic:
             back.set()
 
     def hold_if_stopped(self, session: Session, argv: Request) -> bool:
-        """Hold the request if traffic is stopped or its client is suspended. Returns whether it is held."""
+        """Make a request wait if traffic is stopped or its client is suspended, and return whether it waits.
+
+        The commands with which replicas and sentinels connect always run.
+        """
         is_stopped = self._resumed is not None
         if not is_stopped and session is not self.suspended:
             return False
@@ -69,12 +78,12 @@ class Traffic:
         return True
 
     def hold(self, session: Session, argv: Request) -> None:
-        """Hold the request, whatever its command, until `release` or `resume`."""
+        """Make a request wait, whatever its command, until `release` or `resume` is called."""
         session.hold(argv)
         self._held.append(session)
 
     def postpone(self, session: Session, argv: Request) -> None:
-        """Hold the request for a moment."""
+        """Make a request wait for 20 ms, and then pass it to the interceptor again."""
 
         def release() -> None:
             if session in self._held:
@@ -84,7 +93,10 @@ class Traffic:
         real_time.call_later(asyncio.get_running_loop(), _MOMENT_S, release)
 
     def release(self, session: Session) -> None:
-        """Dispatch the held requests of one client again. They pass the interceptor, which may hold them."""
+        """Let the waiting requests of one client go on.
+
+        They pass the interceptor, which may delay them again.
+        """
         self._held.remove(session)
         connection = faulty_connection_of(session.connection)  # It is closing if its server has just ended.
         if not session.is_closing and connection is not None and not connection.is_closing():
@@ -93,7 +105,7 @@ class Traffic:
             session.server.flush_outboxes()
 
     def resume(self) -> None:
-        """Stop holding requests, and dispatch the held ones, except those of `suspended`."""
+        """Let all waiting and future requests run, except those of the client in `suspended`."""
         resumed = self._resumed
         self._resumed = None
         if resumed is not None:

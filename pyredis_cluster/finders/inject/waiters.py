@@ -23,9 +23,10 @@ A subscription that has lasted so long is meant to stay."""
 
 @dataclass(slots=True)
 class Waiter:
-    """A subscribed or blocked client.
+    """Tracks whether a subscribed or blocked client comes back after a fault has disconnected it.
 
-    `missing` has the keys or channels that it has not resumed waiting for.
+    `request` is the SUBSCRIBE, BLPOP or similar in which it waited. `missing` has the channels or keys that
+    it is not yet waiting for again.
     """
 
     request: list[bytes]
@@ -47,13 +48,16 @@ class Waiter:
         return [name for name, session in list(self._subscribers.items()) if session.is_closing]
 
     def check_still_subscribed(self, arrival: Arrival) -> None:
-        """Before a PUBLISH, mark the channels as missing that the client rejoined and left again."""
+        """Before a PUBLISH, mark channels as `missing` if the client resubscribed and then left again."""
         if arrival.entry.command.name in PUBLISHES:
             self.missing.update(self._left_channels())
             self._has_missed_last_message = bool(self.missing)
 
     def has_just_resubscribed(self, arrival: Arrival) -> bool:
-        """Return whether this PUBLISH comes so soon after a resubscription that it may not last."""
+        """Return whether this is a PUBLISH that comes just after the client has subscribed again.
+
+        The client may be about to close that new connection; see `_SETTLING_S`.
+        """
         if self.missing or arrival.entry.command.name not in PUBLISHES:
             return False
         return real_time.monotonic() < self._settled_s

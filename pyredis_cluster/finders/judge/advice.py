@@ -56,7 +56,10 @@ def _has_committed_again(evidence: Evidence) -> bool:
 
 
 def _adapt_fault_advice(evidence: Evidence) -> str:
-    """Return the advice of the fault itself, adapted to the requests of the test."""
+    """Return the fault's standard advice, adjusted to what the test does.
+
+    For example, after a restart it mentions scripts only if the test uses EVALSHA.
+    """
     fault = evidence.fault
     has_repeated_write = evidence.hit.has_written and evidence.is_resent
     if fault is Fault.LOST_REPLY and not has_repeated_write:

@@ -39,9 +39,10 @@ def matches_fixed_bytes(data: bytes, samples: Sequence[bytes]) -> bool:
 
 
 def _fixed_positions(samples: Sequence[bytes]) -> Iterator[int]:
-    """Yield the positions at which the samples agree.
+    """Yield the byte offsets at which all samples are equal.
 
-    A word, such as an id or a date, varies as a whole, because its characters often agree by chance.
+    A run of text characters, such as an id or a date, is left out entirely if any of them varies, because the
+    others often agree by chance.
     """
     columns = [bytes(column) for column in zip(*samples, strict=True)]
     for is_word, group in groupby(range(len(columns)), lambda at: bool(_WORD_BYTES.fullmatch(columns[at]))):

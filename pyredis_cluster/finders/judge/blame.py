@@ -18,7 +18,11 @@ def common_call_site(first: Caller, second: Caller) -> SourceLocation | None:
 
 
 def line_to_change(first: Caller, second: Caller) -> SourceLocation | None:
-    """Return the line to blame: in a package if one of its calls sends both requests, else the call site."""
+    """Return the line to report when two requests should have been one atomic operation.
+
+    If one function of an installed package sends both, the line is in that package. Otherwise, it is in the
+    innermost project function that leads to both.
+    """
     location = _location_in_package(first, second) or common_call_site(first, second)
     if location is not None and location.function.endswith(DISPATCHERS):
         return second.location  # A framework only calls the project's functions, one after the other.

@@ -1,7 +1,7 @@
 """Recognizes two calls that have both missed a cache, and have both filled it.
 
-A lock or an idempotency key sends the same requests: a GET that finds nothing, and then a SET with a TTL.
-The difference shows in the second call of a serial order, which is called the *hit* here.
+A lock or an idempotency key sends the same requests: a GET that finds nothing, and then a SET with a TTL. The
+difference shows when the calls run one after the other: with a cache, the second call gets the same result.
 """
 
 from __future__ import annotations
@@ -14,25 +14,35 @@ from pyredis_cluster.finders.values import Value
 
 
 def looks_like_cache_fill(paused: PausedCall) -> bool:
-    """Return whether both calls missed a cache and filled it, so that only work was duplicated."""
+    """Return whether both overlapping calls seem to have missed a cache and filled it.
+
+    That only duplicates work, and is not a bug. A lock or an idempotency key sends the same requests, but
+    there a call behaves differently when it runs second.
+    """
     if not all(is_miss(read) for read in paused.stale_reads):
         return False
     if not all(_ends_as_cache_entry(paused, key) for key in paused.stale_keys):
         return False
-    hit = paused.when_second[0]
-    if success_indicator(hit) != success_indicator(paused.when_first[0]):
+    second_call = paused.when_second[0]
+    if success_indicator(second_call) != success_indicator(paused.when_first[0]):
         return False  # A lock refuses the second caller.
     other_keys = set(paused.outcome.damaged) - paused.stale_keys
-    if _returns_stored_value(hit, paused.stale_keys) or filter_writes_to(other_keys, hit.requests):
+    if _returns_stored_value(second_call, paused.stale_keys) or filter_writes_to(
+        other_keys, second_call.requests
+    ):
         # A cache may count its hits and misses.
         return all(_increments_by_one(write) for write in filter_writes_to(other_keys, paused.run.requests))
     if other_keys:
         return False  # An idempotency key guards other writes.
-    return matches_samples(hit.result, [miss.result for miss in paused.when_first])
+    return matches_samples(second_call.result, [miss.result for miss in paused.when_first])
 
 
 def is_surely_cache_fill(paused: PausedCall) -> bool:
-    """Return whether the calls can only be a cache fill, and not, say, two payments."""
+    """Return whether the calls certainly just filled a cache twice, and did not, say, pay twice.
+
+    In addition to `looks_like_cache_fill`, both calls must return the same, or the keys must be named or
+    declared as caches.
+    """
     if not looks_like_cache_fill(paused):
         return False
     if paused.call.result == paused.other.result:
@@ -41,7 +51,7 @@ def is_surely_cache_fill(paused: PausedCall) -> bool:
 
 
 def _ends_as_cache_entry(paused: PausedCall, key: bytes) -> bool:
-    """Return whether a key ends as a cache entry, with the value of a serial order."""
+    """Return whether a key looks like a cache, and ends as it does when the calls do not overlap."""
     state = paused.outcome.final_state(key)
     return paused.caches.is_cache(key, state) and paused.outcome.has_serial_value(key)
 

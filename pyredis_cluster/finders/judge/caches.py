@@ -17,23 +17,29 @@ _DJANGO_VERSION: Final = re.compile(rb"^:\d+:")
 
 
 class Caches(NamedTuple):
-    """The user's cache keys. Each of the `declarations` has one or more patterns in the syntax of KEYS."""
+    """Decides which keys are caches, whose loss is harmless.
+
+    `declarations` are the values of the `cache-keys` option. Each has one or more glob patterns, as for KEYS.
+    """
 
     declarations: Sequence[str] = ()
 
     @property
     def patterns(self) -> list[str]:
-        """The single patterns, without quotes."""
+        """All glob patterns in the declarations, split at commas and spaces, and without quotes."""
         return [pattern for text in self.declarations for pattern in _split_patterns(text)]
 
     def patterns_matching(self, keys: Collection[bytes]) -> set[str]:
-        """Return the patterns that declare at least one of these keys."""
+        """Return the user's cache patterns that match at least one of these keys.
+
+        If a declaration matches a key as a whole, before it is split, all its patterns count as matching.
+        """
         matching: set[str] = set()
-        for text in self.declarations:
-            for pattern in _split_patterns(text):
+        for declaration in self.declarations:
+            for pattern in _split_patterns(declaration):
                 # The whole text counts, too, because a key may contain commas, spaces and quotes.
-                readings = {pattern, text}
-                if any(_matches(reading, key) for reading in readings for key in keys):
+                candidates = {pattern, declaration}
+                if any(_matches(candidate, key) for candidate in candidates for key in keys):
                     matching.add(pattern)
         return matching
 
@@ -42,11 +48,14 @@ class Caches(NamedTuple):
         return bool(self.patterns_matching([key]))
 
     def has_cache_name(self, key: bytes) -> bool:
-        """Return whether the name of a key alone shows that it is a cache."""
+        """Return whether a key has "cache" in its name, or matches one of the user's cache patterns."""
         return b"cache" in key.lower() or self.is_declared(key)
 
     def is_cache(self, key: bytes, state: KeyState | None) -> bool:
-        """Return whether a key is probably a cache. A list or stream with a TTL is more likely a queue."""
+        """Return whether a key is probably a cache, because of its name or because it has a TTL.
+
+        A list or stream with a TTL does not count, since it is more likely a queue.
+        """
         if self.has_cache_name(key):
             return True
         return state is not None and state.has_ttl and state.type not in ("list", "stream")
@@ -67,9 +76,10 @@ def _split_patterns(text: str) -> tuple[str, ...]:
 
 
 def _is_one_pattern(parts: Sequence[str]) -> bool:
-    """Return whether the parts form a single pattern, as in `tile:*,*` or `top user:*`.
+    """Return whether text that was split at commas or spaces is really one pattern, such as `top user:*`.
 
-    As separate patterns, they would declare other keys as caches, and hide their bugs.
+    That is assumed if a part is a bare `*`, or only the last part has a `*`. As separate patterns, the parts
+    would mark other keys as caches, and hide their bugs.
     """
     if "*" in parts:
         return True

@@ -25,7 +25,10 @@ _MIN_MARGIN: Final = 0.5
 
 
 def matches_samples(value: Value, samples: Sequence[Value]) -> bool:
-    """Return whether a value equals the samples, ignoring the parts that vary between them."""
+    """Return whether `value` equals the `samples`, which are the same value in repeated runs.
+
+    Parts that differ between the samples, such as random ids and timestamps, are ignored.
+    """
     if value in samples:
         return True
     parsed = _split_into_parts(value)
@@ -41,7 +44,11 @@ def matches_samples(value: Value, samples: Sequence[Value]) -> bool:
 
 
 def _parts_match(value: Value, samples: list[Any]) -> bool:
-    """Compare a parsed value part by part with parsed samples of the same type and size."""
+    """Compare a value part by part with samples of the same type and size.
+
+    A part that is equal in all samples must match exactly. A number that varies must be near the samples, and
+    a binary record must match their constant bytes. Any other varying part is accepted.
+    """
     if isinstance(value, tuple):
         return all(
             matches_samples(part, sample_parts) for part, *sample_parts in zip(value, *samples, strict=True)
@@ -75,7 +82,10 @@ def varies_entirely(samples: Sequence[Value]) -> bool:
 
 
 def _fields_match(fields: dict[Value, Value], samples: list[dict[Value, Value]]) -> bool:
-    """Return whether the fields that all samples have match. Other field names are random."""
+    """Compare the fields of a dict or object with those of the samples.
+
+    Only names that all samples have are compared; the others are taken to be random.
+    """
     for name in set(samples[0]).intersection(*samples):
         if name not in fields or not matches_samples(fields[name], [sample[name] for sample in samples]):
             return False
@@ -83,7 +93,7 @@ def _fields_match(fields: dict[Value, Value], samples: list[dict[Value, Value]])
 
 
 def _type_and_size(value: Value) -> object:
-    """Return the type and size of a value. Only values of one form can be compared part by part."""
+    """Return the type and length of a value. Values are compared part by part only if these are equal."""
     if isinstance(value, Composite):
         return value.kind, len(value.fields)
     if isinstance(value, tuple):

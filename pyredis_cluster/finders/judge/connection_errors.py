@@ -12,7 +12,10 @@ from pyredis_cluster.finders.record.runs import Break, Call
 
 
 def swallowed_errors(evidence: Evidence) -> Sequence[Break]:
-    """Return the connection errors of a failed test, if none of them has reached it."""
+    """Return the connection errors of a failed test that the application has hidden from the test.
+
+    The result is empty if the test has passed, or if any connection error has reached it.
+    """
     if evidence.failure is None or has_error_reached_test(evidence):
         return []
     return evidence.run.breaks
@@ -39,41 +42,53 @@ def _fails_with_connection_error(evidence: Evidence) -> bool:
 
 
 def _has_error_reached_caller(evidence: Evidence, broken: Break) -> bool:
-    """Return whether the call with this connection error has signalled a failure, in any way."""
+    """Return whether the call that met this connection error has told its caller of the failure.
+
+    An exception counts, and so do an error response and a return value that differs from the normal one.
+    """
     call = broken.call
     if call.returns_error:
         return True
     if call.view_error is not None and call.view_error.is_connection_error:
         return True
-    twin = evidence.twin_of(call) or Call()
+    normal_call = evidence.twin_of(call) or Call()
     if call.error is None:
-        return not _is_result_ambiguous(broken, twin) and evidence.has_unusual_result(call)
+        return not _is_result_ambiguous(broken, normal_call) and evidence.has_unusual_result(call)
     if "AssertionError" in call.error.classes:
         return False  # A check has failed, which says nothing about the connection.
-    return _is_exception_received(evidence, call, twin)
+    return _is_exception_received(evidence, call, normal_call)
 
 
-def _is_result_ambiguous(broken: Break, twin: Call) -> bool:
-    """Return whether an unusual result of the call could also mean that there was nothing to do."""
+def _is_result_ambiguous(broken: Break, normal_call: Call) -> bool:
+    """Return whether a changed return value could mean "nothing to do", and not "the connection failed".
+
+    Examples are None, and the False of a worker whose queue is empty.
+    """
     if broken.call.result is None:
         return True
     if "WatchError" in broken.error.classes:
         return True  # The call takes the lost connection for a conflict with another client.
     # A worker returns False or 0 if its queue is empty, too.
-    return any(sent.command in CONSUMING for sent in twin.requests)
+    return any(sent.command in CONSUMING for sent in normal_call.requests)
 
 
-def _is_exception_received(evidence: Evidence, call: Call, twin: Call) -> bool:
-    """Return whether any code receives the call's exception. Nothing waits for a listener thread."""
+def _is_exception_received(evidence: Evidence, call: Call, normal_call: Call) -> bool:
+    """Return whether any code sees the exception that a call has raised.
+
+    That is certain unless the call is the top of a thread or task. There, it depends on whether the test
+    waits for a result: nothing waits for a listener or a polling worker.
+    """
     if not call.is_root:
         return True
     if call.is_detached:
         return False
-    if call.role is Role.CLIENT or twin.result is not None:
+    if call.role is Role.CLIENT or normal_call.result is not None:
         return True  # The test has started this thread or task for its result.
     if evidence.absent_listeners:
         return False
     if call.is_async:
         return True
-    polls_empty_queue = any(sent.command in CONSUMING and not sent.has_written for sent in twin.requests)
+    polls_empty_queue = any(
+        sent.command in CONSUMING and not sent.has_written for sent in normal_call.requests
+    )
     return not polls_empty_queue

@@ -15,7 +15,10 @@ _ASSUMED_CALL_LENGTH: Final = 4
 
 
 def derive_evidence(point: Point, normal: Run) -> Evidence:
-    """Derive the evidence for a `no_fault` or `app_crash` point from the normal run."""
+    """Build the evidence for a `no_fault` or `app_crash` point without running the test again.
+
+    The requests of the normal run already show what would happen.
+    """
     request = normal.request_at(point)
     assert request is not None
     if point.fault is Fault.NO_FAULT:
@@ -36,6 +39,6 @@ def _simulate_crash_before(request: Sent, point: Point, normal: Run) -> Evidence
 
 
 def _guess_call(last: Sent, run: Run) -> Call:
-    """Treat the last few requests on the connection of `keep_active` as one call."""
+    """Return a stand-in for an untraced call: the request `last`, and the few before it on its connection."""
     requests = [sent for sent in run.requests[: last.number] if sent.connection == last.connection]
     return Call(tuple(requests[-_ASSUMED_CALL_LENGTH:]))

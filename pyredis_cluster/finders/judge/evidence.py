@@ -21,9 +21,10 @@ _COMPILED_CLIENTS: Final = ("glide/", "glide_shared/")
 
 @dataclass(frozen=True)
 class Evidence:
-    """A `run` whose fault has happened, and the `normal` run of the same test.
+    """The input of the rules: a `run` with a fault, and the `normal` run of the same test without it.
 
-    The *twin* of a request, call or key is its counterpart in the normal run.
+    `hit` is the request that got the fault. The *twin* of a request, call or key is its counterpart in the
+    normal run.
     """
 
     normal: Run
@@ -69,12 +70,15 @@ class Evidence:
 
     @cached_property
     def twin(self) -> Sent | None:
-        """The counterpart of `hit` in the normal run. None if the requests differ between runs."""
+        """The request of the normal run that corresponds to the faulted one, or None if there is none."""
         return self.normal.request_at(self.point)
 
     @cached_property
     def _calls(self) -> tuple[Call, Call]:
-        """The calls that have sent `hit` and its twin. Unless both are known, each run counts as one call."""
+        """The call that sent the faulted request, and the same call in the normal run.
+
+        If either is unknown, all requests of each run stand in for its call.
+        """
         call = self.run.call_of(self.hit)
         normal_call = self.normal.call_of(self.twin)
         if call is None or normal_call is None:
@@ -98,9 +102,10 @@ class Evidence:
 
     @property
     def is_client_traced(self) -> bool:
-        """Whether the tracer can see how the Redis client sends requests and handles errors.
+        """Whether the Redis client is Python code that the tracer has followed, so that its errors are known.
 
-        That is the client of the call with the fault. If the call is unknown, all the test's clients count.
+        This refers to the client of the call that met the fault or, if that call is unknown, to all clients
+        of the test.
         """
         calls = [self.normal_call] if self.knows_calls else self.normal.calls
         operations = [operation for call in calls for operation in call.operations or [call]]
@@ -119,17 +124,17 @@ class Evidence:
 
     @property
     def has_unanswered_write(self) -> bool:
-        """Whether `hit` has changed data, but its reply was lost or late."""
+        """Whether the faulted request has changed data, but its reply was lost or late."""
         return self.fault.has(Trait.UNANSWERED) and self.hit.has_written
 
     @property
     def has_lost_element(self) -> bool:
-        """Whether the lost reply had an element that its command has removed."""
+        """Whether a command such as LPOP has removed an element, and its reply was lost or late."""
         return self.has_unanswered_write and self.hit.command in POPS
 
     @property
     def has_lock_expired(self) -> bool:
-        """Whether a key that was taken like a lock has expired while the fault lasted."""
+        """Whether a key that was set with NX, as locks are, has expired while the fault lasted."""
         locks = keys_of(sent for sent in self.run.requests if sent.is_claim)
         return bool(locks & self.run.injection.expired)
 
@@ -144,7 +149,11 @@ class Evidence:
         return find_absent_listeners(self.run)
 
     def twin_of(self, call: Call) -> Call | None:
-        """Return the counterpart of a call in the normal run, or None if it has none."""
+        """Return the call of the normal run that corresponds to `call`, or None.
+
+        That is the next call of the same function after the point of the fault, or else the last one before
+        it.
+        """
         if call is self.call:
             return self.normal_call
         start = self.twin.number if self.twin is not None else 0
@@ -178,7 +187,10 @@ class Evidence:
 
     @cached_property
     def client_repeats(self) -> list[Sent]:
-        """The client's own repetitions of `hit`. Without calls, any repetition is taken for the client's."""
+        """The retries of the faulted request that the Redis client library has made by itself.
+
+        If calls were not traced, the first retry is attributed to the client.
+        """
         if self.operation is not None:
             return self._find_retries(self.operation)
         if is_resent(self.run, self.normal):
@@ -187,7 +199,7 @@ class Evidence:
 
     @cached_property
     def application_repeats(self) -> list[Sent]:
-        """The repetitions of `hit` that the application has made, after the client has raised an error."""
+        """The application's own retries of the faulted request, after the client raised an error."""
         if not self.knows_calls:
             return []
         assert self.operation is not None
@@ -200,16 +212,16 @@ class Evidence:
         return repeats[: max(extra_count, 0)]
 
     def _find_retries(self, call: Call) -> list[Sent]:
-        """Return the retries of `hit` in a call: its later copies on another connection."""
+        """Return the requests of a call that repeat the faulted request on another connection."""
         return [sent for sent in _later_copies(self.hit, call) if sent.connection != self.hit.connection]
 
     @property
     def is_resent(self) -> bool:
-        """Whether the client or the application has sent `hit` again."""
+        """Whether the client or the application has sent the faulted request again."""
         return bool(self.client_repeats or self.application_repeats)
 
     def is_applied_twice(self, repeats: Sequence[Sent]) -> bool:
-        """Return whether `hit` has changed data, and the last of these repetitions has changed it further."""
+        """Return whether the faulted request has changed data, and its last retry has changed it again."""
         if not repeats or not self.hit.has_written:
             return False
         last = repeats[-1]
@@ -224,7 +236,11 @@ def find_absent_listeners(run: Run) -> list[Listener]:
 
 
 def is_resent(run: Run, normal: Run) -> bool:
-    """Return whether the faulted request is repeated sooner or more often than in the normal run."""
+    """Return whether the faulted request was retried, judging only by the list of requests.
+
+    It was if an identical request follows more often than in the normal run, or directly follows it only in
+    this run.
+    """
     if run.injection.was_only_slow:
         return False  # The client has got its reply, so a copy is a new request.
     assert run.injection.point is not None
@@ -244,4 +260,5 @@ def _distances_to_copies(request: Sent | None, run: Run) -> list[int]:
 
 
 def _later_copies(request: Sent, call: Call) -> list[Sent]:
+    """Return the later requests of a call that are identical to `request`."""
     return [sent for sent in call.requests if sent.digest == request.digest and sent.number > request.number]

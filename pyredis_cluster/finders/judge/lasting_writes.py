@@ -14,6 +14,7 @@ def lasting_writes(call: Call, caches: Caches) -> list[Sent]:
 
 
 def _is_lasting(sent: Sent, lasting_keys: set[bytes], caches: Caches) -> bool:
+    """Return whether a request publishes a message, changes a queue, or writes one of `lasting_keys`."""
     if sent.command in PUBLISHES:
         return True
     if not sent.has_written:
@@ -25,7 +26,10 @@ def _is_lasting(sent: Sent, lasting_keys: set[bytes], caches: Caches) -> bool:
 
 
 def _lasting_keys(call: Call, caches: Caches) -> set[bytes]:
-    """Return the keys of a call that are neither temporary nor a cache."""
+    """Return the keys of a call that hold real data.
+
+    Caches are left out, and so are keys that exist neither before nor after the call.
+    """
     looked_up = keys_of(sent for sent in call.requests if sent.command in ("get", "mget"))
     keys = set()
     for key, final_state in call.after.items():

@@ -22,7 +22,10 @@ _MAX_COMPARED_BYTES: Final = 500
 
 
 class Loss(NamedTuple):
-    """Data that a crash loses: `remover` removed a key or its `element`, and `storer` never ran."""
+    """A key, or one `element` of it, that is lost if the application dies between two requests.
+
+    The request `remover` has removed it, and `storer` would have stored it again.
+    """
 
     remover: Sent
     storer: Sent
@@ -31,7 +34,10 @@ class Loss(NamedTuple):
 
 
 class Crash:
-    """The data at the moment of an `app_crash`, compared with that before and after the normal call."""
+    """Works out which data is lost if the application dies between two writes of a call.
+
+    It compares the keys at that moment with their states before and after the complete call.
+    """
 
     def __init__(self, evidence: Evidence) -> None:
         self._evidence = evidence

@@ -1,4 +1,7 @@
-"""Compares the outcome of two overlapping calls with those of their two serial orders."""
+"""Compares the outcome of two overlapping calls with their outcomes when they run one after the other.
+
+The two *serial orders* are "A, then B" and "B, then A".
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,10 @@ _Repetitions = Sequence[Run]
 
 
 class Outcome:
-    """The results and the data of `run`, which is one of the overlapping runs."""
+    """Compares one `run` of two overlapping calls with running them one after the other.
+
+    Return values and final data are correct if they match a *serial order*: "A, then B" or "B, then A".
+    """
 
     def __init__(self, overlap: Overlap, run: Run, caches: Caches) -> None:
         self._orders = overlap.serial
@@ -25,28 +31,32 @@ class Outcome:
         self._initial_states = _initial_states(overlap)
 
     def is_serial(self) -> bool:
-        """Return whether one serial order has both the same results and the same data."""
+        """Return whether both the results and the data are as if the calls had run one after the other."""
         return any(self._results_match(order) and self._data_matches(order) for order in self._orders)
 
     def has_serial_results(self) -> bool:
-        """Return whether both calls end as in one of the serial orders."""
+        """Return whether both calls return or raise the same as when they run one after the other."""
         return any(self._results_match(order) for order in self._orders)
 
     def has_serial_data(self) -> bool:
-        """Return whether all keys end as in one of the serial orders."""
+        """Return whether all keys end as they do when the calls run one after the other, in either order."""
         return any(self._data_matches(order) for order in self._orders)
 
     def has_serial_value(self, key: bytes) -> bool:
-        """Return whether this key ends as in one of the serial orders."""
+        """Return whether this key ends as it does when the calls run one after the other, in either order."""
         return any(self._value_matches(order, key) for order in self._orders)
 
     def has_serial_key_count(self) -> bool:
-        """Return whether the number of randomly named keys matches one of the serial orders."""
+        """Return whether the calls write as many randomly named keys as when they run one after the other."""
         return any(self._key_count_matches(order) for order in self._orders)
 
     @cached_property
     def damaged(self) -> list[bytes]:
-        """The keys whose final state matches neither serial order, or else those that match only one."""
+        """The keys that end in a state that is impossible when the calls run one after the other.
+
+        If there are none, these are the keys whose state fits only one of the two orders, since their
+        combination may be wrong.
+        """
         keys = self._initial_states
         if wrong_keys := [key for key in keys if not self.has_serial_value(key)]:
             return wrong_keys
@@ -60,37 +70,43 @@ class Outcome:
         return run.writes.after.get(key, self._initial_states.get(key))
 
     def _results_match(self, order: _Repetitions) -> bool:
+        """Return whether both calls return or raise the same as in these runs without overlap."""
         return matches_samples(_comparable_results(self._run), [_comparable_results(run) for run in order])
 
     def _data_matches(self, order: _Repetitions) -> bool:
-        """Return whether the final state of all keys matches that in one serial order."""
+        """Return whether all keys end as in `order`, the repeated runs of the calls one after the other."""
         if not self._key_count_matches(order):
             return False
         return all(self._value_matches(order, key) for key in self._initial_states)
 
     def _value_matches(self, order: _Repetitions, key: bytes) -> bool:
-        """Return whether a key's final state matches that in one serial order."""
+        """Return whether a key ends as in `order`, the repeated runs of the calls one after the other."""
         state = self.final_state(key)
         if state is None and self._is_refilled_cache(order[0], key):
             return True  # A cache may always lack an entry.
         return state_matches_samples(state, [self._state_after(run, key) for run in order])
 
     def _is_refilled_cache(self, run: Run, key: bytes) -> bool:
-        """Return whether a run has missed a key, and has left it as a cache entry."""
+        """Return whether a run has found a key missing, and the key then looks like a cache entry."""
         missed_keys = keys_of(sent for sent in run.requests if is_miss(sent))
         return key in missed_keys and self._caches.is_cache(key, self._state_after(run, key))
 
     def _key_count_matches(self, order: _Repetitions) -> bool:
+        """Return whether the calls write as many randomly named keys as in these runs without overlap."""
         return matches_samples(
             self._random_key_count(self._run), [self._random_key_count(run) for run in order]
         )
 
     def _random_key_count(self, run: Run) -> int:
+        """Return the number of keys that a run has written under names that vary between runs."""
         return len(run.writes.after.keys() - self._initial_states)
 
 
 def _initial_states(overlap: Overlap) -> States:
-    """Return the initial state of each key with a stable name, which every repetition writes."""
+    """Return the state that each written key had before the two calls.
+
+    Keys with random names are left out: a key counts only if all repetitions of some order write it.
+    """
     states = {}
     for repetitions in (overlap.runs, *overlap.serial):
         for key, state in repetitions[0].writes.before.items():
@@ -114,7 +130,11 @@ def success_indicator(call: Call) -> Value:
 
 
 def _comparable_results(run: Run) -> Value:
-    """Return the results of both calls and whether they are equal, which is stable even for random ones."""
+    """Return the results of both calls, and whether they are equal.
+
+    The last part can be compared between runs even if the results are random, such as two ids that must
+    differ.
+    """
     first, second = map(result_or_error, run.calls)
     return first, second, first == second
 

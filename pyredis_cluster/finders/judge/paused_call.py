@@ -13,7 +13,10 @@ from pyredis_cluster.finders.values import Value
 
 
 class PausedCall:
-    """The analysis of one overlapping `run`, in which one call was paused while the other ran."""
+    """The facts about one `run` in which a call was paused between two requests, while another call ran.
+
+    They include what the same call does when the two run one after the other.
+    """
 
     def __init__(self, overlap: Overlap, run: Run, caches: Caches) -> None:
         self.overlap = overlap
@@ -29,22 +32,25 @@ class PausedCall:
 
     @property
     def when_first(self) -> Sequence[Call]:
-        """The same call in each serial run in which it came first."""
+        """The records of this call from the runs without overlap in which it ran before the other call."""
         return [run.calls[self.overlap.paused] for run in self.overlap.serial[self.overlap.paused]]
 
     @property
     def when_second(self) -> Sequence[Call]:
-        """The same call in each serial run in which it came second."""
+        """The records of this call from the runs without overlap in which it ran after the other call."""
         return [run.calls[self.overlap.paused] for run in self.overlap.serial[self.overlap.other]]
 
     @property
     def other_when_first(self) -> Call:
-        """The other call in a serial run in which it came first."""
+        """The record of the other call from a run without overlap in which it ran first."""
         return self.overlap.serial[self.overlap.other][0].calls[self.overlap.other]
 
     @cached_property
     def stale_reads(self) -> list[Sent]:
-        """The reads before the pause that would get another reply after it."""
+        """The reads before the pause whose replies the other call has made outdated.
+
+        The other call wrote their keys, and they get another reply when this call runs second.
+        """
         resumed = self.after_pause[0].number
         # The other call may wait for a lock, and then writes only after the pause.
         changed_keys = keys_written_by(sent for sent in self.other.requests if sent.number < resumed)
@@ -58,10 +64,10 @@ class PausedCall:
         return keys_of(self.stale_reads)
 
     def fresh_replies(self, read: Sent) -> list[Value]:
-        """Return the replies that this read got in the serial runs in which its call came second."""
+        """Return the replies that this read gets in the runs in which the other call has finished first."""
         return replies_to(read, self.call.requests, [call.requests for call in self.when_second])
 
     def crashes_only_when_overlapped(self, call: Call) -> bool:
-        """Return whether one of the two calls has crashed, although neither does in any serial run."""
+        """Return whether `call` has crashed, although neither call does when they run one after the other."""
         serial_calls = [each for runs in self.overlap.serial for run in runs for each in run.calls]
         return call.has_crashed and not any(each.has_crashed for each in serial_calls)

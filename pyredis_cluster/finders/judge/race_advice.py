@@ -46,7 +46,10 @@ def _suggest_single_command(read: Sent, write: Sent) -> str:
 
 
 def _suggest_set_replacement(read: Sent, write: Sent, *, create: str, increment: str) -> str:
-    """Advise the command `create` if the read found nothing, and `increment` if it found a number."""
+    """Return advice on replacing a read and a SET or HSET with one atomic command, or "".
+
+    It suggests the command `create` if the read found nothing, and `increment` if it found a number.
+    """
     if _has_found_nothing(read):
         advice = f"Use {create} and check its reply if the value is only created once."
         if b"1" in write.arguments[1:]:

@@ -1,8 +1,9 @@
-"""Decides whether two overlapping calls show a race. Their two serial orders are the specification.
+"""Decides whether two overlapping calls show a race.
 
-Call A is paused while call B runs. If the outcome is that of neither serial order, one of three patterns
-must explain it: a stale write, a torn read or half-written data. The patterns come first in this file.
-They are followed by the reasons for which a stale write is only a warning.
+Call A is paused while call B runs. The outcome is correct if it matches a *serial order*: "A, then B" or "B,
+then A". Otherwise, one of three patterns must explain it: a stale write, a torn read or half-written data.
+The patterns come first in this file. They are followed by the reasons for which a stale write is only a
+warning.
 """
 
 from __future__ import annotations
@@ -76,9 +77,9 @@ def find_race(overlap: Overlap, caches: Caches) -> Race | None:
 
 
 def may_hide_race(overlap: Overlap, caches: Caches) -> bool:
-    """Return whether the paused call overwrites a stale value that is entirely random.
+    """Return whether a lost update could have gone unnoticed, because the overwritten value is random.
 
-    Such a value, for example an encrypted one, looks the same with and without a lost update.
+    An encrypted value, for example, differs in every run, with or without a race.
     """
     paused = PausedCall(overlap, overlap.runs[0], caches)
     if not paused.after_pause:
@@ -99,13 +100,18 @@ def _has_random_value(replies: Sequence[Value]) -> bool:
 
 
 def _reply_parts(reply: Value) -> Sequence[Value]:
+    """Return the elements of a reply, or its field names and values. A simple reply is its only part."""
     if isinstance(reply, Composite):
         return [part for field in reply.fields for part in field]
     return reply if isinstance(reply, tuple) else [reply]
 
 
 def _match_race_pattern(paused: PausedCall) -> Race | None:
-    """Return the race that explains a non-serial outcome, or None."""
+    """Return the race in one overlapping run, or None.
+
+    There is none if the outcome is as if the calls had run one after the other, or if it fits no known
+    pattern.
+    """
     if not paused.after_pause:
         return None  # The call has ended before its pause, so nothing has overlapped.
     if paused.outcome.is_serial():
@@ -168,7 +174,10 @@ def _find_half_written(paused: PausedCall) -> Race | None:
 
 
 def _writes_after_stale_reads(paused: PausedCall) -> Iterator[tuple[Sent, Sent]]:
-    """Yield (read, write) for each write after the pause, and each read that is still stale by then."""
+    """Yield (read, write) for each write after the pause that may be based on an outdated read.
+
+    A read no longer counts once the call has repeated it.
+    """
     stale = {command_and_keys(read): read for read in paused.stale_reads}
     # A write that changes nothing tells the call that it came too late. That helps only if the call reacts.
     ignores_replies = matches_samples(
@@ -184,7 +193,10 @@ def _writes_after_stale_reads(paused: PausedCall) -> Iterator[tuple[Sent, Sent]]
 
 
 def _has_adopted_winner(paused: PausedCall) -> bool:
-    """Return whether the call lost a conditional write such as SET NX, and then reread the value."""
+    """Return whether the call has handled the race correctly, by using the other call's value.
+
+    That is, its conditional write, such as SET NX, changed nothing, and it then repeated its outdated reads.
+    """
     writes = filter_writes_to(paused.stale_keys, paused.after_pause)
     if not writes or filter_changes(writes):
         return False
@@ -195,7 +207,10 @@ def _has_adopted_winner(paused: PausedCall) -> bool:
 
 
 def _relevance(read: Sent, write: Sent, *, damaged: Sequence[bytes]) -> int:
-    """Rank a read and a write for the report. The best pair shares a key that ends wrong."""
+    """Score a read and a write, to choose the pair that the report shows.
+
+    The score is 2 if they share a key that ends up wrong, 1 if they share another key, and otherwise 0.
+    """
     shared_keys = set(read.keys).intersection(write.keys)
     if shared_keys.intersection(damaged):
         return 2
@@ -203,7 +218,10 @@ def _relevance(read: Sent, write: Sent, *, damaged: Sequence[bytes]) -> int:
 
 
 def _has_impossible_result(paused: PausedCall) -> bool:
-    """Return whether a read-only call returns a value that no serial order produces."""
+    """Return whether a read-only call returns a value that it never returns without the overlap.
+
+    The value must have a part that appears in every overlapping run, and in no other run.
+    """
     call = paused.call
     if any(sent.is_write for each in (call, *paused.when_first) for sent in each.requests):
         return False
@@ -230,7 +248,10 @@ def _concerns_only_caches(paused: PausedCall, race: Race) -> bool:
 
 
 def _may_be_intended(paused: PausedCall, read: Sent, write: Sent) -> bool:
-    """Return whether a stale write also occurs in correct code, and so is only a warning."""
+    """Return whether a write after an outdated read may be acceptable, and so is only a warning.
+
+    Examples are filling a cache twice, and two different operations that may be meant to overlap.
+    """
     if looks_like_cache_fill(paused):
         return True
     if _lost_race_harmlessly(paused) or _has_only_repeated_cleanup(paused):
@@ -247,7 +268,11 @@ def _may_be_intended(paused: PausedCall, read: Sent, write: Sent) -> bool:
 
 
 def _lost_race_harmlessly(paused: PausedCall) -> bool:
-    """Return whether the data is right, and the call reports the conflict or has no further effect."""
+    """Return whether the paused call came too late, but did no harm.
+
+    The final data must be correct. In addition, the call either raises a deliberate error, or changes nothing
+    after the pause and returns no data to its caller.
+    """
     call = paused.call
     if not paused.outcome.has_serial_data():
         return False
@@ -265,7 +290,7 @@ def _lost_race_harmlessly(paused: PausedCall) -> bool:
 
 
 def _succeeds_without_printing_reads(call: Call) -> bool:
-    """Return whether the call is a command that succeeds, and prints none of the values that it has read."""
+    """Return whether the call is a CLI command that exits with 0, and prints nothing that it has read."""
     if not isinstance(call.result, Response) or call.result.status != _EXIT_SUCCESS:
         return False
     output = " ".join(iter_strings(call.result.body))
@@ -276,9 +301,10 @@ def _succeeds_without_printing_reads(call: Call) -> bool:
 
 
 def _has_only_repeated_cleanup(paused: PausedCall) -> bool:
-    """Return whether the only difference is that both calls deleted the same keys.
+    """Return whether the overlap's only consequence is that some keys are gone that the call deletes anyway.
 
-    In a serial order, the second call leaves those keys behind. Here its writes came before the cleanup.
+    When the calls run one after the other, the second leaves those keys behind. Here, the other call's
+    cleanup came later and removed them.
     """
     outcome = paused.outcome
     if not outcome.damaged or filter_changes(paused.after_pause):
@@ -295,7 +321,12 @@ def _has_only_repeated_cleanup(paused: PausedCall) -> bool:
 
 
 def _has_damage(paused: PausedCall) -> bool:
-    """Return whether a write is lost, or a single result or key matches neither serial order."""
+    """Return whether the overlap has visibly broken something.
+
+    That is so if the paused call overwrote a key that the other call had changed. It is also so if the final
+    value of any key, the calls' results or the number of new keys is impossible when the calls run one after
+    the other.
+    """
     outcome = paused.outcome
     if any(outcome.final_state(key) is not None for key in _overwritten_keys(paused)):
         return True
@@ -305,7 +336,7 @@ def _has_damage(paused: PausedCall) -> bool:
 
 
 def _races_with_itself(paused: PausedCall, read: Sent, write: Sent) -> bool:
-    """Return whether the other call runs the same lines, for both the read and the write."""
+    """Return whether the other call sends the same read and write from the same lines of code."""
     other_requests = (*paused.other.requests, *paused.other_when_first.requests)
     other_code = {_code_path_key(sent) for sent in other_requests}
     return _code_path_key(read) in other_code and _code_path_key(write) in other_code
@@ -321,7 +352,7 @@ def _relies_on_watch(paused: PausedCall, read: Sent, write: Sent) -> bool:
 
 
 def _undoes_other_write(paused: PausedCall) -> bool:
-    """Return whether an overwritten key ends as if the other call had never changed it."""
+    """Return whether an update is lost: a key ends up as if the other call had never changed it."""
     for key in _overwritten_keys(paused):
         states_without_other = [call.after.get(key) for call in paused.when_first]
         if state_matches_samples(paused.outcome.final_state(key), states_without_other):
@@ -330,11 +361,14 @@ def _undoes_other_write(paused: PausedCall) -> bool:
 
 
 def _overwritten_keys(paused: PausedCall) -> set[bytes]:
-    """Return the damaged keys that the call has changed after reading a stale value of them."""
+    """Return the keys that end up wrong, and that the paused call changed after an outdated read of them."""
     changed_keys = keys_of(filter_changes(paused.after_pause))
     return paused.stale_keys & changed_keys & set(paused.outcome.damaged)
 
 
 def _code_path_key(sent: Sent) -> object:
-    """Return a key for the code that sent a request. It has two lines, as the last may be a wrapper."""
+    """Return a key that is equal for requests with the same command from the same code.
+
+    It includes the last two lines of the application, because the innermost one may be a shared helper.
+    """
     return sent.command, *sent.caller.path[-2:], *sent.caller.in_packages

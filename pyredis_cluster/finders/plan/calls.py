@@ -18,7 +18,11 @@ _MAX_TESTS: Final = 3
 
 
 def select_tests_to_trace(tests: Iterable[Test]) -> Iterator[Test]:
-    """Yield the shortest tests in which one line sends several requests or may remove a TTL."""
+    """Yield the tests that are worth repeating under the tracer, to look for races, crashes and lost TTLs.
+
+    Such a test writes data, and has a line that sends several requests or overwrites a key with a TTL. Only
+    the few shortest tests are chosen for each path through the application.
+    """
     test_counts: Counter[object] = Counter()
     for test in sorted(tests, key=lambda test: len(test.run.requests)):
         requests = application_requests(test.run)
@@ -42,7 +46,10 @@ def code_path_key(requests: Iterable[Sent]) -> object:
 
 
 def overwrite_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
-    """Yield a step for each line that overwrites a key with a TTL, whether or not it keeps the TTL."""
+    """Yield a `no_fault` step for each line of the application that overwrites a key with a TTL.
+
+    The rule `removed_ttl` then checks whether that TTL is lost.
+    """
     seen = set()
     for test, run in runs:
         for sent in filter(_may_remove_ttl, application_requests(run)):
@@ -90,6 +97,6 @@ def _are_sent_together(run: Run, first: Sent, second: Sent) -> bool:
 
 
 def _situation_key(sent: Sent) -> object:
-    """Return a key that is equal for requests from the same code on keys in similar states."""
+    """Return a value for dropping duplicates: the request's code, and its keys' types and use of TTLs."""
     states = frozenset((state.type, state.has_ttl) if state else None for state in sent.before.values())
     return sent.caller.called, sent.caller.source or sent.shape, states

@@ -6,9 +6,11 @@ from collections.abc import Iterator, Sequence
 
 
 class Exploration:
-    """Yields the orders to try. Pass each run's turns to `add`, which derives further orders.
+    """Generates the orders in which concurrent calls can send their requests, simplest first.
 
-    An *interruption* takes the turn from a call that could go on. A plan has at most `bound` of them.
+    Iterate over it to get the plans, and pass the turns of each finished run to `add`, which derives more
+    plans. An *interruption* is a switch away from a call that could have continued. A plan has at most
+    `bound` of them.
     """
 
     def __init__(self, bound: int) -> None:
@@ -25,7 +27,10 @@ class Exploration:
             yield from plans
 
     def add(self, plan: list[int], turns: Sequence[tuple[int, Sequence[int]]]) -> None:
-        """Queue each plan that deviates from `turns` at one turn. A turn is (call, calls that were ready)."""
+        """Derive new plans from a finished run, by letting another call go at one of the turns after `plan`.
+
+        Each item of `turns` has the call that ran, and all calls that were ready at that time.
+        """
         actors = [actor for actor, _ in turns]
         for index in range(len(plan), len(turns)):
             actor, ready = turns[index]

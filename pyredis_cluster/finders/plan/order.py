@@ -22,7 +22,10 @@ _MAX_ALIKE: Final = 3
 
 
 def list_steps(test: Test, kinds: Collection[str]) -> Iterator[Step]:
-    """Yield the steps at the application's requests. A transaction counts as one request, its EXEC."""
+    """Yield a step for each fault that can be tried at a request that the application sends in this test.
+
+    A transaction counts as one request, its EXEC. Flushes get no faults.
+    """
     requests = test.run.requests
     of_application = {sent.number for sent in application_requests(test.run)}
     located_shapes = {sent.shape for sent in requests if sent.caller.source}
@@ -42,7 +45,10 @@ def list_steps(test: Test, kinds: Collection[str]) -> Iterator[Step]:
 
 
 def application_requests(run: Run) -> list[Sent]:
-    """Return the application's requests, or else those of the test's helpers, or of the test."""
+    """Return the requests of a run that the application has sent.
+
+    If there are none, return those of the test's helper functions or, failing that, those of the test itself.
+    """
     deepest = max(
         (_distance_from_test(sent.caller) for sent in run.requests if sent.caller.source), default=0
     )
@@ -59,11 +65,11 @@ def _distance_from_test(caller: Caller) -> int:
 
 
 def build_plan(steps: Iterable[Step], seed: int) -> list[Step]:
-    """Order the steps in rounds, and drop excess repetitions.
+    """Order the steps so that even a small budget tries each kind of fault at each call site.
 
-    The first round has each site and kind once. The second has their variants, such as
-    another moment or another command of the same line. The rest repeats those. The choice among equal
-    steps depends on a hash, so that a new test changes little of the plan.
+    One step for each call site and kind comes first. Variants follow, such as another timing or another
+    command of the same line, and then a few repetitions of those. Further repetitions are dropped. Ties are
+    broken by a hash, so that a new test changes little of the plan.
     """
     variants, *repetitions = _split_into_rounds(_sort_by_preference(steps, seed), variant_key)
     rounds = _split_into_rounds(variants, lambda step: (step.site, step.point.fault.kind))
@@ -74,15 +80,19 @@ def build_plan(steps: Iterable[Step], seed: int) -> list[Step]:
 def _split_into_rounds(steps: Iterable[Step], group_of: Callable[[Step], object]) -> list[list[Step]]:
     """Split steps into at least one round: the first step of each group, then the second, and so on."""
     rounds: list[list[Step]] = [[]]
-    for turn, step in enumerate_in_groups(steps, group_of):
-        if turn > len(rounds):
+    for position, step in enumerate_in_groups(steps, group_of):
+        if position > len(rounds):
             rounds.append([])
-        rounds[turn - 1].append(step)
+        rounds[position - 1].append(step)
     return rounds
 
 
 def _sort_by_preference(steps: Iterable[Step], seed: int) -> list[Step]:
-    """Sort steps by preference. A test's repetitions of a variant come last, and only a few are kept."""
+    """Sort steps so that the most promising and cheapest come first.
+
+    If a test has several equivalent steps, as in a loop, the second and third go to the end, and the rest are
+    dropped.
+    """
     cost_of = cache(_estimate_cost)
 
     def preference(step: Step) -> tuple[int, bool, tuple[int, int], int]:
@@ -105,7 +115,10 @@ def _estimate_cost(test: Test) -> tuple[int, int]:
 
 
 def interleave_faults(steps: Sequence[Step]) -> list[Step]:
-    """Interleave the steps by fault, so that each gets a share of any budget. Races get half."""
+    """Reorder the steps so that the kinds of faults take turns, and each gets a part of any budget.
+
+    Steps that need no run come first. After those, every second step is a search for a race.
+    """
     by_fault = sorted(steps, key=lambda step: list(Fault).index(step.point.fault))
     mixed = interleave_groups(by_fault, lambda step: step.point.fault)
     with_run = [step for step in mixed if step.needs_run]
@@ -115,14 +128,15 @@ def interleave_faults(steps: Sequence[Step]) -> list[Step]:
 
 
 def split_command_plan(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:
-    """Split the plan for a command, whose calls are unknown, into the steps worth a run and the rest.
+    """Split the plan of `pyredis-cluster run` into the steps that are worth running, and the rest.
 
-    Most steps can only give a warning, and a few of each fault are enough for that. Slow ones come last.
+    The calls of an external command cannot be traced, so most steps can only give a warning. A few for each
+    fault are enough for that. Slow faults come last.
     """
     chosen = []
     rest = []
-    for turn, step in enumerate_in_groups(plan, lambda step: (step.point.fault, _can_prove_bug(step))):
-        if _is_worth_run(step, turn):
+    for position, step in enumerate_in_groups(plan, lambda step: (step.point.fault, _can_prove_bug(step))):
+        if _is_worth_run(step, position):
             chosen.append(step)
         else:
             rest.append(step)
@@ -130,11 +144,15 @@ def split_command_plan(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:
     return chosen, rest
 
 
-def _is_worth_run(step: Step, turn: int) -> bool:
-    """Return whether to run a command for a step. `turn` is its position among similar steps, from 1."""
+def _is_worth_run(step: Step, position: int) -> bool:
+    """Return whether a step is worth a run of the user's command.
+
+    It is if it is among the first few for its fault, or if it is quick and could prove a bug. `position`
+    counts similar steps from 1.
+    """
     if step.point.fault.has(Trait.SLOW):
-        return turn <= _MAX_SLOW
-    return turn <= _MAX_QUICK or _can_prove_bug(step)
+        return position <= _MAX_SLOW
+    return position <= _MAX_QUICK or _can_prove_bug(step)
 
 
 def _can_prove_bug(step: Step) -> bool:

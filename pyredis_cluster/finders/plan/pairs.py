@@ -29,7 +29,10 @@ _UNKNOWN: Final = Obstacle(
 
 
 def race_steps(runs: Sequence[tuple[Test, Run]]) -> list[Step]:
-    """Return a step for each pair of calls that may conflict, with distinct pairs of functions first."""
+    """Return a step for each pair of calls that might race, keeping only a few for the same functions.
+
+    They are ordered so that each pair of functions is tried once before any is tried again.
+    """
     steps = [
         pair_step(test, call, earlier)
         for test, run in runs
@@ -45,6 +48,7 @@ def race_steps(runs: Sequence[tuple[Test, Run]]) -> list[Step]:
 
 
 def _is_paired_with_itself(step: Step) -> bool:
+    """Return whether a step overlaps a call with a copy of itself, and not with an earlier call."""
     return step.point.since is None
 
 
@@ -76,7 +80,10 @@ def pair_step(test: Test, call: Call, earlier: Call) -> Step:
 
 
 def find_unpairable_calls(test: Test, run: Run) -> Iterator[tuple[Step, Obstacle]]:
-    """Yield the calls that may race with themselves, but cannot be repeated, each with the reason."""
+    """Yield the calls that could race with a copy of themselves, but that the search cannot repeat.
+
+    Each comes as a step with the reason, so that the report can list it as not checked.
+    """
     obstacles = {call: _find_pairing_obstacle(call, test, run) for call in _distinct_calls(run)}
     without_call = tuple(sent for sent in application_requests(run) if sent.keys and not run.call_of(sent))
     obstacles[Call(without_call)] = _UNKNOWN
@@ -87,7 +94,10 @@ def find_unpairable_calls(test: Test, run: Run) -> Iterator[tuple[Step, Obstacle
 
 
 def _find_conflicting_pairs(test: Test, run: Run) -> Iterator[tuple[Call, Call]]:
-    """Yield each call with itself and with earlier ones, if one of the two can disturb the other."""
+    """Yield the pairs (later call, earlier call) in which one call writes keys that the other reads.
+
+    A call is also paired with itself.
+    """
     footprints = [
         _Footprint(call) for call in _distinct_calls(run) if not _find_pairing_obstacle(call, test, run)
     ]
@@ -104,7 +114,7 @@ def _find_conflicting_pairs(test: Test, run: Run) -> Iterator[tuple[Call, Call]]
 
 
 def _distinct_calls(run: Run) -> list[Call]:
-    """Return the application's calls, without most repetitions of a loop."""
+    """Return the application's calls in order, keeping only a few of those that run the same code."""
     by_path: dict[object, list[Call]] = {}
     for call in dict.fromkeys(map(run.call_of, application_requests(run))):
         if call is not None and call.role is not Role.CLIENT:
@@ -114,7 +124,10 @@ def _distinct_calls(run: Run) -> list[Call]:
 
 
 def _representatives(calls: list[Call]) -> set[Call]:
-    """Return the first and the last call for a few sets of keys. The last may be close to a limit."""
+    """Choose a few of many similar calls: the first and the last for each of a few sets of keys.
+
+    The last one matters because it may be close to a limit, such as the last item in stock.
+    """
     by_keys: dict[frozenset[bytes], list[Call]] = {}
     for call in calls:
         by_keys.setdefault(frozenset(call.after), []).append(call)
@@ -140,6 +153,7 @@ def _find_pairing_obstacle(call: Call, test: Test, run: Run) -> Obstacle | None:
 
 
 def _is_background(call: Call) -> bool:
+    """Return whether a call runs in a thread or task that nobody waits for, or has not ended."""
     return call.is_detached or not call.has_ended
 
 
@@ -154,7 +168,11 @@ def _overlaps_another(call: Call, run: Run) -> bool:
 
 
 class _Footprint:
-    """The keys that a call reads and writes. `early_reads` are those read before its last round trip."""
+    """The keys that a call reads and writes, used to predict whether two calls can race.
+
+    `early_reads` are the keys that it reads before its last round trip, and that another call could therefore
+    change in the middle of it.
+    """
 
     def __init__(self, call: Call) -> None:
         self.call = call
@@ -169,14 +187,21 @@ class _Footprint:
                 self.writes.setdefault(key, set()).add(operation)
 
     def is_disturbed_by(self, other: _Footprint) -> bool:
-        """Return whether the other call can make this one's reads stale or inconsistent."""
+        """Return whether the other call could give this one outdated or half-written data.
+
+        That is so if it writes a key that this call reads before its last round trip, or writes the keys that
+        this call reads in several separate operations.
+        """
         if self.early_reads.intersection(other.writes):
             return True
         operations = {operation for key in self.reads for operation in other.writes.get(key, ())}
         return len(operations) > 1
 
     def is_preempted_by(self, earlier: _Footprint) -> bool:
-        """Return whether an earlier call of the same code may have kept this one from writing."""
+        """Return whether this call may have skipped a write only because the same code ran before it.
+
+        An example is "create the key if it is missing". If the two calls overlap, both may write.
+        """
         if self.call.requests[0].caller.path != earlier.call.requests[0].caller.path:
             return False
         return bool(self.reads & earlier.early_reads & earlier.writes.keys())

@@ -13,9 +13,10 @@ _MAX_PAUSES: Final = 8
 
 
 def choose_pauses(paused: int, as_first: Run, as_second: Run) -> list[int]:
-    """Return the numbers of round trips after which to pause a call.
+    """Return the places at which to pause the call number `paused`, as counts of its round trips.
 
-    That is after a read that may become stale, and between two writes that the other call reads.
+    A pause is useful after a read whose reply the other call changes, and between two writes that the other
+    call reads. `as_first` and `as_second` are runs without overlap, in which this call ran first and second.
     """
     call = as_first.calls[paused]
     round_trips = [operation.requests for operation in call.operations if operation.requests]
@@ -39,7 +40,7 @@ def _delay_until_write(pause: int, round_trips: Sequence[Sequence[Sent]]) -> int
 
 
 def _pauses_between_changes(keys: set[bytes], round_trips: Sequence[Sequence[Sent]]) -> list[int]:
-    """Return the pauses before each round trip that changes one of these keys, except for the first."""
+    """Return the places between a call's changes to these keys, as counts of its round trips."""
     pauses = [count for count, requests in enumerate(round_trips) if keys & keys_of(filter_changes(requests))]
     return pauses[1:]
 
@@ -64,7 +65,10 @@ def replies_to(read: Sent, requests: Sequence[Sent], other_runs: Sequence[Sequen
 
 
 def _index_by_occurrence(requests: Sequence[Sent]) -> dict[object, Sent]:
-    """Index the executed commands in a way that holds across runs, such as "the second GET of this key"."""
+    """Map an id such as "the second GET of this key" to each executed request.
+
+    These ids are the same in other runs, unlike the requests' numbers.
+    """
     executed = [sent for sent in requests if sent.effect is not Effect.NONE]
     return {
         (count, command_and_keys(sent)): sent

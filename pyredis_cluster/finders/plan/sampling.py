@@ -18,9 +18,9 @@ _T = TypeVar("_T")
 
 
 def list_points(requests: Iterable[Sent], kinds: Collection[str] = KINDS) -> Iterator[tuple[Point, Sent]]:
-    """Yield each point with its request, given the requests of a run without a fault.
+    """Yield each injection point with its request, given the requests of a run without a fault.
 
-    A slow fault is only listed at the first of all requests that are alike.
+    To save time, a slow fault is listed only at the first of several requests that run the same code.
     """
     seen = set()
     for point, sent, previous in _all_points(list(requests), kinds):
@@ -91,13 +91,13 @@ class _Candidate(NamedTuple):
 
 
 def sample(points: Sequence[tuple[Point, Sent]], budget: int, seed: int) -> list[Point]:
-    """Choose at most `budget` points, and keep their order. The same seed gives the same sample.
+    """Choose at most `budget` injection points at random, and keep their order.
 
-    Each combination of fault, command and key pattern (`cart:*`) is chosen once before any is chosen twice.
-    So the requests of a long loop do not crowd out the others.
-
-    Samples of the default kinds stay as they were released. With other kinds, each fault gets an equal share,
-    so that rare ones are tried, and within that, clients that wait come first.
+    The same seed gives the same sample. Each combination of fault, command and key pattern (`cart:*`) is
+    chosen once before any is chosen twice, so that a long loop does not crowd out other requests. If
+    non-default kinds are present, each fault also gets an equal share, starting with clients that are blocked
+    or subscribed. That step is skipped for the default kinds, so that their samples stay as in earlier
+    releases.
     """
     candidates = [_Candidate(position, point, sent) for position, (point, sent) in enumerate(points)]
     random.Random(seed).shuffle(candidates)

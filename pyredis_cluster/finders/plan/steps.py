@@ -12,7 +12,10 @@ from pyredis_cluster.finders.record.runs import Call, Run, Sent
 
 @dataclass(frozen=True, eq=False, slots=True)
 class Test:
-    """A test that has passed without a fault. `run` is the record of that. A command is one test."""
+    """A test that has passed without a fault, with the record of that `run`.
+
+    Under `pyredis-cluster run`, the user's whole command counts as one test.
+    """
 
     name: str
     run: Run
@@ -21,7 +24,10 @@ class Test:
 
 
 class Step(NamedTuple):
-    """A point of a test, with its request in the run without a fault."""
+    """One item of a plan: run `test` with the fault at `point`.
+
+    `sent` is the request that will get the fault, as recorded in a run without one.
+    """
 
     test: Test
     point: Point
@@ -57,7 +63,11 @@ class Step(NamedTuple):
 
     @property
     def functions(self) -> set[str]:
-        """The functions that this step checks: all that use keys in its calls, or that of its site."""
+        """The names of the application's functions that this step checks.
+
+        For a pair of calls, these are all functions that send requests with keys. Otherwise, it is the
+        function of the call site.
+        """
         functions: set[str] = set()
         for call in self.calls:
             functions.update(function_or_shape(sent) for sent in call.requests if sent.keys)
@@ -67,7 +77,7 @@ class Step(NamedTuple):
 
     @property
     def subjects(self) -> set[str]:
-        """The names that this step counts as checked: its functions, and its pair of calls if they differ."""
+        """The names to count as checked: the step's functions, and "f with g" for two different calls."""
         if len(set(self.calls)) < 2:
             return self.functions
         names = sorted(function_or_shape(call.requests[-1]) for call in self.calls)

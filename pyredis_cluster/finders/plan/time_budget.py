@@ -37,11 +37,15 @@ _WAIT_S: Final = 0.9
 _MAX_WAITING_S: Final = 30.0
 """A hurried search spends so long on the application's own waits, for each kind."""
 _MAX_PLAYS: Final = 100
-"""About how often the calls of a pair may be repeated."""
+"""About how many times the race search repeats a pair of calls. It is used for the time limit."""
 
 
 class TimeBudget:
-    """The time limits of a search, which stops after `limit_s`. With `is_hurried`, it skips long waits."""
+    """Decides how long each run of a search may take, and which steps to skip for lack of time.
+
+    The whole search stops after `limit_s`. With `is_hurried`, which is the default unless the user sets a
+    budget, each step gets only a share of that time, and long waits are not repeated.
+    """
 
     def __init__(self, choice: Choice, limit_s: float = math.inf, *, is_hurried: bool = False) -> None:
         self._choice = choice
@@ -53,7 +57,7 @@ class TimeBudget:
         """The number of points that need a run. If they are few, each gets a larger share."""
         self._normal_s: dict[Test, float] = {}
         self._waited_out: set[object] = set()
-        """The `wait_key` each step that has caused a long wait."""
+        """The `wait_key` of each step that has caused a long wait."""
         self._spent_s: dict[Fault, float] = defaultdict(float)
         """For each fault, the time that counts against its own limit."""
 
@@ -75,13 +79,13 @@ class TimeBudget:
         return max(share_s, least_s, _MIN_SHARE_S)
 
     def note_cut_short(self, step: Step) -> None:
-        """Note that a step has used up its share."""
+        """Record that a step ran out of its share of the time, so that similar steps can be skipped."""
         self._spent_s[step.point.fault] += self.share_s(step)
         if not step.calls:
             self._waited_out.add(wait_key(step))
 
     def limit_s(self, test: Test, step: Step | None) -> float:
-        """Return the time limit for the run of a step, or for a control."""
+        """Return the time limit for the run of a step, or with None for a run without a fault."""
         if step is not None and step.calls and self.share_s(step) < math.inf:
             return self.share_s(step)
         limit_s = self._choice.timeout_s
@@ -115,7 +119,11 @@ class TimeBudget:
         return self.left_s >= self._half_s
 
     def note(self, step: Step, run: Run) -> None:
-        """Count a run's waiting time against its fault, or remember not to repeat the client's wait."""
+        """Record the time that a run has spent on waiting, so that later steps can avoid such waits.
+
+        A wait in the Redis client would be the same at every call site, so it is not repeated. Other waits,
+        and race searches, count against the time limit for their kind of fault.
+        """
         fault = step.point.fault
         if step.calls:
             self._spent_s[fault] += run.duration_s
@@ -151,7 +159,11 @@ class TimeBudget:
 
 
 def wait_key(step: Step) -> object:
-    """Return a key that is equal for steps that would cause the same wait."""
+    """Return a value that is equal for steps that would cause the same wait.
+
+    For a slow fault, that depends on the client's class and timeouts. For others, it depends on the call
+    site.
+    """
     fault = step.point.fault
     if not fault.has(Trait.SLOW):
         return step.site, fault
@@ -160,7 +172,10 @@ def wait_key(step: Step) -> object:
 
 
 def _caller_with_client_settings(step: Step) -> Caller:
-    """Return a caller in the step's test whose client settings are known, preferably its own."""
+    """Return a `Caller` that has the client's timeout settings, or `UNKNOWN`.
+
+    The caller of the step's own request is preferred to those of the test's other requests.
+    """
     if step.sent.caller.client:
         return step.sent.caller
     for sent in step.test.run.requests:

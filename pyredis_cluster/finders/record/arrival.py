@@ -24,7 +24,10 @@ _OF_RESHARDING: Final = frozenset({"migrate", "restore-asking"})
 
 @dataclass(frozen=True, slots=True)
 class Arrival:
-    """The request `argv` of `session`. For EXEC, `keys` are those of all queued requests."""
+    """A request that a server has received from the application, but has not run yet.
+
+    `proceed` runs it. For EXEC, `keys` are those of the whole transaction.
+    """
 
     session: Session
     entry: Entry
@@ -66,7 +69,10 @@ class Arrival:
 
     @property
     def variant_checksum(self) -> str:
-        """A checksum of the script or function, if any, and the first key's pattern, as four hex digits."""
+        """Four hex digits that tell different uses of one command apart.
+
+        They are a checksum of the script or function name, if any, and the pattern of the first key.
+        """
         words = []
         if self.entry.command.name in SCRIPT_CALLS:
             words.append(self.argv[1])
@@ -77,7 +83,7 @@ class Arrival:
 
     @property
     def is_claim(self) -> bool:
-        """Whether the request sets a key only if that is missing."""
+        """Whether the request is SET NX or SETNX, which is how locks are taken."""
         name = self.entry.command.name
         if name == "set":
             options = self.argv[3:]
@@ -115,7 +121,10 @@ class Arrival:
 
     @property
     def ending(self) -> When | None:
-        """After `run`: whether the client waits or has its reply. None within a transaction."""
+        """The client's state after `run`: `WAITING` if it is blocked or subscribed, or else `AFTER`.
+
+        It is None inside a transaction.
+        """
         session = self.session
         if session.transaction is not None:
             return None

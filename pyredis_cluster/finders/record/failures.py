@@ -144,13 +144,17 @@ def _first_calling_location(entries: list[tuple[FrameType, int]]) -> SourceLocat
 
 
 def _is_unintended(raiser: Role, *, is_deliberate: bool) -> bool:
-    """Return whether an exception comes neither from the client nor from a `raise` in the code under test."""
+    """Return whether an exception looks like an accident, given the kind of code that has raised it.
+
+    It does not if the Redis client raised it, or a `raise` statement of the application or the test.
+    """
     if raiser is Role.MACHINERY:  # For example, `json.loads(None)` raises TypeError with a `raise`.
         return True
     return raiser is not Role.CLIENT and not is_deliberate
 
 
 def _classify_error(error: BaseException) -> Verdict:
+    """Return whether an exception is our time limit, an error of the Redis client, or a wrong result."""
     if isinstance(error, TookTooLong):
         return Verdict.NO_END
     if not _is_assertion(error) and any(map(_is_client_error, _walk_causes(error))):

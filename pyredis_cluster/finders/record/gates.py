@@ -23,7 +23,10 @@ _METHODS: Final = (
 
 
 class Gate(Protocol):
-    """Delays a client until it may send its request. One request may pass a gate several times."""
+    """A hook that a patched Redis client calls before it sends, and that can make the client wait.
+
+    It may be called several times for one request.
+    """
 
     def wait(self) -> None:
         """Block the thread until it may send."""
@@ -38,7 +41,10 @@ GATE: Final[ContextVar[Gate | None]] = ContextVar("gate", default=None)
 
 @contextlib.contextmanager
 def install_gates(default: Gate) -> Iterator[None]:
-    """Make the imported client libraries wait at `GATE`, or else at `default`, during the block."""
+    """Patch redis-py and valkey-py during the block, so that they call a `Gate` before each request.
+
+    That is the gate in the context variable `GATE`, or else `default`.
+    """
     with contextlib.ExitStack() as patches:
         for library in CLIENTS:
             for owner, name in _methods_to_gate(library):

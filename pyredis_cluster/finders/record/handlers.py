@@ -14,9 +14,10 @@ from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 
 
 def find_handlers(error: BaseException, role: Role) -> tuple[SourceLocation | None, SourceLocation | None]:
-    """Return the line that caught an error, and an `except` clause that wrongly missed it.
+    """Return the line that has caught a connection error, and the line of a mistaken `except` clause.
 
-    These are the `handler` and `missed_handler` of a `Break`.
+    The latter names Python's built-in ConnectionError in place of the client's, and so has missed the error.
+    Either may be None. Only frames with this `role` are considered.
     """
     if role is Role.CLIENT:
         return None, None

@@ -10,7 +10,10 @@ from pyredis_cluster.finders.record.runs import Sent
 
 
 class History:
-    """Looks up earlier and later requests of a run. Query each request in order, and then `advance`."""
+    """Answers questions about the requests before and after a given request of a run.
+
+    Go through the requests in order: ask about each, and then pass it to `advance`.
+    """
 
     def __init__(self, requests: Sequence[Sent]) -> None:
         self._requests = requests
@@ -19,7 +22,7 @@ class History:
         self._by_keys: dict[tuple[bytes, ...], list[Sent]] = defaultdict(list)
 
     def advance(self, sent: Sent) -> None:
-        """Add a request to the earlier ones."""
+        """Mark a request as past, so that it counts as an earlier one in the following queries."""
         self._last_of_connection[sent.connection] = sent
         self._by_keys[tuple(sent.keys)].append(sent)
         if sent.has_written:

@@ -49,9 +49,9 @@ def _copy_key_state(db: Database, key: bytes, *, is_exact: bool) -> KeyState | N
 
 
 def _list_items(kind: str, value: Any) -> Iterable[tuple[Value, Value]]:
-    """Return the elements of a key, each with its value or score.
+    """Return the content of a key as pairs, such as (field, value), (member, score) or (element, None).
 
-    Other types have only a hash of their dump.
+    For a stream or a module's type, return only a hash of its dump.
     """
     match kind:
         case "string":

@@ -20,7 +20,10 @@ _FAULT_EVENTS: Final = frozenset({
 
 
 class OwnFaultWatch:
-    """Listens to the timelines of the deployments in a normal run, where any fault is the test's own."""
+    """Detects whether a test injects faults or changes the topology itself, such as by killing a node.
+
+    It listens to the servers' events during a run in which we inject nothing.
+    """
 
     def __init__(self) -> None:
         self.has_seen_fault = False

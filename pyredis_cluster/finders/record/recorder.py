@@ -29,7 +29,7 @@ _REFUSALS: Final = frozenset(map(ErrorReply, ("MOVED", "ASK", "LOADING", "TRYAGA
 
 
 class _Running(NamedTuple):
-    """A request that has begun to run, with the states that its keys had `before`."""
+    """A request that is being executed. `before` has the states of its keys before it began."""
 
     number: int
     db: Database
@@ -84,7 +84,10 @@ class Recorder:
         self.requests[number - 1] = replace(self.requests[number - 1], **fields)
 
     def execute(self, arrival: Arrival, number: int, *, is_exact: bool) -> None:
-        """Execute a request that was added. With `is_exact`, even the large keys of a write are copied."""
+        """Run a request that `add` has recorded, and record what it does.
+
+        With `is_exact`, the keys of a write are copied in full, even if they are large.
+        """
         self.finish()
         session = arrival.session
         is_queued = arrival.is_queued
@@ -119,7 +122,7 @@ class Recorder:
             self._note_reply(queued_number, queued_arrival, queued_reply, has_written)
 
     def note_keys(self, keys: list[bytes]) -> None:
-        """Record keys that the running request is about to use. A script need not have declared them."""
+        """Save the current state of keys that the running request, or its script, is about to use."""
         running = self._running
         if running is None:
             return
@@ -140,7 +143,10 @@ class Recorder:
 
 
 def _classify_effect(arrival: Arrival, reply: Value, has_written: bool) -> Effect:
-    """Classify a request that has run. For a queued one, `has_written` refers to its whole transaction."""
+    """Return whether a request has read data, changed it, tried to change it, or none of these.
+
+    For a request in a transaction, `has_written` refers to the whole transaction.
+    """
     command = arrival.entry.command
     if isinstance(reply, ErrorReply) or command.group == "transactions":
         return Effect.NONE
@@ -166,7 +172,10 @@ def _truncate_request(argv: list[bytes]) -> tuple[bytes, ...]:
 
 
 def _retry_identity(argv: list[bytes]) -> tuple[bytes, ...]:
-    """Return the words that identify a retry. Scripts count by SHA-1, as EVAL may follow EVALSHA."""
+    """Return a form of a request that is equal for the request and its retries.
+
+    A script is replaced by its SHA-1, because a client may retry EVALSHA as EVAL.
+    """
     name = argv[0].lower()
     if name in (b"eval", b"eval_ro"):
         sha = hashlib.sha1(argv[1], usedforsecurity=False).hexdigest().encode()

@@ -130,10 +130,11 @@ def filter_writes_to(keys: set[bytes], requests: Iterable[Sent]) -> list[Sent]:
 
 @dataclass(frozen=True, eq=False)
 class Call:
-    """A call from the test into the application, with all it does in other threads and tasks.
+    """The record of one call from the test into the application, such as a function call or HTTP request.
 
-    Its `operations` are the calls from there into the Redis client. Background work is a call of its own, and
-    so is an operation that the test makes itself.
+    It includes the work that the call does in other threads and tasks. Its `operations` are its calls into
+    the Redis client, which are recorded as `Call`s, too. Background work, and a direct use of the client by
+    the test, each count as a separate call.
     """
 
     requests: tuple[Sent, ...] = ()
@@ -199,7 +200,10 @@ class Call:
 
 
 class Break(NamedTuple):
-    """A connection error that the client raised within `call`, and where the application handled it."""
+    """The record of a connection error that the Redis client has raised during `call`.
+
+    It also says where the application caught the error.
+    """
 
     call: Call
     error: Failure
@@ -212,7 +216,7 @@ class Break(NamedTuple):
 
     @property
     def may_yet_be_raised(self) -> bool:
-        """Whether the time limit stopped the call before it could pass the error on."""
+        """Whether the time limit stopped the call too early to tell if it would re-raise the error."""
         call = self.call
         last_operation = max(call.operations, key=lambda operation: operation.began, default=call)
         if last_operation.error is None:
@@ -224,9 +228,9 @@ class Break(NamedTuple):
 
 
 class Listener(NamedTuple):
-    """A client that was subscribed or blocked in `request`.
+    """A client that was subscribed, or blocked in a command such as BLPOP, when the fault came.
 
-    It `is_absent` if it did not resume after the fault.
+    `request` is that command. `is_absent` means that the client did not start to wait again afterwards.
     """
 
     request: Words
@@ -239,13 +243,16 @@ class Listener(NamedTuple):
 
 
 class Injection(NamedTuple):
-    """The outcome of the fault at `point`. `hit` is the faulted request, or None if it never came."""
+    """The record of how the fault at `point` was injected.
+
+    `hit` is the request that got the fault. If there was none, `obstacle` may say why.
+    """
 
     point: Point | None = None
     hit: Sent | None = None
     obstacle: Obstacle | None = None
     is_void: bool = False
-    """Whether a fault that did not happen has delayed the run, so that no failure counts."""
+    """Whether a failed attempt to inject the fault has disturbed the run, so that a failure is ignored."""
     when: When = When.BEFORE
     events: tuple[Event, ...] = ()
     listeners: tuple[Listener, ...] = ()
@@ -264,9 +271,10 @@ class SecondCall(NamedTuple):
 
 
 class Overlap(NamedTuple):
-    """Repeated runs of two calls. In `runs`, the call `paused` stops once while the other one runs.
+    """The runs of two calls that are needed to decide whether they race.
 
-    `serial` has, for each call, the runs in which it ended before the other began.
+    In each of `runs`, the call number `paused` stops once while the other call runs. `serial[n]` has the runs
+    without overlap in which call n ran first.
     """
 
     paused: int
@@ -316,7 +324,7 @@ class Run:
 
     @property
     def has_large_values(self) -> bool:
-        """Whether it has used a key of a megabyte."""
+        """Whether the run has used a key with at least a million bytes or elements."""
         return any(
             state and state.size >= 1_000_000 for sent in self.requests for state in sent.after.values()
         )
@@ -342,7 +350,11 @@ class Run:
         return {sent: operation for _, operation, sent in self._sent_requests()}
 
     def _sent_requests(self) -> Iterator[tuple[Call, Call, Sent]]:
-        """Yield (call, operation, request). A call comes first, as the default operation of its requests."""
+        """Yield (call, operation, request) for all requests.
+
+        Each request is first yielded with the call in place of its operation, which serves as the default if
+        no operation is known.
+        """
         for call in self.calls:
             for operation in (call, *call.operations):
                 for sent in operation.requests:

@@ -18,7 +18,10 @@ _AT_ONCE_S: Final = 0.1
 
 @dataclass(eq=False, slots=True)
 class Span:
-    """One traced frame: the start of a test, an application call, a client call, a thread or a task."""
+    """The trace of one function call at which control passes between test, application and Redis client.
+
+    The first function of a thread or task has a span, too. After the run, spans are combined into `Call`s.
+    """
 
     facts: dict[str, Any]
     """The fields of its `Call` that are known so far."""
@@ -26,7 +29,7 @@ class Span:
     location: SourceLocation
     is_project_code: bool
     runner: object
-    """Its thread and task."""
+    """The ids of the thread and the task in which it runs."""
     parent: Span | None
     """The span that has called it, or has started its thread or task."""
     during: Span | None
@@ -36,12 +39,12 @@ class Span:
 
     @property
     def is_root(self) -> bool:
-        """Whether a thread or task begins with it."""
+        """Whether this is the outermost traced function of its thread or task."""
         return self.parent is None or self.parent.runner != self.runner
 
     @property
     def is_from_test(self) -> bool:
-        """Whether the test, or a function beside it, has called into the application here."""
+        """Whether test code has called into the application, or into a helper function, here."""
         return self.parent is not None and self.parent.role < self.role < Role.CLIENT
 
     @property
@@ -50,7 +53,10 @@ class Span:
         return self.is_project_code and self.parent is not None and not self.parent.is_project_code
 
     def operation(self) -> Span:
-        """Return the client operation that this span belongs to, which is usually the span itself."""
+        """Return the span of the Redis client's method that this span is a part of.
+
+        That is the span itself, unless it is a task that the client has started and awaited internally.
+        """
         parent = self.parent
         if parent is None or not self.is_root:
             return self
@@ -60,7 +66,10 @@ class Span:
         return self
 
     def call(self) -> Span:
-        """Return the span of the call that this span belongs to. Work that outlives a call is separate."""
+        """Return the span of the application call that this span is a part of.
+
+        Background work that goes on after its call has returned counts as a call of its own.
+        """
         parent = self.parent
         if parent is None:
             return self._surrounding_call(default=self)
@@ -79,7 +88,7 @@ class Span:
         return self._surrounding_call(default=parents_call)
 
     def _surrounding_call(self, default: Span) -> Span:
-        """Return the test's call that began before this span and ended after it, or else `default`."""
+        """Return the test's call that was running during the whole of this span, or else `default`."""
         if self.during is not None and self.ended < self.during.ended:
             return self.during
         return default

@@ -37,7 +37,10 @@ _MAX_YIELDS: Final = 200
 
 
 class Tracer:
-    """Records a `Span` for each frame at which control passes between test, application and client."""
+    """Traces a test with `sys.settrace`, to learn which call sends each request, and how each call ends.
+
+    It records a `Span` wherever control passes between the test, the application and the Redis client.
+    """
 
     def __init__(self, on_swallowed: Callable[[], object] = lambda: None) -> None:
         """Create a tracer. It calls `on_swallowed` when a call returns normally after a connection error."""
@@ -92,7 +95,10 @@ class Tracer:
                 threading.settrace(usual_thread_trace)
 
     def note_sender(self, number: int, stacks: Iterable[Stack]) -> None:
-        """Note which operation has sent the request with this number, if the stacks agree on that."""
+        """Record which traced client call has sent the request with this number.
+
+        `stacks` are the stacks that may have sent it. Nothing is recorded if they point to different calls.
+        """
         operations = set()
         for stack in stacks:
             span = self._innermost_span(stack)
@@ -117,7 +123,10 @@ class Tracer:
         return assemble_calls(senders, errors)
 
     def wait(self) -> None:
-        """Start tracing this thread if it is older than the test. This `Gate` method never blocks."""
+        """Start tracing the current thread, if it was started before the test and so is not traced yet.
+
+        The Redis client calls this before each request, since the tracer is its `Gate`. It never blocks.
+        """
         is_traced = sys.gettrace() == self._on_call
         if not self.is_on or is_traced or threading.get_ident() == self._thread:
             return
@@ -129,7 +138,7 @@ class Tracer:
         sys.settrace(self._on_call)
 
     async def wait_in_task(self) -> None:
-        """Start tracing the current task's thread. This `Gate` method never suspends."""
+        """Like `wait`, for an asyncio client. It never suspends."""
         self.wait()
 
     def _run_submitted_work(self, submitter: _Watch | None, work: Any, /, *args: Any, **options: Any) -> Any:
@@ -140,18 +149,20 @@ class Tracer:
         return work(*args, **options)
 
     def _current_watch(self) -> _Watch | None:
-        """Return the innermost watched frame of this thread or task, or else of the thread's starter."""
+        """Return the `_Watch` of the innermost traced function in this thread or task.
+
+        If there is none, return that of the function which has started this thread.
+        """
         watch = _CURRENT.get()
         if watch is not None and watch.tracer is self:
             return watch
         return self._starters.get(threading.current_thread())
 
     def _on_call(self, frame: FrameType, event: str = "", argument: object = None) -> Any:
-        """Return the global trace function.
+        """Decide whether to follow a frame that starts or resumes.
 
-        Returns the `_Watch` of a frame that has a span, and None for others.
-
-        Python calls this for every frame, so the common cases return first.
+        This is the function for `sys.settrace`. Returns a `_Watch` as the frame's local trace function, or
+        None. Python calls this for every frame, so the common cases return first.
         """
         if frame.f_trace is not None:  # A coroutine or generator is resumed.
             return frame.f_trace.enter() if type(frame.f_trace) is _Watch else None
@@ -175,7 +186,10 @@ class Tracer:
         return self.watch(span, frame)
 
     def _start_span(self, frame: FrameType) -> Span | None:
-        """Return a new span for a starting frame, or None if it is part of the current span."""
+        """Create a `Span` if a starting frame begins a new call, client operation, view, thread or task.
+
+        Return None if the frame is just a part of the current span.
+        """
         if frame.f_code.co_qualname in frameworks.TRANSPARENT:
             return None
         file = PROJECT.file_of(frame)
@@ -232,7 +246,7 @@ class Tracer:
         return _Watch(self, span).enter()
 
     def note_end(self, span: Span, frame: FrameType) -> None:
-        """Handle the end of a span's frame. Subclasses override this."""
+        """Do nothing. Subclasses override this to learn that a traced function has returned or raised."""
 
 
 def _current_runner() -> tuple[int, int | None]:
@@ -243,9 +257,9 @@ def _current_runner() -> tuple[int, int | None]:
 
 
 def _is_wrapped_command(frame: FrameType) -> bool:
-    """Return whether a frame is a client's `execute_command` that code outside the client has called.
+    """Return whether a frame is the client's `execute_command`, called by a wrapper outside the client.
 
-    Such a wrapper runs within an operation, but may handle its errors.
+    It needs a span of its own, because that wrapper may catch its errors.
     """
     if frame.f_code.co_name != "execute_command" or PROJECT.role_of(frame) is not Role.CLIENT:
         return False
@@ -329,7 +343,11 @@ class _Watch:
 
     @property
     def _is_result_needed(self) -> bool:
-        """Whether to record the span's result: it may be a call, and it has used Redis."""
+        """Whether the function's return value must be recorded, because a rule may compare it.
+
+        That is so if Redis was used while it ran, and it is not just a client method that the application has
+        called.
+        """
         if self._activity == self._first_activity:
             return False
         if self.span.role is not Role.CLIENT:

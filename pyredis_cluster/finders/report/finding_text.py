@@ -33,7 +33,10 @@ class Style:
 
 
 def format_heading(finding: SearchFinding) -> str:
-    """Return the level and rule of a finding, with its site. A general rule has its cause instead, if any."""
+    """Return the first line of a finding: its level, its rule, and where it was found.
+
+    A rule that concerns no particular line shows the cause, if any, in place of the location.
+    """
     example = finding.example
     rule = finding.rule
     heading = f"{example.level} {rule.name}: {rule.title}"
@@ -46,7 +49,7 @@ def format_heading(finding: SearchFinding) -> str:
 
 
 def format_one_line(finding: SearchFinding, style: Style) -> str:
-    """Return the heading and first site of a general finding, and the error if any of its runs has failed."""
+    """Format a finding in one line: its heading, its first location, and the error if a test has failed."""
     first_site, *other_sites = finding.sites
     line = f"{format_heading(finding)}, at {first_site}"
     if other_sites:
@@ -85,7 +88,7 @@ def format_in_full(finding: SearchFinding, style: Style, replay: Replay) -> str:
 
 
 def _general_rows(finding: SearchFinding, style: Style) -> dict[str, str]:
-    """Return the labels and texts for a finding that concerns no particular line."""
+    """Return the report's rows, by label, for a finding that concerns no particular line of code."""
     example = finding.example
     rows = {
         "at": ", ".join(style.abridge(finding.sites)),
@@ -103,7 +106,7 @@ def _general_rows(finding: SearchFinding, style: Style) -> dict[str, str]:
 
 
 def _site_rows(finding: SearchFinding, style: Style) -> dict[str, str]:
-    """Return the labels and texts for a finding whose heading names its site."""
+    """Return the report's rows, by label, for a finding at a particular line of code."""
     example = finding.example
     failure_label = "output" if style.for_run else "test"
     return {

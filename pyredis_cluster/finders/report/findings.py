@@ -15,7 +15,7 @@ Replay = Callable[[MatchedRun], str]
 
 @dataclass(frozen=True, slots=True)
 class SearchFinding:
-    """The matched runs with one cause, beginning with the best example."""
+    """One entry of the search's report: all runs that show the same problem, with the best example first."""
 
     runs: list[MatchedRun]
 
@@ -31,7 +31,7 @@ class SearchFinding:
 
     @property
     def sites(self) -> list[str]:
-        """The distinct sites and call sites of all runs, beginning with the site of the example."""
+        """The distinct lines of code at which the problem was seen, beginning with that of the example."""
         sites = []
         for matched in self.runs:
             sites += [matched.site, matched.call_site]
@@ -39,7 +39,12 @@ class SearchFinding:
 
 
 class SearchFindings:
-    """The findings of a search, which are `new`, `flaky`, `known`, `ignored` or `dismissed`."""
+    """Groups the runs of a search into findings, and sorts these into lists for the report.
+
+    `new` findings are shown, and `failing` are those among them that fail the run. `flaky` ones did not show
+    again when repeated. `known` ones are in the baseline, `ignored` ones have an ignore comment, and
+    `dismissed` ones are test failures that their fault is expected to cause.
+    """
 
     def __init__(self, matched_runs: Sequence[MatchedRun]) -> None:
         self.ignored = _group_into_findings(run for run in matched_runs if run.is_ignored)
@@ -72,7 +77,10 @@ def _group_into_findings(matched_runs: Iterable[MatchedRun]) -> list[SearchFindi
 
 
 def _rank_as_example(matched: MatchedRun) -> tuple[str, bool, bool, list[int]]:
-    """Return a sort key that prefers errors, then failing runs, then confirmed ones, and then simple ones."""
+    """Return a sort key for choosing the run that a finding shows as its example.
+
+    It prefers errors, then runs that fail the search, then confirmed ones, and then simple ones.
+    """
     return matched.level, not matched.fails, not matched.is_confirmed, matched.effort
 
 

@@ -40,9 +40,10 @@ class _Comment(NamedTuple):
 
 
 class IgnoreComments:
-    """The project's ignore comments. Each covers its own statement, or the next if it stands alone.
+    """Finds the `# pyredis-cluster: ignore[rule]` comments in the project's files.
 
-    If that statement is a `def`, a `class` or a decorator, the comment applies to the whole definition.
+    A comment covers its own statement, or the next one if it is on a line by itself. If that statement is a
+    `def`, a `class` or a decorator, the comment covers the whole definition.
     """
 
     def __init__(self, results: Results) -> None:
@@ -51,7 +52,10 @@ class IgnoreComments:
         self._files: dict[str, list[_Comment]] = {}
 
     def read_files(self, lines: Iterable[str]) -> None:
-        """Read the files of these lines, so that their comments are checked even without a finding."""
+        """Read the files that contain these locations, such as `shop.py:31`.
+
+        Their ignore comments can then be reported as invalid or unused, even if the file has no finding.
+        """
         for line in lines:
             self._comments_at(line)
 

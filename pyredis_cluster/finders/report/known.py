@@ -23,7 +23,7 @@ def baseline_entry(step: Step, rule: Rule, match: Match) -> str:
 
 
 def is_listed(baseline: Baseline, step: Step, evidence: Evidence, rule: Rule, match: Match) -> bool:
-    """Return whether the baseline has a finding, under its present name or an earlier one."""
+    """Return whether the baseline lists a finding, in the current form or that of an earlier version."""
     if any(baseline.has(entry) for entry in _possible_entries(step, evidence, rule, match)):
         return True
     request = step.subject
@@ -53,7 +53,10 @@ def legacy_entry(step: Step) -> str:
 
 
 def _was_findable(rule: Rule, evidence: Evidence) -> bool:
-    """Return whether the version that wrote baselines in the first format would have made this finding."""
+    """Return whether the old release that wrote first-format baselines could have found this problem.
+
+    If not, its absence from such a baseline does not mean that the problem is new.
+    """
     fault = evidence.fault
     if fault.has(Trait.SLOW) or fault.has(Trait.OF_SEARCH) or evidence.hit.number > _MAX_REQUESTS:
         return False  # It tried few or none of these.
@@ -74,7 +77,10 @@ def _was_findable(rule: Rule, evidence: Evidence) -> bool:
 
 
 def _leaves_keys_until_end(evidence: Evidence) -> bool:
-    """Return whether the call's keys are named in requests, and still exist after the test."""
+    """Return whether the keys that the call has left behind still exist at the end of the test.
+
+    Keys that only a script uses, without any request naming them, give False.
+    """
     run = evidence.run
     if any(sent.command in FLUSHES for sent in run.requests[evidence.hit.number :]):
         return False

@@ -1,4 +1,4 @@
-"""Turns the matches of a run into the texts and flags that the report needs."""
+"""Turns the rule matches of a run into a `MatchedRun`, with the texts and flags that the report needs."""
 
 from __future__ import annotations
 
@@ -45,7 +45,10 @@ class Describer:
         self._fails_on_warnings = fails_on_warnings
 
     def describe(self, step: Step, evidence: Evidence, matches: list[tuple[Rule, Match]]) -> MatchedRun:
-        """Describe a run by its most serious match that is new to the user."""
+        """Build the report's record of a run from its most important rule match.
+
+        A match that is neither ignored nor in the baseline is preferred, and then an error to a warning.
+        """
         ranked_matches = [self._rank_match(step, evidence, rule, match) for rule, match in matches]
         ranked_matches.sort(key=lambda ranked: ranked.rank)
         rule, match, is_ignored, is_listed = ranked_matches[0]
@@ -81,7 +84,7 @@ class Describer:
         )
 
     def _rank_match(self, step: Step, evidence: Evidence, rule: Rule, match: Match) -> _RankedMatch:
-        """Look up whether a comment or the baseline accepts a match."""
+        """Return a match together with whether an ignore comment or the baseline covers it."""
         lines = [
             location.line for location in (match.location, match.call_site, match.later_site) if location
         ]
@@ -132,6 +135,7 @@ def _complexity_rank(evidence: Evidence) -> list[int]:
 
 
 def _fact_text(fact: object) -> str:
+    """Format a value for the message of a match, such as a race, a request, an error or a key."""
     match fact:
         case Race():
             return format_race(fact)

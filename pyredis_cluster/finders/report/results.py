@@ -15,7 +15,11 @@ _INTERRUPTED: Final = "after the interruption"
 
 @dataclass(kw_only=True)
 class ReportedRun:
-    """A run that appears in a report. The engine confirms one run of each `group` that `needs_proof`."""
+    """The base class of the runs that appear in a report.
+
+    Runs with the same `group` show the same problem. If `needs_proof` is set, the engine repeats one run of
+    the group, and marks it as confirmed, flaky or void.
+    """
 
     group: str
     needs_proof: bool = True
@@ -44,7 +48,7 @@ class MatchedRun(ReportedRun):
     entries: list[str]
     """Its line in a baseline, and then those of further rules that match."""
     superseded: str
-    """The line that an update of the baseline replaces with those."""
+    """Its line in an old-format baseline, which an update replaces with `entries`."""
     test: str
     point: str
     condition: str
@@ -54,7 +58,7 @@ class MatchedRun(ReportedRun):
     timeline: list[str]
     advice: str
     effort: list[int]
-    """A report shows the run of a finding that takes the least effort to understand."""
+    """A sort key for how complicated the run is. The report shows the simplest run of each finding."""
     shows_in_test: bool
     """Whether one run with the fault shows the bug as the failure of the test."""
 
@@ -81,7 +85,10 @@ class Tally:
     """The fields of each `MissedFault`, as plain tuples for xdist."""
 
     def skip(self, functions: Iterable[str], kind: str, obstacle: Obstacle) -> None:
-        """Note that a fault was not tried in these functions, if there is advice on the obstacle."""
+        """Record that a kind of fault was not tried in these functions, so that the report can list them.
+
+        An obstacle without advice is harmless, and is not recorded.
+        """
         if not obstacle.advice:
             return
         reason = obstacle.reason.removeprefix("because ")
@@ -97,12 +104,12 @@ class Tally:
 
 @dataclass
 class Results(Tally):
-    """The counts and matched runs of a search. `retries` of the `breaks` of connections led to a retry.
+    """Everything that a search has counted and found.
 
-    `not_passed` counts the tests that have sent requests, but were left out after their first run, and
-    `excluded` those that a marker leaves out.
-    `unrepeatable` describes those that have failed later without a fault. `errors` has each reason for which
-    the search is incomplete.
+    `breaks` is the number of runs with a lost request, and `retries` the number in which the client sent it
+    again. `not_passed` counts the tests that used Redis, but failed or were skipped, and `excluded` those
+    that a marker leaves out. `unrepeatable` describes the tests that failed when repeated without a fault.
+    `errors` has the reasons why the search is incomplete.
     """
 
     tests: int = 0

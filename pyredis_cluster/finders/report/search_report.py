@@ -48,7 +48,10 @@ class SearchReport:
         """The title and text of each reason for the exit code 1."""
 
     def _reasons_to_fail(self) -> Iterator[tuple[str, str]]:
-        """Yield a title and a text for each failing finding, and for a search that proves too little."""
+        """Yield a title and a text for each reason why the run must fail.
+
+        These are the failing findings, and a search that is incomplete or has tried no fault.
+        """
         for finding in self._findings.failing:
             yield format_heading(finding), format_in_full(finding, self._style, self._replay)
         results = self._results
@@ -123,7 +126,11 @@ class SearchReport:
         return search_notes(self._results, self._findings, self._style)
 
     def _hints(self) -> Iterator[str]:
-        """Yield lines on ineffective declarations, how to accept a finding, and why warnings fail the run."""
+        """Yield the closing hints of the report.
+
+        They name ignore comments and options that had no effect, say how to accept a finding, and explain why
+        warnings fail the run.
+        """
         yield from self._style.abridge(ineffective_declarations(self._results))
         shown = self._notable + self._routine
         if not shown:
@@ -145,7 +152,7 @@ class SearchReport:
             )
 
     def _has_failing_warning(self) -> bool:
-        """Return whether a warning is still among the `failures`, from which a baseline update removes it."""
+        """Return whether a warning makes the run fail. It no longer does once it is added to the baseline."""
         return any(
             finding.example.level == Level.WARNING.value and format_heading(finding) in self.failures
             for finding in self._findings.failing

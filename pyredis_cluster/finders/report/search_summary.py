@@ -29,7 +29,10 @@ _REQUEST_DEPENDENT_KINDS: Final = {fault.kind for fault in Fault if fault.need a
 
 
 def search_notes(results: Results, findings: SearchFindings, style: Style) -> Iterator[str]:
-    """Yield lines on the skipped tests, faults and functions, the client's retries, and dismissed runs."""
+    """Yield the report's notes on what the search has left out.
+
+    They also say whether the client retries, and how many failures were expected results of their fault.
+    """
     if results.excluded:
         yield f"Not searched: {counted(results.excluded, 'test')} with the marker redis_no_bug_search."
     if not results.requests:
@@ -82,7 +85,7 @@ def _impossible_kinds_notes(results: Results, style: Style) -> list[str]:
 
 
 def _dismissed_note(findings: SearchFindings, style: Style) -> str:
-    """Return a line with the number of runs that each rule has dismissed."""
+    """Return a line that counts, by rule, the test failures that were expected results of their fault."""
     counts = Counter(matched.rule for matched in findings.dismissed_runs)
     listing = ", ".join(f"{count} {rule}" for rule, count in counts.most_common())
     if style.is_verbose:

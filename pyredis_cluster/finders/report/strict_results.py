@@ -42,7 +42,11 @@ class StrictResults(Tally):
 
     @property
     def has_tried_nothing(self) -> bool:
-        """Whether no fault was injected, unless the budget or a client's WAIT is the reason."""
+        """Whether the test must be reported because no fault was injected into it.
+
+        Two causes of that are acceptable, and give False: the user has set the budget to 0, or the client
+        prevents stale reads with WAIT.
+        """
         if self.tried or self.choice.budget == 0:
             return False
         return WAITS_FOR_REPLICA.reason not in self.not_reached

@@ -14,7 +14,11 @@ from pyredis_cluster.finders.report.results import Results
 
 
 def survey_tests(tests: Sequence[Test], caches: Caches, results: Results) -> IgnoreComments:
-    """Add the tests' functions, cache patterns and ignore comments to `results`. Return the comments."""
+    """Collect what the report needs in order to list unchecked functions and unused settings.
+
+    Adds to `results` the functions that send requests, the cache patterns and which of them match a key, and
+    the ignore comments. Returns the reader of those comments.
+    """
     keys: set[bytes] = set()
     lines: set[str] = set()
     for test in tests:

@@ -107,7 +107,7 @@ def untried_kinds_notes(chosen: Collection[str], possible: Collection[str], *, f
 
 
 def _unmet_needs(chosen: Collection[str], possible: Collection[str]) -> dict[Need, list[str]]:
-    """Return the `chosen` kinds of faults that were not `possible`, grouped by their requirement."""
+    """Return the chosen kinds of faults that applied to no request, grouped by what they would need."""
     unmet: dict[Need, list[str]] = {}
     for fault in Fault:
         need = fault.need

@@ -29,9 +29,9 @@ class FunctionCoverage(NamedTuple):
 
     @classmethod
     def from_results(cls, results: Results) -> FunctionCoverage:
-        """Sort the functions by coverage.
+        """Divide the application's functions into checked, partly checked and not checked.
 
-        A partly checked one got some faults, but missed a kind or a pair.
+        A partly checked function got some faults, but a kind of fault or a race search was skipped for it.
         """
         tried = results.functions & {function for function, _ in results.checked}
         missed: set[str] = set()
@@ -56,7 +56,7 @@ class FunctionCoverage(NamedTuple):
 
 @dataclass
 class _Gap:
-    """The functions and pairs that have missed some kinds of faults for one reason."""
+    """One reason why faults were skipped, with the affected functions (`names`) and `kinds` of faults."""
 
     reason: str
     advice: str
@@ -72,7 +72,7 @@ def is_out_of_time(results: Results) -> bool:
 
 
 def full_listing(results: Results) -> Iterator[str]:
-    """Yield each reason with its advice, and a line for each function or pair."""
+    """Yield the verbose list of what was not checked: each reason, its functions, and the advice."""
     for reason, count in results.not_reached.items():
         yield _not_reached_line(reason, count)
     for gap in _group_gaps(results):
@@ -110,7 +110,10 @@ def _unexplained_functions(results: Results) -> set[str]:
 
 
 def _short_not_reached_lines(results: Results, *, except_for: set[str]) -> Iterator[str]:
-    """Yield a line for each of the most common reasons, and one for all others."""
+    """Yield lines that say how many injection points were not reached, for each common reason.
+
+    Rare reasons share one line, and those in `except_for` are left out.
+    """
     counts = results.not_reached
     reasons = [reason for reason, _ in counts.most_common() if reason not in except_for]
     for reason in reasons[:_MAX_REASONS]:
@@ -174,7 +177,7 @@ def _names_text(names: set[str]) -> str:
 
 
 def _classify_name(name: str) -> str:
-    """Return whether a name stands for a pair, a function or a request shape, as a noun."""
+    """Return the noun for a name in the report: "pair", "function" or "request shape"."""
     if _PAIR.fullmatch(name):
         return "pair"
     if "::" in name:

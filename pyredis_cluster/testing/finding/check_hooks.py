@@ -59,7 +59,7 @@ class CheckHooks:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
-        """Begin one run of a test. A wrong marker is an error of the test."""
+        """Tell the checker that a test begins, and fail the test if its allow marker is invalid."""
         if self._forked.is_in_child:
             self._checker.clear()  # The parent has these findings already.
         try:

@@ -25,7 +25,10 @@ _MAX_ROUNDS: Final = 5
 
 
 class ChildProcesses:
-    """Tracks the processes that this thread and new threads start. Older threads may serve a pool."""
+    """Tracks the child processes that one run of a test starts, so that they can be killed afterwards.
+
+    Processes that older threads start are not tracked, because those threads may belong to a shared pool.
+    """
 
     newest: ClassVar[ChildProcesses | None] = None
 
@@ -43,7 +46,11 @@ class ChildProcesses:
             cls.newest = None  # Its own children do not belong to the run either.
 
     def add_this_process(self) -> bool:
-        """Write this process's id to the file, unless an older thread forked it. Returns whether it did."""
+        """Register a newly forked process as belonging to this run, and return whether that was done.
+
+        It writes its id to the shared file, and holds a lock there for as long as it lives. A process that an
+        older thread has forked is not registered.
+        """
         if threading.get_ident() in self._older_threads:
             return False
         try:
@@ -68,7 +75,7 @@ class ChildProcesses:
         return True
 
     def living_ids(self) -> set[int]:
-        """Return the ids of the processes, except the workers of pools."""
+        """Return the ids of the run's child processes that are still alive, except for workers of pools."""
         self._id_file.seek(0)
         registered = map(int, self._id_file.read().split())
         forked = {process_id for process_id in registered if not self._try_lock(process_id)}
@@ -93,7 +100,7 @@ class ChildProcesses:
 
 
 class ChildProcessHooks:
-    """The part of a plugin that watches the processes of runs with faults."""
+    """The part of the pytest plugin that kills the child processes which a run with a fault leaves behind."""
 
     _process_id: int | None = None
     """The id of pytest's process during a watched run; None between runs."""
@@ -124,13 +131,19 @@ class ChildProcessHooks:
                 children.close()
 
     def exit_if_forked(self, error: BaseException | None) -> None:
-        """Exit a forked child that an exception has thrown out of the test, before it continues as pytest."""
+        """If this is a child process that the test has forked, exit now.
+
+        Otherwise, it would go on to run the rest of the pytest session. `error` determines the exit code.
+        """
         if self._process_id not in (None, os.getpid()):
             os._exit(_exit_code(error))
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_fixture_setup(self, fixturedef: Any) -> Generator[None, Any, None]:
-        """Spare the processes of fixtures that outlive the run. pytest sets these up first."""
+        """Stop tracking the processes started so far, after the setup of a class, module or session fixture.
+
+        Later tests still need them. pytest sets such fixtures up before those of the test itself.
+        """
         yield
         if fixturedef.scope == "function" or self._process_id is None:
             return

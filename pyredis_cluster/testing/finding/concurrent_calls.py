@@ -52,7 +52,11 @@ _DECORATED: Final = Obstacle(
 
 
 class _Start(NamedTuple):
-    """A call that is about to run, and the functions that restore its arguments and the servers' data."""
+    """What is needed to repeat a call from its beginning.
+
+    `invocation` is the function with its arguments. `rewind` restores the content of those arguments, and
+    `restore` the servers' data.
+    """
 
     invocation: partial[Any]
     rewind: Callable[[], None]
@@ -60,10 +64,10 @@ class _Start(NamedTuple):
 
 
 class PairTracer(Tracer):
-    """Traces a test until it reaches a `pair` of calls, searches them for races, and lets the test go on.
+    """Runs a test up to the later call of a `pair`, searches the two calls for races, and lets it go on.
 
-    A blocking pair runs within the trace function. That cannot await, so an asynchronous pair runs in a task
-    of its own, while this `Gate` holds the first request of the test's call.
+    Blocking calls are searched right inside the trace function. That function cannot await, so asynchronous
+    calls are searched in a separate task, while this object, as a `Gate`, makes the test's own call wait.
     """
 
     def __init__(self, pair: Sequence[Call], caches: Caches, guard: Guard, *, keeps_stack: bool) -> None:
@@ -104,7 +108,11 @@ class PairTracer(Tracer):
             yield
 
     def _on_call(self, frame: FrameType, event: str = "", argument: object = None) -> Any:
-        """Return the trace function. A decorated call of the pair begins at its decorator's frame."""
+        """Handle a starting frame like `Tracer`, but also notice a decorator such as `@transaction.atomic`.
+
+        If it wraps one of the two calls, that call is captured here, so that its repetitions include the
+        decorator.
+        """
         if self.is_on and is_decorator(frame) and (call := self._find_decorated_call(frame)):
             self._begin_call(call, frame)
         return super()._on_call(frame, event, argument)
@@ -158,7 +166,10 @@ class PairTracer(Tracer):
         return [*in_tests, *self._test_frames.values()]
 
     def _begin_call(self, call: Call, frame: FrameType) -> None:
-        """Note the start of one of the two calls. At the later one, begin the search."""
+        """Save the arguments and the servers' data at the start of one of the two calls.
+
+        If it is the later one, also start the race search, or schedule it if the calls are asynchronous.
+        """
         invocation = copy_test_clients(capture_invocation(frame), blocks_loop=self._blocks_loop)
         restore = self._cleanup.enter_context(save_data())
         self._starts[call] = _Start(invocation, snapshot_arguments([invocation], self._packages), restore)
@@ -179,7 +190,11 @@ class PairTracer(Tracer):
             GATE.set(self)
 
     def _find_obstacle(self, frame: FrameType) -> Obstacle | None:
-        """Return why the pair must not run at this frame, or None if it may."""
+        """Return why it is unsafe to repeat the two calls at this point of the test, or None.
+
+        The test's mocks may have changed since the earlier call, or compiled code may have an outside
+        connection.
+        """
         is_moved = len(self._starts) > 1  # Otherwise, a call is paired with itself where it stands.
         if is_moved and not self._has_same_patches(frame):
             return OTHER_PATCHES
@@ -202,9 +217,10 @@ class PairTracer(Tracer):
             await asyncio.wrap_future(searching)
 
     def _start_search_if_due(self) -> Future[None] | None:
-        """Start the search if it is due. Returns its future if the sender of this request must wait.
+        """Start the scheduled race search of asynchronous calls, when the first request is about to be sent.
 
-        Only the test's own call waits. Behind a socket, it is known only by being the first to send.
+        Return the search's future if the sender must wait for it, or else None. Only the test's own call
+        waits. If that call runs behind a socket, it is recognized by being the first to send.
         """
         if self._due:
             loop, context = self._due.pop()
@@ -229,7 +245,7 @@ class PairTracer(Tracer):
         self._starts[call].rewind()  # Objects that both calls use must end up as this call found them.
 
     async def _search(self, *, in_tasks: bool) -> None:
-        """Search for races under the guard, and then restore the data and arguments for the test."""
+        """Search for races while side effects are blocked, and then restore the data and the arguments."""
         stage = Stage(
             [partial(self._repeat_call, call) for call in self._pair],
             _TIMEOUT_S,
@@ -250,7 +266,10 @@ class PairTracer(Tracer):
                 self.own_error = error
 
     async def _search_from_each_start(self, stage: Stage) -> Obstacle | None:
-        """Search from the data before the later call, and from the data before the earlier one."""
+        """Search for races twice: with the data from before the later call, and from before the earlier one.
+
+        A call that is paired with itself is searched once. Returns why a search was incomplete, or None.
+        """
         obstacle = None
         starts = list(dict.fromkeys(self._pair))  # A call that is paired with itself has one start.
         invocations = [self._starts[call].invocation for call in self._pair]
@@ -271,7 +290,7 @@ class PairTracer(Tracer):
         return obstacle
 
     async def _keep_stack_of_worst_race(self, stage: Stage) -> None:
-        """Set `stopped` for the debugger, preferring a harmful race."""
+        """Replay the worst race for `--pdb`, and store it in `stopped` with the paused call's stack."""
         worst = max(self._races.values(), key=lambda race: race.is_harmful)
         stop = await _replay_until_resume(stage, worst.overlap)
         if stop is not None:

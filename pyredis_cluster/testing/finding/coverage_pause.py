@@ -36,7 +36,11 @@ def pause_coverage() -> Iterator[None]:
 
 @contextlib.contextmanager
 def _pause_monitoring() -> Iterator[None]:
-    """Remove coverage.py's `sys.monitoring` callbacks during the block. They see each line only once."""
+    """Remove coverage.py's `sys.monitoring` callbacks during the block.
+
+    They turn themselves off for each line after its first run, so a line that ran in the block would never be
+    recorded.
+    """
     monitoring: Any = getattr(sys, "monitoring", None)
     if monitoring is None:  # before Python 3.12
         yield

@@ -78,7 +78,7 @@ def use_tcp_if_needed(point: Point | None) -> Iterator[None]:
 
 
 def _hold_calls(resumed: asyncio.Event) -> None:
-    """Make the test's calls to background servers wait until `resumed` is set."""
+    """Make the test's own operations on the servers, such as a kill, wait until `resumed` is set."""
     if SHARED.runs(asyncio.get_running_loop()):
         SHARED.reserved_until = resumed
 

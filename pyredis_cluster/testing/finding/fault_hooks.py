@@ -121,7 +121,11 @@ class FaultHooks:
     def _run_with_each_fault(
         self, item: pytest.Item, first: ActiveRun, allowed: AllowedErrors, *, is_marked: bool
     ) -> list[pytest.TestReport]:
-        """Repeat a test with each fault. Returns the reports of its `first` run, with the outcome of all."""
+        """Repeat a test once for each chosen fault.
+
+        Returns the pytest reports of the `first` run, which had no fault. The call's report is changed to a
+        failure if any repetition has failed, or if a marked test got no fault at all.
+        """
         setup, call, teardown = first.reports
         choice = first.choice
         campaign = Campaign(choice, first.run)
@@ -165,7 +169,7 @@ class FaultHooks:
         return replace(self._default_choice, kinds=kinds, **options), allowed
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        """Count the tried points. With xdist, only the reports tell of them."""
+        """Add up the injection points that were tried. With xdist, the controller sees only the reports."""
         if hasattr(report, MARKER):
             self._tried_count += _read_summary(report).tried_count
 
@@ -181,9 +185,9 @@ class FaultHooks:
 
 
 def _needs_fork(item: pytest.Item) -> bool:
-    """Return whether the test has the marker of pytest-forked.
+    """Return whether pytest-forked is installed, and the test has its marker `forked`.
 
-    In this process, it could break other tests.
+    Such a test must not be repeated in this process, where it could break other tests.
     """
     return item.get_closest_marker("forked") is not None and hasattr(item.config.option, "forked")
 

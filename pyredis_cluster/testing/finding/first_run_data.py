@@ -20,16 +20,18 @@ if TYPE_CHECKING:
 
 
 class FirstRunData:
-    """Restores the data of a test's first run, for `--redis-keep-data` and `--redis-replace-fakeredis`.
+    """The plugin that gives a repeated test the same Redis data as it had in its first run.
 
-    A test's data is recorded after its fixtures of wider scopes. Such a fixture may be set up again, too. It
-    then starts from the data of its first setup, and keeps what it writes differently, such as a random id.
+    It is needed with `--redis-keep-data` and `--redis-replace-fakeredis`, where servers are not reset between
+    tests. The data is saved after the setup of class, module and session fixtures. If such a fixture is set
+    up again, it also starts from its original data, and whatever it writes differently, such as a random id,
+    is kept.
     """
 
     def __init__(self, config: pytest.Config, runner: ItemRunner) -> None:
         self._runner = runner
         self._checkpoints: dict[ServerGroup[Any], dict[Hashable, Checkpoint]] = {}
-        """The data of each group of servers at some moments: the start of a test, or a fixture's setup."""
+        """The saved data of each group of servers, by label: a test, a fixture's setup, or "latest"."""
         self._differences: dict[Hashable, dict[ServerGroup[Any], Copies]] = {}
         """For each active fixture that was set up again, the keys that differ from its first setup."""
         self._seen: set[pytest.Item] = set()
@@ -68,7 +70,11 @@ class FirstRunData:
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_fixture_setup(self, fixturedef: Any, request: Any) -> Generator[None, Any, None]:
-        """Record or restore the data before a wider fixture, and before the test's first own fixture."""
+        """Save the servers' data around a fixture's setup in a first run, and restore it in a repeated run.
+
+        For a class, module or session fixture, also note which keys a repeated setup writes differently. The
+        first function-scoped fixture marks the start of the test's own data.
+        """
         if request.scope == "function":
             self._begin_test()
         if self._starting is None:
@@ -93,17 +99,20 @@ class FirstRunData:
         self._running = item
         self._record_or_restore(item, item.session)
 
-    def _record_or_restore(self, moment: Hashable, session: pytest.Session) -> None:
-        """Record the data of this moment in a first run, and restore it in a repeated run."""
+    def _record_or_restore(self, label: Hashable, session: pytest.Session) -> None:
+        """Save the servers' data under `label` in a test's first run, and restore it in a repeated run.
+
+        Before the first restore, also save the current data, which later tests get back.
+        """
         if not self._is_repeated:
-            self._record(moment)
+            self._record(label)
             return
         if not self._will_undo:  # Later tests and the last teardowns need the data of the normal runs.
             self._will_undo = True
             self._record("latest")
             scope = session if self._reported is None else self._reported
             scope.addfinalizer(self._restore_latest)
-        self._restore(moment)
+        self._restore(label)
 
     def _restore_latest(self) -> None:
         """Restore the data that the servers had before the repeated runs."""
@@ -111,42 +120,51 @@ class FirstRunData:
         self._restore("latest")
 
     def _checkpoints_by_group(self) -> dict[ServerGroup[Any], dict[Hashable, Checkpoint]]:
-        """Return the checkpoints of each group that runs in the background thread.
+        """Return the checkpoints, by label, of each group of servers that runs in the background thread.
 
-        Drops those of other groups.
+        The checkpoints of groups that have stopped are discarded.
         """
         running = [group for group in list(EVERYWHERE.groups) if SHARED.runs(group.surroundings.real_loop)]
         for ended in self._checkpoints.keys() - running:
             del self._checkpoints[ended]
         return {group: self._checkpoints.setdefault(group, {}) for group in running}
 
-    def _checkpoints_at(self, moment: Hashable) -> dict[ServerGroup[Any], Checkpoint]:
+    def _checkpoints_at(self, label: Hashable) -> dict[ServerGroup[Any], Checkpoint]:
+        """Return the checkpoint with this label for each group of servers that has one."""
         return {
-            group: known[moment] for group, known in self._checkpoints_by_group().items() if moment in known
+            group: checkpoints[label]
+            for group, checkpoints in self._checkpoints_by_group().items()
+            if label in checkpoints
         }
 
-    def _record(self, moment: Hashable) -> None:
-        for group, known in self._checkpoints_by_group().items():
-            known[moment] = SHARED.call(Checkpoint, group.deployment)
-            SHARED.call(known[moment].shelve, self._shelf)
+    def _record(self, label: Hashable) -> None:
+        """Save the current data of all servers under this label."""
+        for group, checkpoints in self._checkpoints_by_group().items():
+            checkpoints[label] = SHARED.call(Checkpoint, group.deployment)
+            SHARED.call(checkpoints[label].shelve, self._shelf)
 
     def _record_new_servers(self, group: ServerGroup[Any]) -> None:
-        """Record the data of servers that have just started as the first data of the running test."""
+        """Save the data of servers that the running test has just started, for the test's repetitions."""
         self._checkpoints.pop(group, None)
         if self._running is not None and SHARED.runs(group.surroundings.real_loop):
             self._checkpoints[group] = {self._running: Checkpoint(group.deployment)}
 
-    def _restore(self, moment: Hashable) -> None:
-        for group, known in self._checkpoints_by_group().items():
-            SHARED.call(self._restore_group, group, known, moment)
+    def _restore(self, label: Hashable) -> None:
+        """Restore the data that all servers had when it was saved under this label."""
+        for group, checkpoints in self._checkpoints_by_group().items():
+            SHARED.call(self._restore_group, group, checkpoints, label)
 
     def _restore_group(
-        self, group: ServerGroup[Any], known: dict[Hashable, Checkpoint], moment: Hashable
+        self, group: ServerGroup[Any], checkpoints: dict[Hashable, Checkpoint], label: Hashable
     ) -> None:
-        """Restore a group's data and scripts, plus the keys that repeated fixtures wrote differently."""
-        if moment not in known:  # These servers were started later.
-            known[moment] = Checkpoint(group.deployment)
-        checkpoint = known[moment]
+        """Restore the data and scripts of one group of servers from its checkpoint with this label.
+
+        Then write the keys that a fixture has set differently when it was set up again, such as a random id.
+        If the group has no such checkpoint, its current data becomes that checkpoint.
+        """
+        if label not in checkpoints:  # These servers were started later.
+            checkpoints[label] = Checkpoint(group.deployment)
+        checkpoint = checkpoints[label]
         checkpoint.restore()
         checkpoint.shelve(self._shelf)
         checkpoint.load_scripts()

@@ -12,7 +12,10 @@ from pyredis_cluster.testing.finding import pytest_internals
 
 
 def repair_fixtures(item: pytest.Item, fixtures: list[Any]) -> None:
-    """Finish the teardown of a failed run, and let pytest forget the failed setups among its `fixtures`."""
+    """Clean up after a failed run, so that the next run can set its fixtures up again.
+
+    This finishes the teardown, and clears the setup errors that pytest has cached and would raise again.
+    """
     with _suppress_teardown_errors():
         pytest_internals.tear_down_except(item.session, item.parent)
     for node in pytest_internals.nodes_with_failed_setup(item.session):
@@ -24,6 +27,7 @@ def repair_fixtures(item: pytest.Item, fixtures: list[Any]) -> None:
 
 
 def _reset_fixture(fixture: Any) -> None:
+    """Run a fixture's pending finalizers, ignoring their errors, and clear its cached result."""
     for finalizer in pytest_internals.pop_finalizers(fixture):
         with _suppress_teardown_errors():
             finalizer()

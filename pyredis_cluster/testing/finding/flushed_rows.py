@@ -76,7 +76,10 @@ class FlushedRows:
             self._databases[alias] = _Database({}, frozenset())
 
     def restore(self, item: pytest.Item | None) -> None:
-        """Write the rows that a test had in its first run, or with None those that the suite has left."""
+        """Put back the SQL rows that the test `item` had in its first run.
+
+        With None, put back the rows that the database had at the end of the suite.
+        """
         for alias, database in self._databases.items():
             is_early = item in database.early_tests
             if is_early == database.has_first_rows:
@@ -100,6 +103,7 @@ class FlushedRows:
 
 
 def _stored_fields(model: Any) -> list[Any]:
+    """Return the fields that have a column in a model's own table, except for generated ones."""
     return [field for field in model._meta.local_concrete_fields if not getattr(field, "generated", False)]
 
 
@@ -134,6 +138,7 @@ def _write_rows(alias: str, rows: Rows) -> None:
 
 
 def _insert_rows(cursor: Any, model: Any, rows: list[tuple[Any, ...]]) -> None:
+    """Insert rows into a model's table with plain SQL, so that Django sends no signals."""
     quote = cursor.db.ops.quote_name
     fields = _stored_fields(model)
     columns = ", ".join(quote(field.column) for field in fields)

@@ -10,7 +10,10 @@ import pytest
 
 
 class ForkedTests:
-    """A plugin of one bug finder, which registers itself. The summary lists the tests under `heading`."""
+    """A pytest plugin that lists the tests which a bug finder missed because they ran in a forked process.
+
+    It registers itself, and prints the list under `heading` in the summary.
+    """
 
     def __init__(self, config: pytest.Config, heading: str) -> None:
         self._heading = heading
@@ -29,7 +32,7 @@ class ForkedTests:
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, Any, None]:
-        """Note a test that has ended without being seen."""
+        """Add a test to the list if it neither ran in this process nor sent its results back."""
         self.has_seen_test = False
         yield
         if not self.has_seen_test:

@@ -68,7 +68,7 @@ class _FailingOrder(NamedTuple):
 
 
 class _Expectation(NamedTuple):
-    """The user's condition for each order: `check` passes, and the calls raise only `allowed` errors."""
+    """What each order of the calls must satisfy: `check` passes, and only `allowed` errors are raised."""
 
     check: Callable[[list[Any]], object]
     allowed: Errors
@@ -164,7 +164,11 @@ async def _explore(
 
 
 def _has_enough_failures(failures: list[_FailingOrder], next_interruptions: int) -> bool:
-    """Return whether to stop, because no simpler failure can follow or the calls hang."""
+    """Return whether to stop trying orders after a failure.
+
+    That is so if the calls hang, or if the remaining orders have more interruptions than the first failing
+    one.
+    """
     if not failures:
         return False
     return failures[0].interruptions < next_interruptions or failures[-1].scheduled.is_stuck

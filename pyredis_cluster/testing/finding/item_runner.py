@@ -32,9 +32,11 @@ _DECIDING_PLUGINS: Final = (pytest_internals.BUILT_IN_PLUGINS, "pyredis_cluster.
 
 @dataclass(slots=True)
 class ActiveRun:
-    """One run of a test, from the setup of its fixtures to their teardown. `error` is its first exception.
+    """One run of a test under pytest, from the setup of its fixtures to their teardown.
 
-    `options` are those of the `Injector`. Without `limit_s`, this is a run that the user sees.
+    The first fields are its settings, and `ItemRunner` fills in the rest. `options` are passed to the
+    `Injector`, and `error` is the first exception. `limit_s` is None only for the run that pytest reports to
+    the user.
     """
 
     point: Point | None
@@ -51,7 +53,10 @@ class ActiveRun:
 
     @property
     def run(self) -> Run:
-        """The record, without the test's exception. It is empty if a fixture has failed."""
+        """The record of the run's requests and fault, without the test's exception.
+
+        It is empty if the setup of a fixture has failed.
+        """
         if self.injector is None:
             return Run(injection=Injection(self.point))
         return self.injector.record()
@@ -77,7 +82,7 @@ class ActiveRun:
 
 
 class ItemRunner(ChildProcessHooks):
-    """The plugin that puts the fault and the time limit around the phases of a test."""
+    """The pytest plugin that runs a test with a fault and a time limit, as an `ActiveRun` specifies."""
 
     def __init__(self) -> None:
         self.current: ActiveRun | None = None
@@ -144,14 +149,18 @@ class ItemRunner(ChildProcessHooks):
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_teardown(self, item: pytest.Item) -> Generator[None, Any, None]:
-        """Apply the time limit, and any guard, to the teardown of the fixtures."""
+        """Limit the time of the fixtures' teardown and, in a race search, watch it for side effects."""
         watch = contextlib.nullcontext if self.current is None else self.current.watch_teardown
         with self.limit_fixture_time(item, self.current), watch():
             yield
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, Any, None]:
-        """Count the requests of the test itself, and inject the fault. Those of fixtures are left alone."""
+        """Record the requests of the test's body, and inject the fault.
+
+        Requests of fixtures get no faults. In a repeated run, the test's exception is stored and hidden from
+        pytest.
+        """
         active = self.current
         if active is None:
             yield
@@ -186,7 +195,10 @@ class ItemRunner(ChildProcessHooks):
 
 
 class _SilentHooks:
-    """A proxy for a test's hooks that keeps subtests from reporting or starting the debugger."""
+    """A proxy for pytest's hooks that hides a repeated run from reports and from the debugger.
+
+    It also records the run's failures, including those of subtests, and the fixtures that it sets up.
+    """
 
     def __init__(self, hooks: Any, active: ActiveRun, *, hides_reports: bool) -> None:
         self._hooks = hooks
@@ -194,7 +206,10 @@ class _SilentHooks:
         self._hides_reports = hides_reports
 
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Any:
-        """Make a report. No plugin sees a failed call, such as that of a subtest."""
+        """Make the report for one phase of the test.
+
+        A failure of the test or a subtest is recorded, and is not shown to other plugins.
+        """
         if call.when == "call" and call.excinfo is not None:
             self._active.note_error(call.excinfo.value)
             return pytest.TestReport.from_item_and_call(item, call)

@@ -36,7 +36,11 @@ _NOT_REHEARSED: Final = Obstacle(
 
 
 class _Permissions(NamedTuple):
-    """The result of a rehearsal. A call may be repeated if its obstacle is None."""
+    """What a test's rehearsal has shown to be safe.
+
+    The rehearsal is a run that only records side effects. `obstacles` maps each call to the reason why it
+    must not be repeated, or to None if it may be.
+    """
 
     obstacles: dict[CallId, Obstacle | None]
     allows_sql_writes: bool
@@ -44,7 +48,11 @@ class _Permissions(NamedTuple):
 
 
 class PairRuns:
-    """Rehearses each test, and then overlaps the calls that are safe to repeat. `run_test` makes one run."""
+    """Makes the runs that look for a race between two calls of a test.
+
+    Each test first gets a *rehearsal*, a run that records its side effects. Only calls that are safe to
+    repeat are then run concurrently. `run_test` runs a test once.
+    """
 
     def __init__(
         self,
@@ -59,13 +67,16 @@ class PairRuns:
         self._permissions: dict[Test, _Permissions] = {}
 
     def run(self, item: pytest.Item, spec: RunSpec) -> Run:
-        """Make the run of a `concurrent_call`. Whether the test passes afterwards does not matter."""
+        """Search two calls of a test for races, and return the record. The test's own result is ignored."""
         began_s = real_time.monotonic()
         run = self._run_if_safe(item, spec)
         return replace(run, duration_s=real_time.monotonic() - began_s, passwords=spec.test.run.passwords)
 
     def _run_if_safe(self, item: pytest.Item, spec: RunSpec) -> Run:
-        """Search the pair for races. If a call may have effects outside the test, record that obstacle."""
+        """Search the two calls for races, unless repeating them could have side effects outside the process.
+
+        In that case, return a run without a result, whose obstacle names the side effect.
+        """
         if spec.test not in self._permissions:
             self._permissions[spec.test] = self._rehearse(item, spec)
         permissions = self._permissions[spec.test]
@@ -93,7 +104,7 @@ class PairRuns:
         return Run(injection=Injection(spec.point, hit, pair.obstacle), overlaps=pair.overlaps)
 
     def _rehearse(self, item: pytest.Item, spec: RunSpec) -> _Permissions:
-        """Run the test without extra calls, and watch its effects."""
+        """Run the test as it is, record its side effects, and return which calls are safe to repeat."""
         rehearsal = Rehearsal()
         boundary = Boundary(rehearsal.note_effect, pytest_internals.base_temp_directory(item.config))
         guard = Guard(boundary, is_flushed=flushes_database(item), harmless_packages=self._harmless_packages)
@@ -133,12 +144,15 @@ class PairRuns:
 
 
 def _reword_as_refusal(effect: Obstacle) -> Obstacle:
-    """Reword an effect that only an extra call was about to have. The user would not find it in the test."""
+    """Change the subject of a side effect's description from "their tests" to "an extra call".
+
+    The side effect came only from a call that the search repeated, so the user would not find it in the test.
+    """
     return effect._replace(reason=re.sub("^their tests ", "an extra call would ", effect.reason))
 
 
 def _build_guarded_run(spec: RunSpec, watch: Watch, guard: Guard) -> ActiveRun:
-    """Return a run without a fault, whose teardown the guard watches."""
+    """Return the settings for a run without a fault, whose teardown `guard` watches for side effects."""
     return ActiveRun(
         point=None, limit_s=spec.limit_s, choice=Choice(), watch=watch, watch_teardown=guard.watch_teardown
     )

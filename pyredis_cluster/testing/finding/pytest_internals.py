@@ -125,7 +125,7 @@ def junit_writers(config: pytest.Config) -> list[Any]:
 
 
 def can_display() -> bool:
-    """Return whether pytest has all private names for its terminal and its debugger."""
+    """Return whether this pytest has the private attributes that we use for its terminal and debugger."""
     return not missing_names(Part.DISPLAY)
 
 
@@ -144,9 +144,9 @@ def update_summary_color(terminal: Any) -> None:
 
 
 def output_file(terminal: Any) -> Any:
-    """Return the file behind the terminal reporter.
+    """Return the file to which the terminal reporter writes, or None if this pytest does not expose it.
 
-    Text written to it does not count for the width of the line.
+    Text that is written directly to it does not affect pytest's count of the line's width.
     """
     return terminal._tw._file if can_display() else None
 

@@ -30,9 +30,9 @@ def replay_command(config: pytest.Config, test: str, point: str, *, with_search:
 
 
 def _pytest_invocation(config: pytest.Config) -> list[str]:
-    """Return the words that have started pytest.
+    """Return `python -m pytest` or `pytest`, whichever the user has run.
 
-    Only `python -m pytest` can import from the working directory.
+    The difference matters, because only the first puts the working directory on `sys.path`.
     """
     script, *arguments = sys.argv
     if script.endswith("__main__.py") and arguments == list(config.invocation_params.args):

@@ -75,12 +75,15 @@ class SearchHooks:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
-        """Note which tests begin before a database is flushed."""
+        """Note the order of the tests, so that a repeated Django test can get the SQL rows that it had."""
         self._rows.note_test(item)
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, Any, None]:
-        """Record the requests of a test. One with the marker `redis_faults` has its own runs."""
+        """Record the requests of a test in the ordinary run of the suite, so that the search can plan faults.
+
+        Tests that are excluded by a marker, forked, or already running with faults are not recorded.
+        """
         is_excluded = item.get_closest_marker(NO_SEARCH) is not None
         has_injector = self._runner.current is not None  # The search or the marker is running this test.
         if is_excluded and not has_injector:

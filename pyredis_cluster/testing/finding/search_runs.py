@@ -83,7 +83,10 @@ class SearchRuns:
         self._rows.restore(None)
 
     def _tear_down_unshared(self, node: pytest.Item | pytest.Session) -> None:
-        """End the latest test's fixtures that `node` does not share. The suite has reported their errors."""
+        """Tear down the fixtures of the previous test that `node` does not need.
+
+        Their errors are ignored, because the ordinary run of the suite has already reported them.
+        """
         if self._latest is None:
             return
         # With a limit of 0 for the run, the fixtures get their minimum limit.
@@ -139,10 +142,10 @@ class SearchRuns:
         injector: Injector,
         error_of: Callable[[], BaseException | None],
     ) -> Iterator[None]:
-        """Trace the test in the block, and then check whether its clients have recovered.
+        """Trace the test in the block, and append the record of the run to `runs`.
 
-        The record is appended to `runs` while the fixtures and the fault last. If the test is called a
-        second time, a fuller record follows.
+        If the test has failed after a connection error, end the fault and call the test again with the same
+        fixtures, to see whether its clients recover. A second record with that result is then appended.
         """
         may_call_again = spec.point is not None or spec.is_follow_up
         checkpoints = _take_checkpoints() if may_call_again else []
@@ -178,9 +181,9 @@ def _take_checkpoints() -> list[Checkpoint]:
 
 
 def _can_restore_servers(injector: Injector, checkpoints: list[Checkpoint]) -> bool:
-    """Return whether the run's servers have a checkpoint.
+    """Return whether the data of the run's servers can be restored, so that the test can be called again.
 
-    Servers that the test itself started have stopped.
+    That is not possible for servers that the test itself has started, since they have stopped by now.
     """
     if not checkpoints:
         return False
@@ -190,7 +193,10 @@ def _can_restore_servers(injector: Injector, checkpoints: list[Checkpoint]) -> b
 
 
 def _fault_and_function(spec: RunSpec, run: Run) -> tuple[Fault, object] | None:
-    """Return the fault and the function or request shape that it hit, or None without a hit."""
+    """Return the run's fault and the function that met it, or None if no fault was injected.
+
+    If the function is unknown, the command and key pattern of the request take its place.
+    """
     if spec.point is None or run.hit is None:
         return None
     if run.hit.caller.function:
@@ -217,7 +223,11 @@ def _build_failed_setup_run(spec: RunSpec, error: BaseException) -> Run:
 
 
 def _end_outage(injector: Injector) -> None:
-    """Bring the servers back, so that the test can see what a call has done without them."""
+    """End an outage early, and wait until the servers are back.
+
+    This is called when the application has swallowed a connection error, so that the test's assertions can
+    see what was lost.
+    """
     if injector.point is not None and injector.point.fault is Fault.OUTAGE:
         injector.end_early(only_temporary=True)
         if injector.loop is not None and SHARED.runs(injector.loop):
@@ -225,7 +235,11 @@ def _end_outage(injector: Injector) -> None:
 
 
 def _needs_second_call(spec: RunSpec, run: Run) -> bool:
-    """Return whether the test is called again, to see whether its clients work after a connection error."""
+    """Return whether to call the test again with the same fixtures, to see whether its clients recover.
+
+    That is done after a failure with a connection error, and in the run without a fault that is compared with
+    it.
+    """
     if spec.is_follow_up:
         # A control run shows whether the test can pass twice at all.
         return spec.point is None and run.failure is None

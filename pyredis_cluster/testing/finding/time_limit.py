@@ -29,11 +29,18 @@ _PLUMBING: Final = (__name__, "contextlib", "pluggy", "_pytest.fixtures", "_pyte
 
 
 class FixtureTookTooLongError(TookTooLong, Exception):
-    """A fixture's timeout. It is an Exception, so that pytest still tears down the other fixtures."""
+    """Raised when a fixture exceeds its time limit.
+
+    Unlike its base class, it is an Exception, so that pytest still tears down the other fixtures.
+    """
 
 
 def _wait_for_limit(has_run_ended: threading.Event, limit_s: float, excused_s: Callable[[], float]) -> None:
-    """Wait until the run is over, or `limit_s` plus the excused time (at most twice that) has passed."""
+    """Block until the run has ended or its time is up.
+
+    The limit is `limit_s`, plus the seconds that `excused_s` returns, such as those spent on injecting a
+    fault. At most `2 * limit_s` are added.
+    """
     granted_s = 0.0
     wait_s = max(limit_s, _MIN_S)
     while wait_s >= _MIN_S and not has_run_ended.wait(min(wait_s, threading.TIMEOUT_MAX)):
@@ -75,9 +82,9 @@ def raise_after(
 
 
 def _can_handle_signal() -> bool:
-    """Return whether this thread may set the signal's handler.
+    """Return whether we can install a handler for the time limit's signal, and restore the old one later.
 
-    One that C code has set could not be restored.
+    That needs the main thread, and an old handler that was not set by C code.
     """
     return threading.current_thread() is threading.main_thread() and signal.getsignal(_SIGNAL) is not None
 
@@ -135,7 +142,10 @@ class _Alarm:
         raise self._error(self._text)
 
     def _trace_user_frames(self, frame: FrameType | None) -> None:
-        """Set `_raise_after_except` as the trace function of the user's code on this stack."""
+        """Set `_raise_after_except` as the trace function of the project's frames on this stack.
+
+        This stops a test that catches every exception, including our timeout.
+        """
         sys.settrace(lambda *_: None)  # Without a global trace function, Python calls none of a frame.
         while frame is not None:
             if PROJECT.file_of(frame).is_project_code:

@@ -25,13 +25,15 @@ def _collect_rules(*modules: ModuleType) -> list[Rule]:
 
 
 _DEFECTS: Final = _collect_rules(atomicity, ttls, handlers, refusals, recovery, scans)
+"""The rules that name a specific bug in the application, such as a lost TTL."""
 _EXPLANATIONS: Final = _collect_rules(risks, dismissals, failures)
+"""The fallback rules: general risks, failures that the fault is expected to cause, and all others."""
 RULES: Final = {rule.name: rule for rule in (*_DEFECTS, *_EXPLANATIONS)}
 """All rules by name, in the order in which they are tried."""
 
 
 def find_follow_up(evidence: Evidence) -> FollowUp | None:
-    """Return the extra run that a rule needs before `judge`, or None."""
+    """Return the first additional run of the test that a rule needs before it can decide, or None."""
     for rule in RULES.values():
         if rule.follow_up is not None and (follow_up := rule.follow_up(evidence)):
             return follow_up
@@ -39,7 +41,12 @@ def find_follow_up(evidence: Evidence) -> FollowUp | None:
 
 
 def judge(evidence: Evidence) -> list[tuple[Rule, Match]]:
-    """Return all matching defects, or else the first matching warning or dismissal."""
+    """Apply the rules to a run, and return each matching rule with its match.
+
+    All matches of the rules for specific bugs are returned. If there are none, return only the first match of
+    a fallback rule, which gives a general warning, or classifies the failure as an expected result of the
+    fault.
+    """
     if defects := [(rule, match) for rule in _DEFECTS for match in rule.matches(evidence)]:
         return defects
     for rule in _EXPLANATIONS:

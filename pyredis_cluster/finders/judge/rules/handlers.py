@@ -69,30 +69,31 @@ def swallowed_error(evidence: Evidence) -> Match | None:
 
 
 def _match_lost_work(evidence: Evidence, broken: Break) -> Match | None:
-    """Return a match if a swallowed error has lost a popped element or a write."""
+    """Return a match if a call hid a connection error, and lost a popped element or skipped a write."""
     call = broken.call
-    twin = evidence.twin_of(call)
-    if twin is None:
+    normal_call = evidence.twin_of(call)
+    if normal_call is None:
         return None
     if not call.has_ended and not evidence.ends_with(Verdict.NO_END):
         return None  # The test has not waited for the call, which may still do its work.
     is_silent = not evidence.has_unusual_result(call) and not broken.may_yet_be_raised
     if call is evidence.call and evidence.has_lost_element:
         return Match("the element of {} is lost", (evidence.hit,), advice=POPPED, is_proven=is_silent)
-    if write := _find_missing_write(evidence, call, twin):
-        is_proven = is_silent and _queues_work(write, twin)
+    if write := _find_missing_write(evidence, call, normal_call):
+        is_proven = is_silent and _queues_work(write, normal_call)
         return Match("no error reached the caller, but {} did not run", (write,), is_proven=is_proven)
     return None
 
 
-def _find_missing_write(evidence: Evidence, call: Call, twin: Call) -> Sent | None:
-    """Return the first lasting write of the normal call `twin` that `call` has not made.
+def _find_missing_write(evidence: Evidence, call: Call, normal_call: Call) -> Sent | None:
+    """Return the first write that `normal_call` makes, but the faulted `call` does not.
 
-    The writes are counted by command, because their keys and values may be random.
+    Writes to caches do not count. Writes are compared only by command, because their keys and values may be
+    random.
     """
     done = Counter(sent.command for sent in call.requests if _has_taken_effect(evidence, sent))
-    lasting = lasting_writes(twin, evidence.caches)
-    for sent in twin.requests:
+    lasting = lasting_writes(normal_call, evidence.caches)
+    for sent in normal_call.requests:
         if sent.has_written or sent.command in PUBLISHES:
             done[sent.command] -= 1
         if sent in lasting and done[sent.command] < 0:
@@ -108,9 +109,9 @@ def _has_taken_effect(evidence: Evidence, sent: Sent) -> bool:
 
 
 def _queues_work(write: Sent, call: Call) -> bool:
-    """Return whether a write adds to a list or stream that never expires.
+    """Return whether a write adds a job to a queue, that is, to a list or stream without a TTL.
 
-    With a TTL, that is more likely a log.
+    With a TTL, the key is more likely a log.
     """
     if not write.commands & PRODUCING:
         return False

@@ -15,7 +15,7 @@ from pyredis_cluster.protocol.glob import glob_match
 
 
 def _request_reconnect_run(evidence: Evidence) -> FollowUp | None:
-    """Ask for a run in which the listeners that seem dead get time to reconnect."""
+    """If a listener seems to have stopped, request another run in which it gets more time to reconnect."""
     if match := _match_stopped_listeners(evidence, evidence.run):
         return FollowUp((evidence.fault, match.location), has_fault=True)
     return None
@@ -41,7 +41,10 @@ def dead_listener(evidence: Evidence) -> Match | None:
 
 
 def _match_stopped_listeners(evidence: Evidence, latest_run: Run) -> Match | None:
-    """Match the listeners that have stopped unnoticed. `latest_run` is the faulted run or its follow-up."""
+    """Return a match if a subscriber or blocked consumer has stopped listening without reporting an error.
+
+    `latest_run` is the run with the fault, or its repetition with more time to reconnect.
+    """
     absent = evidence.absent_listeners
     if not absent or not _may_be_failure_of_listener(evidence):
         return None
@@ -59,7 +62,10 @@ def _match_stopped_listeners(evidence: Evidence, latest_run: Run) -> Match | Non
 
 
 def _may_be_failure_of_listener(evidence: Evidence) -> bool:
-    """Return whether the test has failed, and nothing but an absent listener explains that."""
+    """Return whether the test has failed, and a listener that did not reconnect may be the cause.
+
+    Failures with another explanation, such as a connection error that reached the test, do not count.
+    """
     if (
         evidence.failure is None
         or evidence.ends_with(Verdict.CLIENT_ERROR)
@@ -89,7 +95,7 @@ def _published_channels(requests: Sequence[Sent]) -> set[bytes]:
 
 
 def _is_partly_traced(run: Run) -> bool:
-    """Return whether a run has calls, but also uses keys outside of them."""
+    """Return whether the tracer has seen some calls, but missed the senders of other requests with keys."""
     return bool(run.calls) and any(run.call_of(sent) is None for sent in run.requests if sent.keys)
 
 
@@ -103,7 +109,10 @@ def _has_given_up(broken: Break) -> bool:
 
 
 def _request_second_call_run(evidence: Evidence) -> FollowUp | None:
-    """Ask for a run that shows whether the test can be called twice at all."""
+    """If the test failed when it was called again after the fault, request a run to compare that with.
+
+    That run calls the test twice without a fault, to show whether it can pass twice at all.
+    """
     if _second_call_failure(evidence) is None:
         return None
     return FollowUp("Does a second call pass?", has_fault=False)
@@ -130,7 +139,10 @@ def no_recovery(evidence: Evidence) -> Match | None:
 
 
 def _second_call_failure(evidence: Evidence) -> Failure | None:
-    """Return the failure of the test's second call, if it points to a client that is still broken."""
+    """Return how the test failed when it was called again after the fault, or None.
+
+    Failures that do not suggest a broken client, such as a plain failed assertion, give None, too.
+    """
     second_call = evidence.run.second_call
     second_failure = second_call.failure
     if second_failure is None or evidence.failure is None:

@@ -58,7 +58,10 @@ def _find_refused_script(evidence: Evidence) -> Sent | None:
 
 
 def _is_loaded_nearby(refused: Sent, run: Run) -> bool:
-    """Return whether the same call loads or checks the script, so that the fault only came in between."""
+    """Return whether the code that got NOSCRIPT also sends SCRIPT LOAD or SCRIPT EXISTS for that script.
+
+    It then handles missing scripts, and the fault only came between the load and the call.
+    """
     if call := run.call_of(refused):
         nearby = list(call.requests)
     else:  # Other connections do not count, because a later test may load the script for its own client.

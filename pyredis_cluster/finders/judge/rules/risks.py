@@ -121,7 +121,10 @@ def _resent_by_client(evidence: Evidence) -> list[Sent]:
 
 
 def _request_scan_without_duplicate(evidence: Evidence) -> FollowUp | None:
-    """Ask for a run without the duplicate, to separate its effect from that of the order."""
+    """If a test fails after a reordered scan, request a run in which the scan repeats no element.
+
+    That shows whether the duplicate or the order has caused the failure.
+    """
     if _is_failed_scan(evidence):
         return FollowUp(evidence.point, has_fault=True)
     return None
@@ -143,6 +146,7 @@ def scan_duplicate(evidence: Evidence) -> bool:
 
 
 def _is_failed_scan(evidence: Evidence) -> bool:
+    """Return whether the test has failed after the fault `reordered` changed the pages of a scan."""
     return (
         evidence.fault is Fault.REORDERED and evidence.hit.command in SCANS and evidence.failure is not None
     )

@@ -28,9 +28,10 @@ class Level(Enum):
 
 
 class Match(NamedTuple):
-    """The details of a match. `location` is the code to blame, by default the call site that met the fault.
+    """What a rule has found in one run, with the details for the report.
 
-    Matches of one rule with the same `cause` are one finding; by default, those in the same function.
+    `location` is the code to blame; by default, it is the call site that met the fault. Matches of one rule
+    are grouped into one finding if they have the same `cause` or, without one, are in the same function.
     """
 
     template: str = ""
@@ -49,7 +50,7 @@ class Match(NamedTuple):
     """False if the code may be meant to behave so. An error is then only a warning."""
 
     def blame_requests(self, first: Sent, second: Sent) -> Match:
-        """Return this match, located at the code that should have sent both requests as one."""
+        """Return a copy of this match that points to the code which should have made both requests atomic."""
         location = line_to_change(first.caller, second.caller)
         cause = ""
         if location is None:
@@ -63,14 +64,14 @@ class Match(NamedTuple):
 
 
 class FollowUp(NamedTuple):
-    """A further run that a rule needs, in order to rule out a harmless cause of a failure.
+    """A rule's request for one more run of the test, to rule out a harmless cause of a failure.
 
-    With the fault, scans repeat no element and listeners get time to reconnect. Without it, the test is
-    called twice with the same fixtures.
+    With `has_fault`, the fault is repeated in a milder form: scans return no duplicate, and listeners get
+    time to reconnect. Otherwise, there is no fault, and the test is called twice with the same fixtures.
     """
 
     question: object
-    """In one test, the points with an equal question share a single run."""
+    """Identifies what the run is to find out. Requests with an equal value share one run in each test."""
     has_fault: bool
 
 
@@ -114,9 +115,10 @@ class Rule:
         return inspect.getdoc(self.check) or ""
 
     def matches(self, evidence: Evidence) -> list[Match]:
-        """Apply the rule, and return its matches.
+        """Apply the rule to a run, and return its matches.
 
-        They are unproven if it needs a client that is not traced.
+        If the rule depends on tracing the Redis client, and that was not possible, the matches are marked as
+        unproven, so that they are only warnings.
         """
         match self.check(evidence):
             case None | False:

@@ -57,7 +57,10 @@ def _is_sent_later(evidence: Evidence, cursor: bytes) -> bool:
 
 
 def _may_hide_cursor(call: Call, normal_call: Call) -> bool:
-    """Return whether a call may have handed its cursor on in a way that the record does not show."""
+    """Return whether a call may have returned its scan cursor in a form that we cannot recognize.
+
+    It could be in an HTTP header, a nested object or an encoded page token.
+    """
     if call.is_generator:
         return True  # The test may have stopped iterating.
     if isinstance(call.result, Response):

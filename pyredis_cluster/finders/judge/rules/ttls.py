@@ -45,7 +45,10 @@ def lost_ttl(evidence: Evidence) -> Iterator[Match]:
 
 
 def _find_late_ttls(evidence: Evidence) -> dict[bytes, tuple[Sent, Sent]]:
-    """Map each key that gets its TTL in a separate request to its write and that request."""
+    """Find the keys that the normal run first writes without a TTL, and gives a TTL in a later request.
+
+    Map each such key to those two requests.
+    """
     call = evidence.normal_call
     writes: dict[bytes, Sent] = {}
     late_ttls = {}
@@ -63,7 +66,10 @@ def _find_late_ttls(evidence: Evidence) -> dict[bytes, tuple[Sent, Sent]]:
 
 
 def _normal_requests_near_fault(evidence: Evidence) -> Sequence[Sent]:
-    """Return the requests of the normal call or, if that is unknown, the few around the twin of `hit`."""
+    """Return the normal run's requests from the call that gets the fault.
+
+    If that call is unknown, return the few requests before and after the point of the fault.
+    """
     requests = evidence.normal_call.requests
     if evidence.knows_calls:
         return requests
@@ -73,7 +79,10 @@ def _normal_requests_near_fault(evidence: Evidence) -> Sequence[Sent]:
 
 
 def _completes_write(evidence: Evidence, write: Sent, expire: Sent, key: bytes) -> bool:
-    """Return whether the request that sets a key's TTL is part of the same task as the write."""
+    """Return whether `write` and the later request `expire` are two steps of storing one value with a TTL.
+
+    They are not if, for example, a test writes the key, and a worker later gives it a TTL.
+    """
     known_origins = {write.caller.origin, expire.caller.origin} - {""}
     has_other_origin = len(known_origins) > 1
     if not evidence.knows_calls:
@@ -125,7 +134,7 @@ def _is_ttl_checked(evidence: Evidence, key: bytes) -> bool:
 
 
 def _removes_ttl_permanently(evidence: Evidence, key: bytes) -> bool:
-    """Return whether `hit` removes the TTL of a key, and its call sets no new one."""
+    """Return whether the examined request removes the TTL of a key, and its call sets no new one."""
     if evidence.knows_calls and not _has_ttl(evidence.call.before[key]):
         return False  # The call replaces its own placeholder.
     if not _is_permanent(evidence.call.after[key]):
@@ -134,7 +143,7 @@ def _removes_ttl_permanently(evidence: Evidence, key: bytes) -> bool:
 
 
 def _is_read_modify_write(evidence: Evidence, key: bytes) -> bool:
-    """Return whether the call has read the key that `hit` overwrites, and no package has chosen the TTL."""
+    """Return whether the call has read a key before overwriting it, directly and not through a package."""
     if not evidence.knows_calls or evidence.hit.caller.in_packages:
         return False
     return key in keys_of(filter_reads(_requests_before_fault(evidence)))
@@ -215,7 +224,7 @@ def _find_preceding_read(evidence: Evidence) -> Sent | None:
 
 
 def _match_write_after_outdated_check(evidence: Evidence, check: Sent) -> Match | None:
-    """Match a call that has seen a key in `check`, and creates it again with `hit`."""
+    """Return a match if a key expired after the read `check`, and was then recreated without a TTL."""
     hit = evidence.hit
     for key in check.before:
         if _is_permanent(hit.after.get(key)) and _has_lost_usual_ttl(evidence, key):
@@ -226,19 +235,22 @@ def _match_write_after_outdated_check(evidence: Evidence, check: Sent) -> Match 
 
 
 def _has_lost_usual_ttl(evidence: Evidence, key: bytes) -> bool:
-    """Return whether the call leaves a key without a TTL, although it normally has one after `hit`."""
+    """Return whether the call leaves a key without a TTL, although the normal run has one at this point."""
     return _is_permanent(evidence.call.after.get(key)) and _has_ttl(_usual_state(evidence, key))
 
 
 def _usual_state(evidence: Evidence, key: bytes) -> KeyState | None:
-    """Return the state of a key after the same request in the normal run."""
+    """Return a key's state in the normal run, after the request that gets the fault in this run."""
     if evidence.twin is None:
         return None
     return evidence.twin.after.get(evidence.twin_key(key))
 
 
 def _is_partial_write(evidence: Evidence, check: Sent, key: bytes) -> bool:
-    """Return whether `hit` updates part of a key, and does not save the key as a whole."""
+    """Return whether the faulted request only updates part of a key, as INCR or HSET of one field does.
+
+    Such a write relies on the key still existing, unlike one that stores the whole value.
+    """
     state = evidence.call.after[key]
     usual_state = _usual_state(evidence, key)
     assert state is not None
@@ -280,6 +292,7 @@ def _requests_before_fault(evidence: Evidence) -> list[Sent]:
 
 
 def _is_permanent(state: KeyState | None) -> bool:
+    """Return whether a key exists and has no TTL."""
     return state is not None and not state.has_ttl
 
 
