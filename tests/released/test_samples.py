@@ -68,7 +68,7 @@ def test_a_cluster_that_a_release_has_detached(
     home = Home(shutil.copytree(HERE / release / "detached", tmp_path / "named-kept"))
     stored = json.loads((home.path / "ready.json").read_text())
     with contextlib.ExitStack() as stack:
-        with home.occupied():
+        with home.mark_running():
             words = [
                 *our_program().argv,
                 "up",
