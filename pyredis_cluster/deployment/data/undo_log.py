@@ -76,7 +76,7 @@ def shelve(copies: Kept, shelf: Shelf) -> None:
 
 
 def unshelve(copy: Copy | Shelved | None) -> Copy | None:
-    """Return a copy with its content in memory, reading it from its shelf if necessary. Raises OSError."""
+    """Return a saved key with its value in memory, reading that from the temporary file if needed."""
     if isinstance(copy, Shelved):
         return Copy(copy.shelf.get(copy.extent), copy.is_string, copy.expires_ms)
     return copy

@@ -155,7 +155,7 @@ class FaultDriver:
             await self._task
 
     def record(self) -> Injection:
-        """Return the outcome of the fault, with its timeline and the states of the listeners."""
+        """Return the fault's outcome, its timeline, and what became of subscribed or blocked clients."""
         injection = self.injection._replace(events=self._events(), listeners=self._listeners.record())
         if self.active is None:
             return injection

@@ -51,7 +51,7 @@ def is_surely_cache_fill(paused: PausedCall) -> bool:
 
 
 def _ends_as_cache_entry(paused: PausedCall, key: bytes) -> bool:
-    """Return whether a key looks like a cache, and ends as it does when the calls do not overlap."""
+    """Return whether the key looks like a cache entry, and has the same final value as in a serial order."""
     state = paused.outcome.final_state(key)
     return paused.caches.is_cache(key, state) and paused.outcome.has_serial_value(key)
 

@@ -61,7 +61,7 @@ class Evidence:
 
     @property
     def failure(self) -> Failure | None:
-        """Why the test has failed, unless the user allows that."""
+        """The test's failure; None if it has passed, or if the user allows this failure."""
         return None if self.run.is_allowed else self.run.failure
 
     def ends_with(self, *verdicts: Verdict) -> bool:

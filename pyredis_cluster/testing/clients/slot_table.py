@@ -230,7 +230,7 @@ def _shorten_first_reply(manager: Any) -> Iterator[None]:
 
 
 class _ShorteningNode:
-    """Wraps a startup node of an asynchronous manager, and shortens its reply to CLUSTER SLOTS."""
+    """Wraps a startup node of an asynchronous client, and cuts each range of CLUSTER SLOTS to two slots."""
 
     def __init__(self, original: Any, manager: Any, ranges: _Ranges) -> None:
         vars(self).update(original=original, _manager=manager, _ranges=ranges)

@@ -163,7 +163,7 @@ def test_the_advice_after_a_restart_names_scripts_only_if_there_are_some(search,
 @pytest.mark.parametrize(
     ("call", "advice"), [('incrby("a")', "Make the write"), ('lpop("jobs")', "A popped")]
 )
-def test_advice_after_a_lost_reply_fits_the_command(search, call, advice):
+def test_applied_twice_gives_different_advice_for_incrby_and_lpop(search, call, advice):
     suite = f"""
     def work(client):
         for _ in range(2):

@@ -183,7 +183,7 @@ def test_variable_parts_of_a_key_name_are_replaced_by_wildcards(key, shape):
     assert shape_of(key) == shape
 
 
-def test_report_texts_are_short_and_contain_no_passwords():
+def test_request_text_hides_passwords_and_truncates_long_arguments():
     assert "secret" not in request_text([b"CONFIG", b"SET", b"requirepass", b"secret"])
     assert len(request_text([b"SET", b"k" * 10_000, b"\xff" * 10_000])) < 150
 

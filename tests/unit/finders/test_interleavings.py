@@ -65,7 +65,7 @@ def test_try_interleavings_handles_blocking_calls_and_fails_on_a_deadlock(client
         try_interleavings(take, take, check=all, timeout_s=0.2)
 
 
-async def test_coroutines_are_interleaved_with_servers_in_the_tests_loop():
+async def test_async_try_interleavings_finds_a_race_when_the_server_shares_the_event_loop():
     async def claim():
         return not await client.exists("a") and await client.set("a", 1)
 

@@ -11,7 +11,7 @@ def test_each_server_side_fault_kind_has_a_declaration():
     assert set(DECLARATIONS) == {fault for fault in Fault if not fault.has(Trait.OF_CALL)}
 
 
-def test_declaration_order_stays_stable_for_seeded_samples():
+def test_released_fault_kinds_keep_their_order():
     released = [
         "lost_request", "lost_reply", "stale_read", "lost_write", "kill", "dead", "frozen", "failover",
         "reshard_half", "reshard_moved", "restart", "outage", "black_hole", "reordered", "readonly",

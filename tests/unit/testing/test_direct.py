@@ -365,7 +365,7 @@ def test_an_in_process_request_from_another_thread_does_not_overtake_a_tcp_reque
         assert sum(pool.submit(list, count(direct, plain)).result()) > 50
 
 
-def test_an_asynchronous_client_fails_in_a_second_event_loop_as_over_tcp(redis_server):
+def test_a_direct_async_client_raises_when_reused_in_a_second_event_loop(redis_server):
     client = enable_direct_connections(redis.asyncio.Redis(host=redis_server.host, port=redis_server.port))
     assert asyncio.run(client.ping())
     with pytest.raises(RuntimeError, match="loop"):

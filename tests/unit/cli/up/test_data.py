@@ -119,7 +119,7 @@ async def test_aof_stays_on_after_an_aborted_shutdown(tmp_path, port):
         await node.end(in_order=True)
 
 
-async def test_the_newer_snapshot_is_loaded_if_an_outdated_aof_is_not_marked_as_outdated(tmp_path, port):
+async def test_without_a_marker_file_a_newer_snapshot_is_loaded_instead_of_the_aof(tmp_path, port):
     """Earlier versions of `up` did not mark an AOF as outdated. Without a mark, the newest file is loaded."""
     node = Node(tmp_path, port)
     await node.start("yes")

@@ -345,7 +345,7 @@ class TestTornRead:
 
         assert while_finishing(checked_state) is None
 
-    def test_new_result_without_a_stale_read_is_not_a_torn_read(self):
+    def test_a_call_that_polls_and_notices_a_concurrent_change_is_not_reported(self):
         def poll(redis):
             return "changed" if redis("KEYS todo") != redis("KEYS todo") else "same"
 
