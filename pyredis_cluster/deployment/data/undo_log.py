@@ -76,7 +76,7 @@ def shelve(copies: Kept, shelf: Shelf) -> None:
 
 
 def unshelve(copy: Copy | Shelved | None) -> Copy | None:
-    """Return a saved key with its value in memory, reading that from the temporary file if needed."""
+    """Return a saved key with its value, reading that from the temporary file if needed. Raises OSError."""
     if isinstance(copy, Shelved):
         return Copy(copy.shelf.get(copy.extent), copy.is_string, copy.expires_ms)
     return copy
