@@ -20,7 +20,6 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from pyredis_cluster import Server
-from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.testing.clients.direct import enable_direct_connections
 from pyredis_cluster.testing.loop_thread import LoopThread
 from tests.support.program import wait_until
@@ -49,19 +48,6 @@ def connect(request, redis_server):
     yield make
     for client in made:
         client.close()
-
-
-@pytest.fixture
-def threads(monkeypatch):
-    """For each piece of data that a server gets from a client, the id of the thread that runs it."""
-    seen, received = [], ClientConnection.data_received
-
-    def note(connection, data):
-        seen.append(threading.get_ident())
-        received(connection, data)
-
-    monkeypatch.setattr(ClientConnection, "data_received", note)
-    return seen
 
 
 def raw(server):

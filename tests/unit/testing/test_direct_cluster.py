@@ -9,25 +9,11 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster
-from pyredis_cluster.server.clients.connection import ClientConnection
 
 pytestmark = [
     pytest.mark.usefixtures("_long_wait_for_loop"),
     pytest.mark.skipif(sys.platform == "win32", reason="Windows has no direct connections"),
 ]
-
-
-@pytest.fixture
-def threads(monkeypatch):
-    """For each piece of data that a server gets from a client, the id of the thread that runs it."""
-    seen, received = [], ClientConnection.data_received
-
-    def note(connection, data):
-        seen.append(threading.get_ident())
-        received(connection, data)
-
-    monkeypatch.setattr(ClientConnection, "data_received", note)
-    return seen
 
 
 def count_command_requests(cluster):
