@@ -61,7 +61,7 @@ class RecordingChecker(Checker):
         else:
             self._queued.pop(session, None)
 
-    def _add(self, session, violation, caller):
+    def _add_to_finding(self, session, violation, caller):
         self._latest[session].add(violation.rule)
 
 

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.long
 HERE = Path(__file__).parent
 RECIPES = (
     HERE.parent / "test_recipes.py",
-    *("-k", "test_client_follows_a_failover or test_failover_of_production or test_year"),
+    *("-k", "test_client_follows_a_failover or test_retries_last_as_long_as_a_failover or test_year"),
 )
 DJANGO = ("--ds", "tests.guest.django_settings")
 FREEZEGUN = "import freezegun; freezegun.freeze_time('2001-02-03').start()"

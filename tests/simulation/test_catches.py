@@ -8,6 +8,8 @@ saves anything else. That search takes up to two minutes.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import pytest
 
 from pyredis_cluster.cluster import failure, receive, voting
@@ -26,15 +28,15 @@ In other runs, messages can have any delay, so it cannot be checked whether fail
 """
 
 
-def _first_failure(seeds: range) -> str:
+def _violations(seeds: range) -> Iterator[str]:
+    """Yield the broken rule of each run that fails. Some runs break a rule without the added bug, too."""
     for seed in seeds:
         try:
             live(seed)
         except AssertionError as error:
             found = str(error).splitlines()[0]
             print(found)
-            return found
-    pytest.fail(f"nothing found by seeds {seeds}")
+            yield found
 
 
 def test_a_vote_that_is_not_saved_before_it_leaves(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -44,9 +46,9 @@ def test_a_vote_that_is_not_saved_before_it_leaves(monkeypatch: pytest.MonkeyPat
         state.out.save, state.out.fsync = saved
 
     monkeypatch.setattr(receive, "handle_auth_request", forgetful)
-    assert "voted" in _first_failure(_SEEDS)
+    assert any("voted" in found for found in _violations(_SEEDS))
 
 
 def test_failure_reports_that_do_not_expire(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(failure, "_expire_reports", lambda state, node: None)
-    assert "suspected by" in _first_failure(_SEEDS_WITHOUT_LOST_LINKS)
+    assert any("suspected by" in found for found in _violations(_SEEDS_WITHOUT_LOST_LINKS))
