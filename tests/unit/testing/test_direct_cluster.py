@@ -31,6 +31,7 @@ def test_later_cluster_clients_reuse_the_cached_command_table(redis_cluster, thr
     assert threading.get_ident() in threads
 
 
+@pytest.mark.skipif(redis.VERSION < (8, 2), reason="uses the names of redis-py 8.2")
 def test_each_client_gets_its_own_copy_of_the_command_tables(redis_cluster):
     for _ in range(2):
         earlier = redis_cluster.client().commands_parser

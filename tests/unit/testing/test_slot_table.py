@@ -12,9 +12,10 @@ from contextlib import closing
 import pytest
 import redis
 import redis.asyncio
-from redis.event import AsyncAfterSlotsCacheRefreshEvent, AsyncEventListenerInterface, EventDispatcher
 
 from pyredis_cluster.testing.clients.slot_table import _complete_ranges
+
+pytestmark = pytest.mark.skipif(redis.VERSION < (8, 2), reason="uses the names of redis-py 8.2")
 
 
 def layout(client):
@@ -173,11 +174,11 @@ async def test_the_debug_log_of_an_asynchronous_client_shows_no_failure(async_re
 async def test_a_slots_refresh_event_listener_of_an_async_client_sees_all_slots(async_redis_cluster):
     sizes = []
 
-    class Listener(AsyncEventListenerInterface):
+    class Listener(redis.event.AsyncEventListenerInterface):
         async def listen(self, event):
             sizes.append(len(client.nodes_manager.slots_cache))
 
-    dispatcher = EventDispatcher({AsyncAfterSlotsCacheRefreshEvent: [Listener()]})
+    dispatcher = redis.event.EventDispatcher({redis.event.AsyncAfterSlotsCacheRefreshEvent: [Listener()]})
     client = async_redis_cluster.client(event_dispatcher=dispatcher)
     async with client:
         assert sizes == [16384]
