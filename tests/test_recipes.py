@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
+import time_machine  # noqa: F401  # Version 2 crashes if `pytester` drops it and a later project imports it.
 
 pytest_plugins = "pytester"
 
