@@ -439,7 +439,7 @@ MOVED: dict[str, str] = {
     "testing.local_client": "deployment.local_client",
     "testing.membership": "deployment.cluster.membership",
     "testing.movable_loop": "deployment.time.movable_loop",
-    "testing.node": "testing.servers.node deployment.waiting",
+    "testing.node": "testing.servers.node deployment.waiting Surroundings=SharedResources",
     "testing.obstacles": "deployment.surveying deployment.readiness",
     "testing.open_clients": "testing.clients.open_clients",
     "testing.pool": "testing.fixtures.pool _compat.lendable",

@@ -74,7 +74,7 @@ class ShortCollections:
             gc.set_threshold(gc.get_threshold()[0], *_SURVIVALS)
             gc.callbacks.append(self._on_collection)
 
-    def attend(self, server: Server) -> None:
+    def watch_server(self, server: Server) -> None:
         """Set up `server` so that memory management delays its clients only briefly.
 
         Long tasks, such as freeing large tables, then run in short steps, and garbage is collected frequently

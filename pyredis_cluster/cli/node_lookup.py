@@ -13,7 +13,7 @@ from pyredis_cluster.admin.address import Address, address_of
 from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.tls import TlsOptions
-from pyredis_cluster.cli.up.background.home import ClusterSelector, Home, is_valid_name
+from pyredis_cluster.cli.up.background.home import ClusterSelector, StateDirectory, is_valid_name
 from pyredis_cluster.cli.up.request.arguments import FIRST_PORT
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.cli.urls import split_url
@@ -37,7 +37,7 @@ def find_node(words: Sequence[str], given: Credentials) -> tuple[Address, Creden
         return find_detached_node(ClusterSelector(words[0]), given)
     # No name of a cluster has a colon. The directory of detached clusters need not exist or be readable.
     with contextlib.suppress(UpError, OSError):
-        if len(words) <= 1 and (cluster := Home.for_name("".join(words)).find()) is not None:
+        if len(words) <= 1 and (cluster := StateDirectory.for_name("".join(words)).find()) is not None:
             return _first_listening_node(cluster.details, given)
     return address_of(words or [f"127.0.0.1:{FIRST_PORT}"]), given
 

@@ -296,7 +296,7 @@ def own_process(loop: asyncio.AbstractEventLoop, server: Server) -> None:
     """
     server.owns_process = True
     collections = ShortCollections(loop, [server])
-    collections.attend(server)
+    collections.watch_server(server)
     collections.begin()
     preload_soon(server)
     report_crashes(server.config, server.log)

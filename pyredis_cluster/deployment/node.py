@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, overload
 
 from pyredis_cluster.deployment.data.clearing import clear, delete_data, was_used
-from pyredis_cluster.deployment.data.lasting import LastingState
+from pyredis_cluster.deployment.data.lasting import UnclearableState
 from pyredis_cluster.deployment.data.snapshot import Data, restore_snapshot, take_snapshot
 from pyredis_cluster.deployment.events.timeline import Timeline, observe
 from pyredis_cluster.deployment.faults import NodeFaults
@@ -78,7 +78,7 @@ class LocalNode(ABC):
         self._latest: Server | None = None
         """The server, also after `kill` and `stop`."""
         self._last_cleared_server: Server | None = None
-        self._lasting_state: LastingState | None = None
+        self._lasting_state: UnclearableState | None = None
         self._is_prepared = False
         self._is_about_to_start = True
         self._settings: Mapping[str, object] = {}
@@ -402,7 +402,7 @@ def delete_snapshot(node: LocalNode) -> None:
 
 def remember_initial_state(node: LocalNode) -> None:
     """Record the current state of a running node as the state to which a reset returns."""
-    node._lasting_state = LastingState(node.server)
+    node._lasting_state = UnclearableState(node.server)
     node._remember_snapshot()
     node._rewind_random()
 

@@ -1,4 +1,4 @@
-"""Sets of commands that the command table has no flag for. The names are those of `Sent.command`."""
+"""Sets of commands that the command table has no flag for. The names are those of `SentRequest.command`."""
 
 from typing import Final
 

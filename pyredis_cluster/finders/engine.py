@@ -13,7 +13,7 @@ from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME
 from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle, Point
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Call, Run
-from pyredis_cluster.finders.report.results import ReportedRun, Tally
+from pyredis_cluster.finders.report.results import PointCounts, ReportedRun
 
 UNREPEATABLE: Final = Obstacle(
     "because the test fails when it is repeated without a fault", "Reset the test's state in a fixture."
@@ -50,7 +50,7 @@ class Engine(ABC, Generic[_Reported]):
     It makes at most `budget` steps of `plan`. Subclasses decide which runs are reported.
     """
 
-    def __init__(self, plan: list[Step], budget: int, tally: Tally) -> None:
+    def __init__(self, plan: list[Step], budget: int, tally: PointCounts) -> None:
         self.plan = plan
         self.tally = tally
         self.reported_runs: list[_Reported] = []
@@ -154,7 +154,7 @@ class Engine(ABC, Generic[_Reported]):
         keys, run again and select the request only by its command and count, such as the second INCR.
         """
         run = await self.run(step, execute)
-        if run.hit is None and step.point.exact and not (run.injection.obstacle or run.failure):
+        if run.faulted_request is None and step.point.exact and not (run.injection.obstacle or run.failure):
             step = step._replace(point=step.point._replace(exact=None))  # Its keys may be random.
             run = await self.run(step, execute)
         return step, run
@@ -163,7 +163,7 @@ class Engine(ABC, Generic[_Reported]):
         """Update the statistics after a step's run: whether it hung, and whether its fault was injected."""
         if run.failure and run.failure.is_timeout:
             self._hangs[self.hang_key(step)] += 1
-        if run.hit is None:
+        if run.faulted_request is None:
             self._count_not_reached(step, run.injection.obstacle or DIFFERING)
             return
         self.tally.tried += 1

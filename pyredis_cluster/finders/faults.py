@@ -44,7 +44,7 @@ class Trait(Flag):
     """It lasts for up to the configured duration of an outage."""
 
 
-class Need(NamedTuple):
+class Requirement(NamedTuple):
     """What a test must have for a fault to apply, such as a replica.
 
     `what` describes it in the report. `for_run` and `for_python` name the options or fixtures that provide
@@ -56,13 +56,13 @@ class Need(NamedTuple):
     for_python: str = ""
 
 
-_SUCCESSOR: Final = Need(
+_SUCCESSOR: Final = Requirement(
     "a replica that takes over",
     "a cluster of three primaries, --sentinels, or --standalone --replicas 1 --endpoint",
     "redis_cluster or redis_sentinel",
 )
-_SLOT: Final = Need("a key in a cluster", "neither --standalone nor --sentinels", "redis_cluster")
-_ENDPOINT: Final = Need(
+_SLOT: Final = Requirement("a key in a cluster", "neither --standalone nor --sentinels", "redis_cluster")
+_ENDPOINT: Final = Requirement(
     "an endpoint that keeps connections open after a failover",
     "--standalone --replicas 1 --endpoint",
     "the marker redis_sentinel(sentinels=0, endpoint=True)",
@@ -76,7 +76,7 @@ _DOWN: Final = Trait.OF_NODES | Trait.ANY_TIME | Trait.CUTS
 
 
 @dataclass(frozen=True, kw_only=True)
-class Description:
+class FaultDescription:
     """The properties of a fault that options, rules and reports use."""
 
     text: str
@@ -84,7 +84,7 @@ class Description:
     traits: Trait = Trait.NONE
     advice: str = ""
     """Shown for a failure whose cause no rule names."""
-    need: Need | None = None
+    need: Requirement | None = None
     kind: str | None = None
     """The name in options, if several faults share it. The default is the member's name in lower case."""
 
@@ -96,131 +96,131 @@ class Fault(Enum):
     `inject/kinds.py`. Faults with the trait `OF_CALL` do not touch the servers, and have no code there.
     """
 
-    LOST_REQUEST = Description(
+    LOST_REQUEST = FaultDescription(
         text="{} is lost before it runs",
         traits=Trait.DEFAULT | Trait.CUTS,
         advice=BROKEN,
     )
-    LOST_REPLY = Description(
+    LOST_REPLY = FaultDescription(
         text="the reply to {} is lost",
         traits=Trait.DEFAULT | Trait.CUTS | Trait.UNANSWERED,
         advice="The request may have run, and a repetition gets another reply. " + IDEMPOTENT,
     )
-    LOST_WRITE = Description(
+    LOST_WRITE = FaultDescription(
         text="{} is acknowledged, but the primary dies before a replica has it",
         traits=Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES,
         advice="Send WAIT on the connection of the write, and repeat both if no replica has it.",
         need=_SUCCESSOR,
     )
-    KILL = Description(
+    KILL = FaultDescription(
         text="the primary dies just before {} and is replaced",
         traits=Trait.DEFAULT | Trait.OF_NODES | Trait.CUTS,
         advice=_NEW_PRIMARY,
         need=_SUCCESSOR,
     )
-    FAILOVER = Description(
+    FAILOVER = FaultDescription(
         text="a planned failover comes just before {}",
         traits=Trait.DEFAULT | Trait.OF_NODES,
         advice=_NEW_PRIMARY,
         need=_SUCCESSOR,
     )
-    RESHARD_HALF = Description(
+    RESHARD_HALF = FaultDescription(
         text="the slot of {} is half-way to another node",
         traits=Trait.DEFAULT | Trait.OF_NODES,
         advice=_REDIRECT,
         need=_SLOT,
         kind="reshard",
     )
-    RESHARD_MOVED = Description(
+    RESHARD_MOVED = FaultDescription(
         text="the slot of {} has just moved",
         traits=Trait.DEFAULT | Trait.OF_NODES,
         advice=_REDIRECT,
         need=_SLOT,
         kind="reshard",
     )
-    STALE_READ = Description(
+    STALE_READ = FaultDescription(
         text="{} is answered by a replica that is behind",
         traits=Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES | Trait.PREPARED,
         advice="Read your own writes from the primary.",
-        need=Need("a client that reads its writes from a replica"),
+        need=Requirement("a client that reads its writes from a replica"),
     )
-    SCRIPT_FLUSH = Description(
+    SCRIPT_FLUSH = FaultDescription(
         text="the server loses its scripts just before {} as in a restart or failover",
         traits=Trait.OF_SEARCH | Trait.REFUSES,
         advice="After NOSCRIPT, load the script again or send it with EVAL.",
-        need=Need("a request with EVALSHA"),
+        need=Requirement("a request with EVALSHA"),
     )
-    RESTART = Description(
+    RESTART = FaultDescription(
         text="the server restarts {when} {}",
         traits=_DOWN,
         advice=BROKEN,
     )
-    OUTAGE = Description(
+    OUTAGE = FaultDescription(
         text="an outage begins {when} {}",
         traits=_DOWN | Trait.SLOW | Trait.TIMED,
         advice="Retry for longer, in a worker forever. Treat LOADING like a lost connection.",
     )
-    DEAD = Description(
+    DEAD = FaultDescription(
         text="the primary dies for good {when} {}",
         traits=_DOWN,
         advice=_NEW_PRIMARY,
         need=_SUCCESSOR,
     )
-    FROZEN = Description(
+    FROZEN = FaultDescription(
         text="the primary and its port fall silent for good {when} {}",
         traits=_DOWN | Trait.SILENT | Trait.SLOW,
         advice=_NEW_PRIMARY,
         need=_SUCCESSOR,
     )
-    BLACK_HOLE = Description(
+    BLACK_HOLE = FaultDescription(
         text="the connection falls silent {when} {}",
         traits=Trait.ANY_TIME | Trait.CUTS | Trait.SILENT | Trait.SLOW,
         advice="Close a connection after a timeout. " + BROKEN,
     )
-    LATE_REPLY = Description(
+    LATE_REPLY = FaultDescription(
         text="the reply to {} comes late",
         traits=Trait.UNANSWERED | Trait.SLOW | Trait.TIMED,
         advice="Close a connection whose reply you no longer wait for.",
     )
-    READONLY = Description(
+    READONLY = FaultDescription(
         text="the endpoint moves just before {} and the connection stays on the old primary",
         traits=Trait.OF_NODES | Trait.REFUSES,
         advice="Close the connection after READONLY, and try again.",
         need=_ENDPOINT,
     )
-    EXPIRY = Description(
+    EXPIRY = FaultDescription(
         text="a key expires just before {}",
         advice="Do not check first and act later: use one command, MULTI or a script.",
-        need=Need("a request for a key with a TTL"),
+        need=Requirement("a request for a key with a TTL"),
     )
-    RACE = Description(
+    RACE = FaultDescription(
         text="{} waits until another connection has used its key",
         traits=Trait.SLOW,
         advice="Use INCR, SET NX, WATCH or a script instead of GET and SET.",
-        need=Need("two connections that use one key"),
+        need=Requirement("two connections that use one key"),
     )
-    REORDERED = Description(
+    REORDERED = FaultDescription(
         text="the reply to {} has another order, or other pages",
         advice="Sort. Scan until the cursor is 0, and collect into a set.",
-        need=Need("a request such as HGETALL, SMEMBERS, KEYS or SCAN"),
+        need=Requirement("a request such as HGETALL, SMEMBERS, KEYS or SCAN"),
     )
-    CONCURRENT_CALL = Description(
+    CONCURRENT_CALL = FaultDescription(
         text="the call that begins with {} overlaps with another call",
         traits=Trait.OF_SEARCH | Trait.OF_CALL,
-        need=Need("a pytest test with a call that reads a key and then sends another request"),
+        need=Requirement("a pytest test with a call that reads a key and then sends another request"),
     )
-    APP_CRASH = Description(
+    APP_CRASH = FaultDescription(
         text="the application dies just before {}",
         traits=_DERIVED,
-        need=Need("a call with two writes"),
+        need=Requirement("a call with two writes"),
     )
-    NO_FAULT = Description(
+    NO_FAULT = FaultDescription(
         text="{} runs without any fault",
         traits=_DERIVED,
-        need=Need("a SET of a key with a TTL"),
+        need=Requirement("a SET of a key with a TTL"),
     )
 
-    def __init__(self, description: Description) -> None:
+    def __init__(self, description: FaultDescription) -> None:
         self.text = description.text
         self.advice = description.advice
         self.need = description.need

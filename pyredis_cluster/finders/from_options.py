@@ -11,12 +11,12 @@ from pyredis_cluster.finders.faults import SEARCH_KINDS, resolve_search_kinds
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.names import NAMES
 from pyredis_cluster.finders.options import OptionValues
-from pyredis_cluster.finders.plan.choice import BUDGET, Choice
+from pyredis_cluster.finders.plan.choice import BUDGET, FaultChoice
 from pyredis_cluster.finders.search import SearchRequest, find_strict_option
 
 
 def choice_overrides(values: OptionValues) -> dict[str, Any]:
-    """Return the fields of `Choice` that the options set, except `kinds`."""
+    """Return the fields of `FaultChoice` that the options set, except `kinds`."""
     fields = {
         "budget": values.get(options.FAULT_BUDGET),
         "seed": values.get(options.FAULT_SEED),
@@ -26,11 +26,11 @@ def choice_overrides(values: OptionValues) -> dict[str, Any]:
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def build_choice(values: OptionValues) -> Choice:
+def build_choice(values: OptionValues) -> FaultChoice:
     """Build the selection of faults for strict runs from the options."""
     # Tests with the marker `redis_faults` have strict runs even during a search.
     kinds = [kind for kind in _named_kinds(values) if kind not in SEARCH_KINDS]
-    return Choice(kinds, **choice_overrides(values))
+    return FaultChoice(kinds, **choice_overrides(values))
 
 
 def read_baseline(values: OptionValues) -> Baseline:

@@ -14,7 +14,7 @@ _POINT: Final = re.compile(
 )
 
 
-class Moment(NamedTuple):
+class RequestPosition(NamedTuple):
     """Identifies a request by its command and count: `incr:2` is the second INCR of a run.
 
     The position among all requests would not be stable, because a fault adds requests such as retries. An
@@ -37,10 +37,10 @@ class Point(NamedTuple):
     """
 
     fault: Fault
-    at: Moment
-    since: Moment | None = None
+    at: RequestPosition
+    since: RequestPosition | None = None
     when: When = When.BEFORE
-    exact: Moment | None = None
+    exact: RequestPosition | None = None
 
     def with_exact_name(self) -> Point:
         """Return this point with its `exact` moment as its name, such as `lost_reply:eval@9f2c:1`.
@@ -69,9 +69,9 @@ def parse_point(text: str) -> Point:
     fault = Fault.__members__.get(parts["fault"].upper())
     if fault is None:
         raise ValueError(complaint)
-    point = Point(fault, Moment(parts["command"], int(parts["occurrence"])))
+    point = Point(fault, RequestPosition(parts["command"], int(parts["occurrence"])))
     if parts["since_command"]:
-        point = point._replace(since=Moment(parts["since_command"], int(parts["since_occurrence"])))
+        point = point._replace(since=RequestPosition(parts["since_command"], int(parts["since_occurrence"])))
     if parts["when"]:
         point = point._replace(when=When[parts["when"].upper()])
     if not _is_valid_for_fault(point):

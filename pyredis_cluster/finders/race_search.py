@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from pyredis_cluster.finders.inject.stage import ScheduledRun, Stage
+from pyredis_cluster.finders.inject.stage import CallScheduler, ScheduledRun
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.races import Race, find_race, may_hide_race
 from pyredis_cluster.finders.plan.pauses import choose_pauses
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
-from pyredis_cluster.finders.record.runs import Call, Overlap, Run
+from pyredis_cluster.finders.record.runs import Call, PairEvidence, Run
 
 _ROUNDS: Final = 3
 """A race must show so often, because a random choice between two values easily repeats itself."""
@@ -35,7 +35,7 @@ _STRAGGLERS: Final = Obstacle(
 
 
 async def find_races(
-    stage: Stage,
+    stage: CallScheduler,
     pausable: Sequence[int],
     usual: Mapping[int, Call],
     caches: Caches,
@@ -54,7 +54,7 @@ class _RaceSearch:
     """The search for races between two calls, which have the numbers 0 and 1."""
 
     def __init__(
-        self, stage: Stage, usual: Mapping[int, Call], caches: Caches, found: dict[object, Race]
+        self, stage: CallScheduler, usual: Mapping[int, Call], caches: Caches, found: dict[object, Race]
     ) -> None:
         self._stage = stage
         self._usual = usual
@@ -115,7 +115,7 @@ class _RaceSearch:
     def _find_new_race(self, paused: int, runs: list[Run]) -> Race | None:
         """Return the race in these overlapping runs, unless it has been found before."""
         serial = tuple(tuple(order) for order in self._serial)
-        overlap = Overlap(paused, tuple(runs), serial)
+        overlap = PairEvidence(paused, tuple(runs), serial)
         race = find_race(overlap, self._caches)
         if race is None and may_hide_race(overlap, self._caches):
             self._may_have_missed_race = True

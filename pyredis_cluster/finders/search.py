@@ -18,7 +18,7 @@ from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules import find_follow_up, judge
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level
 from pyredis_cluster.finders.plan.calls import crash_steps, overwrite_steps, select_tests_to_trace
-from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.plan.order import (
     application_requests,
     build_plan,
@@ -32,7 +32,7 @@ from pyredis_cluster.finders.plan.steps import Step, Test, function_or_shape
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wait_key
 from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.record.runs import Injection, Run
-from pyredis_cluster.finders.report.matched_runs import Describer
+from pyredis_cluster.finders.report.matched_runs import MatchedRunBuilder
 from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.survey import missing_packages, survey_tests
 from pyredis_cluster.finders.report.texts import sanitize_for_report
@@ -64,7 +64,7 @@ def find_strict_option(prefix: str, fail_on: str | None, kinds: Sequence[str], r
 class SearchRequest:
     """The user's options for a search. With `only`, it tries just that point."""
 
-    choice: Choice
+    choice: FaultChoice
     baseline: Baseline
     only: Point | None = None
     strict_option: str = ""
@@ -122,7 +122,7 @@ class Search(Engine[MatchedRun]):
         self._follow_ups: dict[object, Run] = {}
         self.results.missing_packages = missing_packages(request.harmless_packages)
         ignore_comments = survey_tests(tests, request.caches, self.results)
-        self._describer = Describer(
+        self._describer = MatchedRunBuilder(
             request.baseline, ignore_comments, fails_on_warnings=bool(request.strict_option)
         )
 
@@ -275,7 +275,7 @@ class Search(Engine[MatchedRun]):
     async def judge(self, step: Step, run: Run, execute: Execute) -> MatchedRun | None:
         """Apply the rules to a run. Return its description if any rule matches."""
         self._time.note(step, run)
-        if run.hit is None:
+        if run.faulted_request is None:
             obstacle = run.injection.obstacle
             if obstacle is not None and obstacle.is_our_failure:
                 self.results.errors.append(f"{obstacle.reason} at {step.point} {step.test.name}".rstrip())
@@ -304,7 +304,7 @@ class Search(Engine[MatchedRun]):
 
     async def is_reproduced(self, reported: MatchedRun, step: Step, run: Run, execute: Execute) -> bool:
         """Return whether the second run matches the same rule, at the same level."""
-        if run.hit is None:
+        if run.faulted_request is None:
             return False
         evidence = await self._gather_evidence(step, run, execute)
         matches = [match for rule, match in judge(evidence) if rule.name == reported.rule]
@@ -373,7 +373,7 @@ def _is_conclusive(evidence: Evidence) -> bool:
         return has_error_reached_test(evidence)
     if run.failure is not None:
         return False
-    has_retried_safely = bool(evidence.client_repeats) and not evidence.hit.has_written
+    has_retried_safely = bool(evidence.client_repeats) and not evidence.faulted_request.has_written
     return has_retried_safely or evidence.has_restarted_between_requests
 
 
@@ -384,7 +384,7 @@ def _equivalent_faults(evidence: Evidence) -> list[Fault]:
     end the same way, and are included.
     """
     call = evidence.call
-    gives_up_at_once = call.error is not None and call.requests[-1] is evidence.hit
+    gives_up_at_once = call.error is not None and call.requests[-1] is evidence.faulted_request
     if evidence.fault is not Fault.LOST_REQUEST or not gives_up_at_once:
         return [evidence.fault]
     # Unlike a lost request, a restart or an outage also affects scripts and other connections.

@@ -9,7 +9,7 @@ from typing import Any, Final
 from pyredis_cluster.finders.engine import Engine, Execute
 from pyredis_cluster.finders.faults import KINDS
 from pyredis_cluster.finders.judge.evidence import is_resent
-from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.plan.sampling import list_points, sample
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.points import Obstacle, Point
@@ -25,14 +25,14 @@ _MAX_HANGS: Final = 3
 """A kind beyond `KINDS` is given up after so many timeouts, each of which takes the whole limit."""
 
 
-class Campaign(Engine[FailedRun]):
+class StrictRunner(Engine[FailedRun]):
     """Repeats one test with each chosen fault, and reports every failure.
 
     This is the strict mode. `normal_run` is the record of the test without a fault, from which the injection
     points are chosen.
     """
 
-    def __init__(self, choice: Choice, normal_run: Run) -> None:
+    def __init__(self, choice: FaultChoice, normal_run: Run) -> None:
         self._choice = choice
         request_at = dict(list_points(normal_run.requests, choice.kinds))
         self.point_count = len(request_at)
@@ -88,7 +88,7 @@ class Campaign(Engine[FailedRun]):
             return None
         if run.failure is not None and not run.injection.is_void:
             return _build_failed_run(run, run.failure, step.test.run)
-        if run.hit is not None:
+        if run.faulted_request is not None:
             self._results.passed.append(step.point)
         return None
 
@@ -126,9 +126,9 @@ class Campaign(Engine[FailedRun]):
 
 def _differs_before_fault(run: Run, normal_run: Run) -> bool:
     """Return whether the requests up to the fault differ from those of the normal run."""
-    if run.hit is None:
+    if run.faulted_request is None:
         return False
-    pairs = zip(run.requests[: run.hit.number], normal_run.requests, strict=False)
+    pairs = zip(run.requests[: run.faulted_request.number], normal_run.requests, strict=False)
     return any(sent.exact != normal.exact for sent, normal in pairs)
 
 

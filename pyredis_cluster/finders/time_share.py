@@ -50,7 +50,7 @@ class TimeShare:
 def _is_cut_short(spec: RunSpec, run: Run, left_s: float) -> bool:
     """Return whether a run was stopped because its step ran out of time, and not because it hung."""
     if spec.calls:
-        return run.hit is None
+        return run.faulted_request is None
     if run.failure and run.failure.is_timeout:
         return left_s < spec.limit_s
     if run.second_call.failure:

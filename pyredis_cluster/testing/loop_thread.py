@@ -15,7 +15,7 @@ from typing import Any, Final, Protocol, TypeVar
 
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.real_time import large_stacks, start_thread, unpatched
-from pyredis_cluster.testing.direct.loop import OpenLoop, has_plain_sockets, is_direct_enabled, new_loop
+from pyredis_cluster.testing.direct.loop import BorrowableLoop, has_plain_sockets, is_direct_enabled, new_loop
 from pyredis_cluster.testing.finalizers import FinalizerGuard
 from pyredis_cluster.testing.forking import guard_forks
 from pyredis_cluster.testing.loops import current_loop, running_loop
@@ -200,15 +200,19 @@ class LoopThread:
         return await asyncio.wrap_future(self._submit(work))
 
     @property
-    def open_loop(self) -> OpenLoop | None:
+    def open_loop(self) -> BorrowableLoop | None:
         """The event loop, if it runs and supports `run_inline`."""
         loop = self._loop
-        return loop if isinstance(loop, OpenLoop) and has_plain_sockets() and not self._is_inherited else None
+        return (
+            loop
+            if isinstance(loop, BorrowableLoop) and has_plain_sockets() and not self._is_inherited
+            else None
+        )
 
     def run_inline(self, function: Callable[[], _T]) -> _T | None:
         """Call `function` in the caller's thread while the loop is idle, and return its result.
 
-        If that is not possible now (see `OpenLoop.run_inline`), return None without calling it.
+        If that is not possible now (see `BorrowableLoop.run_inline`), return None without calling it.
         """
         self.call_count += 1
         loop = self.open_loop
@@ -254,7 +258,7 @@ class LoopThread:
                 loop = runner.get_loop()
                 with FinalizerGuard(loop) as finalizers:
                     finalizers.enter()
-                    if isinstance(loop, OpenLoop):
+                    if isinstance(loop, BorrowableLoop):
                         loop.finalizers = finalizers
                     loop.call_soon(started.set_result, loop)
                     loop.run_forever()

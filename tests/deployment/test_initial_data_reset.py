@@ -9,7 +9,7 @@ import pytest
 from benchmarks.growth.cases import CASES, TAG, tagged
 from benchmarks.growth.population import data_lines, values_for
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
-from pyredis_cluster.deployment.data.undo_log import Copy
+from pyredis_cluster.deployment.data.undo_log import KeyCopy
 from pyredis_cluster.deployment.initial_data.content import InitialData
 from pyredis_cluster.deployment.initial_data.renewal import RenewalSchedule
 from pyredis_cluster.deployment.initial_data.stream_times import has_consumers, shift_consumer_times
@@ -124,11 +124,11 @@ async def test_a_replica_has_the_initial_data_after_a_reset_and_a_restart(data_f
 @pytest.mark.parametrize("change", [write, lose_the_primary])
 @virtual_time(limit_s=600)
 async def test_a_reset_does_not_write_unchanged_keys(shape, change, data_file, monkeypatch):
-    written, request = [], Copy.request
+    written, request = [], KeyCopy.request
     async with shape(load=data_file) as servers:
         await change(servers)
         monkeypatch.setattr(
-            Copy, "request", lambda copy, key, ms: written.append(key) or request(copy, key, ms)
+            KeyCopy, "request", lambda copy, key, ms: written.append(key) or request(copy, key, ms)
         )
         await servers.reset()
     assert sorted(written) == [b"b", b"{b}jobs", b"{b}session"]
@@ -187,9 +187,9 @@ def test_a_reset_restores_the_initial_ttls_however_much_time_has_passed(tmp_path
 
 
 def test_many_long_ttls_of_the_initial_data_are_renewed_less_often_than_one_short_ttl():
-    keys = {(0, b"%d" % number): Copy(b"", True, 3_600_000) for number in range(10_000)}
+    keys = {(0, b"%d" % number): KeyCopy(b"", True, 3_600_000) for number in range(10_000)}
     renewal = RenewalSchedule(
-        InitialData({**keys, (0, b"short"): Copy(b"", True, 1000)}, 0, [], [], []), 0, {}
+        InitialData({**keys, (0, b"short"): KeyCopy(b"", True, 1000)}, 0, [], [], []), 0, {}
     )
     assert [len(renewal.take_due(now_ms)) for now_ms in (10, 100, 10_002, 10_003)] == [0, 1, 10_001, 0]
 

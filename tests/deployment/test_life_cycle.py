@@ -6,7 +6,7 @@ import typing
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
-from pyredis_cluster.deployment.control.operations import Operations
+from pyredis_cluster.deployment.control.operations import FaultOperations
 from pyredis_cluster.execution.interfaces.control import Operation
 from tests.deployment.drivers import ByFault, ByPython, RefusedError, ask
 from tests.support.program import wait_until
@@ -107,7 +107,7 @@ def write(nodes, value):
 
 
 def test_each_declared_fault_operation_is_implemented_by_the_operations_class():
-    assert all(hasattr(Operations, f"_{name}") for name in typing.get_args(Operation))
+    assert all(hasattr(FaultOperations, f"_{name}") for name in typing.get_args(Operation))
 
 
 def test_a_reset_removes_data_settings_and_faults_and_keeps_clients(nodes):

@@ -16,7 +16,7 @@ import threading
 import time
 
 from pyredis_cluster import SentinelGroup, Server
-from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.points import parse_point
 from pyredis_cluster.testing.finding.fault_block import inject_fault
 from tests.support.nodes import started
@@ -154,7 +154,7 @@ def outage(port, begin):
 
 
 def our_outage():
-    with Server() as server, inject_fault(parse_point("outage:get:1"), None, Choice(outage_s=2)):
+    with Server() as server, inject_fault(parse_point("outage:get:1"), None, FaultChoice(outage_s=2)):
         return outage(server.port, lambda: None)
 
 

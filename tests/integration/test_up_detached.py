@@ -17,7 +17,7 @@ import pytest
 import redis
 
 from pyredis_cluster.cli.up.background import own_ports
-from pyredis_cluster.cli.up.background.home import HOME_VARIABLE, Home, list_detached_clusters
+from pyredis_cluster.cli.up.background.home import HOME_VARIABLE, StateDirectory, list_detached_clusters
 from tests.support.program import LIMIT_S, started, wait_until
 from tests.support.servers import our_program
 
@@ -110,7 +110,7 @@ def test_logs_and_down_without_a_name_say_how_to_choose_a_named_cluster(call: Ca
 
 def test_logs_follow_says_at_once_that_the_log_is_empty(call: Call) -> None:
     assert call(*DETACH, "--standalone", "--name", "cache").returncode == 0
-    Home.for_name("cache").log.write_bytes(b"")
+    StateDirectory.for_name("cache").log.write_bytes(b"")
     argv = [*our_program().argv, "logs", "-f", "cache"]
     with subprocess.Popen(argv, stderr=subprocess.PIPE, text=True) as logs, ThreadPoolExecutor() as pool:
         try:
@@ -146,7 +146,7 @@ def test_status_finds_certificates_and_a_node_that_still_runs(call: Call) -> Non
 
 def test_down_does_not_signal_a_reused_pid_after_a_crash(call: Call, tmp_path: Path) -> None:
     assert call(*DETACH, "--standalone", "--dir", "kept", "--name", "old").returncode == 0
-    home = Home.for_name("old")
+    home = StateDirectory.for_name("old")
     os.kill(home.find().pid, KILL)
     wait_until(lambda: not home.is_occupied())
     with subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) as stranger:
@@ -165,7 +165,7 @@ def test_down_does_not_signal_a_reused_pid_after_a_crash(call: Call, tmp_path: P
 def test_down_ends_a_cluster_whose_files_were_lost(call: Call, tmp_path: Path, loss: str) -> None:
     options = (*DETACH, "--standalone", "--name", "lost", "--json")
     first = call(*options).stdout
-    home = Home.for_name("lost")
+    home = StateDirectory.for_name("lost")
     pid = home.find().pid
     try:
         if loss == "emptied":
@@ -190,7 +190,7 @@ def test_down_ends_a_cluster_whose_files_were_lost(call: Call, tmp_path: Path, l
 @pytest.mark.skipif(os.name != "posix", reason="needs SIGSTOP")
 def test_down_names_a_stopped_process_whose_lock_was_lost(call: Call) -> None:
     [node] = json.loads(call(*DETACH, "--standalone", "--name", "lost", "--json").stdout)["nodes"]
-    home = Home.for_name("lost")
+    home = StateDirectory.for_name("lost")
     pid = home.find().pid
     os.kill(pid, signal.SIGSTOP)
     try:
@@ -249,7 +249,7 @@ def test_down_fails_if_a_dead_node_leaves_no_primary(call: Call, role: str, exit
     options = ("--standalone", "--replicas", "1", "--processes", "--dir", "kept", "--name", "pair", "--json")
     [node] = [each for each in json.loads(call(*DETACH, *options).stdout)["nodes"] if each["role"] == role]
     os.kill(node["pid"], KILL)
-    wait_until(lambda: "has ended" in Home.for_name("pair").log.read_text())
+    wait_until(lambda: "has ended" in StateDirectory.for_name("pair").log.read_text())
     assert call("down", "pair").returncode == exit_code
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from pyredis_cluster.cli.up.background.home import HOME_VARIABLE, Home
+from pyredis_cluster.cli.up.background.home import HOME_VARIABLE, StateDirectory
 from tests.clients.driver.processes import place
 from tests.released.samples import DATA, HERE, MOST_NODES, PASSWORD, RELEASES, ask, up, with_ports
 from tests.support.program import LIMIT_S, connect, wait_until
@@ -65,7 +65,7 @@ def test_a_cluster_that_a_release_has_detached(
     monkeypatch.chdir(tmp_path)
     (tmp_path / "seed.redis").write_text("SET key value\n")
     monkeypatch.setenv(HOME_VARIABLE, str(tmp_path))
-    home = Home(shutil.copytree(HERE / release / "detached", tmp_path / "named-kept"))
+    home = StateDirectory(shutil.copytree(HERE / release / "detached", tmp_path / "named-kept"))
     stored = json.loads((home.path / "ready.json").read_text())
     with contextlib.ExitStack() as stack:
         with home.mark_running():

@@ -10,20 +10,20 @@ from pathlib import Path
 from pyredis_cluster.cli.run.runner import InterruptedRunError, Runner
 from pyredis_cluster.cli.run.suite import Suite, run_once
 from pyredis_cluster.cli.up.report import complain
-from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.report.texts import describe_fault, listener_text
-from pyredis_cluster.finders.strict import Campaign
+from pyredis_cluster.finders.strict import StrictRunner
 
 
-async def run_with_faults(runner: Runner, choice: Choice, json_path: Path | None, suite: Suite) -> int:
+async def run_with_faults(runner: Runner, choice: FaultChoice, json_path: Path | None, suite: Suite) -> int:
     """Run the command normally, and then with each fault. Returns the exit code. Raises UpError."""
     _write(json_path, "")  # A wrong path fails now, and no earlier report stays.
     normal_run, exit_code = await runner.run_with_fault(suite, None, run_once)
     if exit_code:
         complain("The command fails without a fault, so no faults were tried.")
         return exit_code
-    campaign = Campaign(choice, normal_run)
+    campaign = StrictRunner(choice, normal_run)
 
     async def work(job_suite: Suite, advance: Callable[[], object]) -> None:
         await campaign.work(partial(runner.run_quietly, job_suite), advance)
@@ -62,6 +62,6 @@ async def replay(runner: Runner, point: Point, suite: Suite) -> int:
     run, exit_code = await runner.run_with_fault(suite, point, run_once)
     outcome = f"The command {'fails' if exit_code else 'passes'} {describe_fault(run)}"
     complain("\n  ".join([outcome, *map(listener_text, run.injection.listeners)]))
-    if exit_code == 0 and run.hit is None:
+    if exit_code == 0 and run.faulted_request is None:
         return 1
     return exit_code

@@ -21,7 +21,7 @@ from pyredis_cluster.cli.up.directory.sentinel_backup import back_up_sentinels, 
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.request.notes import option_notes
-from pyredis_cluster.cli.up.request.settling import Settled, settle_options
+from pyredis_cluster.cli.up.request.settling import FinalOptions, settle_options
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.server.errors import InitialDataError, StartError
@@ -121,7 +121,7 @@ def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None
 
 
 @contextlib.contextmanager
-def _prepare_files(settled: Settled) -> Iterator[tuple[list[NodePlan], list[str]]]:
+def _prepare_files(settled: FinalOptions) -> Iterator[tuple[list[NodePlan], list[str]]]:
     """Create or update the nodes' files. Yield their plans, and a note for each node that is left out."""
     options, directory, last = settled.options, settled.directory, settled.last_start
     if last is None:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NoReturn
 from pyredis_cluster.cli.parent import watch_parent
 from pyredis_cluster.cli.signals import handle_ending_signals
 from pyredis_cluster.cli.up.background.detaching import down_command
-from pyredis_cluster.cli.up.background.home import POLL_S, DetachedCluster, Home
+from pyredis_cluster.cli.up.background.home import POLL_S, DetachedCluster, StateDirectory
 from pyredis_cluster.cli.up.hosting import PreparedNodes, host_nodes
 from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain, format_json, format_table, is_stderr_a_terminal
@@ -114,7 +114,7 @@ def bring_up_detached(request: UpRequest, name: str) -> int:
 
     Returns the exit code. Raises UpError and OSError.
     """
-    home = Home.for_name(name)
+    home = StateDirectory.for_name(name)
     started_in = os.getcwd()
 
     async def run(nodes: PreparedNodes) -> int:
@@ -136,7 +136,7 @@ def bring_up_detached(request: UpRequest, name: str) -> int:
         return exit_code
 
 
-async def _watch_for_down(home: Home, fleet: Fleet, handle_signal: Callable[[str], None]) -> None:
+async def _watch_for_down(home: StateDirectory, fleet: Fleet, handle_signal: Callable[[str], None]) -> None:
     """Handle each request of `down` like SIGTERM. Tell `down` if the nodes keep running.
 
     Also restore the files of the cluster's home if they are deleted.

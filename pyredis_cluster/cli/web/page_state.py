@@ -9,8 +9,8 @@ from pyredis_cluster.cli.web.actions import Actions
 from pyredis_cluster.cli.web.client import NodeClient
 from pyredis_cluster.cli.web.frame import FrameBuilder, Json
 from pyredis_cluster.cli.web.pace import ClockSpeed
-from pyredis_cluster.cli.web.source import Surveyor
-from pyredis_cluster.cli.web.taps import Flight, MessageTaps
+from pyredis_cluster.cli.web.source import StateCollector
+from pyredis_cluster.cli.web.taps import MessageTaps, NodeMessage
 from pyredis_cluster.cli.web.traffic import Traffic
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 from pyredis_cluster.diagnosis.survey import Survey
@@ -31,10 +31,10 @@ class PageState:
 
     def __init__(self, watched: WatchedNodes) -> None:
         self.watched = watched
-        self._source = Surveyor(watched)
+        self._source = StateCollector(watched)
         self._taps = MessageTaps()
         self._framer = FrameBuilder()
-        self._flights: list[Flight] = []
+        self._flights: list[NodeMessage] = []
         self._loss: tuple[Entry, int] | None = None
         self.survey = Survey([])
         self.timeline = TextTimeline()

@@ -18,7 +18,7 @@ _LIMIT_S: Final = 1.5
 _AT_ONCE: Final = 32
 
 
-class Surveyor:
+class StateCollector:
     """Collects the state of all nodes as a `Survey`. It never blocks: remote nodes are polled in threads."""
 
     def __init__(self, watched: WatchedNodes) -> None:

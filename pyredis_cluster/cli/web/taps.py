@@ -24,7 +24,7 @@ _KINDS: Final[dict[int, str]] = {
 }
 
 
-class Flight(NamedTuple):
+class NodeMessage(NamedTuple):
     """A message between two nodes, for the page to animate. `sender` is a node id or an address."""
 
     sender: str
@@ -39,8 +39,8 @@ class MessageTaps:
     """
 
     def __init__(self) -> None:
-        self._gossip: deque[Flight] = deque(maxlen=_MOST_GOSSIP)
-        self._others: deque[Flight] = deque(maxlen=_MOST_OTHERS)
+        self._gossip: deque[NodeMessage] = deque(maxlen=_MOST_GOSSIP)
+        self._others: deque[NodeMessage] = deque(maxlen=_MOST_OTHERS)
 
     def attach(self, members: Iterable[LocalNode], *, on: bool) -> None:
         """Start or stop listening to these nodes. Call this regularly, since a restart removes the tap."""
@@ -53,18 +53,18 @@ class MessageTaps:
                     partial(self._on_sentinel_command, address, server.sentinel) if on else None
                 )
 
-    def take(self) -> list[Flight]:
+    def take(self) -> list[NodeMessage]:
         """Return the messages since the last call, and clear them."""
         flights = [*self._gossip, *self._others]
         self._gossip.clear()
         self._others.clear()
         return flights
 
-    def _add(self, flight: Flight) -> None:
+    def _add(self, flight: NodeMessage) -> None:
         (self._gossip if flight.kind == _GOSSIP else self._others).append(flight)
 
     def _on_bus_message(self, receiver: str, header: Header) -> None:
-        self._add(Flight(header.sender, receiver, _KINDS.get(header.type, _GOSSIP)))
+        self._add(NodeMessage(header.sender, receiver, _KINDS.get(header.type, _GOSSIP)))
 
     def _on_sentinel_command(
         self, sender: str, sentinel: SentinelDriver, link_id: int, argv: tuple[bytes, ...]
@@ -73,4 +73,6 @@ class MessageTaps:
             to = sentinel.core.state.connections[link_id][1].instance.address
             # SENTINEL is-master-down-by-addr asks for an opinion, or with a run id for a vote.
             is_request = argv[0].lower() == b"sentinel" and argv[-1] != b"*"
-            self._add(Flight(sender, f"{to.ip.decode()}:{to.port}", "request" if is_request else _GOSSIP))
+            self._add(
+                NodeMessage(sender, f"{to.ip.decode()}:{to.port}", "request" if is_request else _GOSSIP)
+            )

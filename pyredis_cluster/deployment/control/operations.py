@@ -23,7 +23,7 @@ _CANCELLED_BY_RESET = ("add", "fail_over", "migrate", "remove", "replace")
 """The operations whose later steps would change the nodes after a reset."""
 
 
-class Operations:
+class FaultOperations:
     """Runs the operations of FAULT.
 
     Each has a method `_<operation>`, which returns the reply or None for OK.
@@ -150,13 +150,13 @@ class Operations:
     async def _migrate(self, slots: range, port: int, part: float | None, atomic: bool) -> int:
         """Move slots, or only `part` of their keys, to the primary on `port`, and return the target's port.
 
-        If `port` is 0, the target is chosen by `Clustered.next_owner`.
+        If `port` is 0, the target is chosen by `ClusterDeployment.next_owner`.
         """
         from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owner
-        from pyredis_cluster.deployment.shapes.clustered import Clustered
+        from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
 
         cluster = self._deployment
-        if not isinstance(cluster, Clustered):
+        if not isinstance(cluster, ClusterDeployment):
             raise MissingError("there is no other primary")
         primaries = await cluster.primaries()
         # Check all slots before any of them moves.

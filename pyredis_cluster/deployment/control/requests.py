@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 class ControlRequests(Control):
     """Passes FAULT operations to the deployment, and returns their replies to the clients.
 
-    `perform` calls `Operations.perform`, in this process or in another. `nodes` returns the nodes of this
+    `perform` calls `FaultOperations.perform`, here or in another process. `nodes` returns the nodes of this
     process.
     """
 

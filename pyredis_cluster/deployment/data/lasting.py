@@ -33,7 +33,7 @@ _LASTING_DIRECTIVES: Final = re.compile(
 """Other nodes remember the values of these directives, or they lead to other files."""
 
 
-class LastingState:
+class UnclearableState:
     """Records the state of a new server that clearing cannot undo, to detect later changes to it."""
 
     def __init__(self, server: Server) -> None:

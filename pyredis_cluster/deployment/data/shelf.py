@@ -15,7 +15,7 @@ class Extent(NamedTuple):
     size: int
 
 
-class Shelf:
+class SpillFile:
     """A temporary file that stores each distinct value once. Not thread-safe. All methods raise OSError."""
 
     def __init__(self) -> None:

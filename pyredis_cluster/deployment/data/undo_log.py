@@ -12,7 +12,7 @@ from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.persistence.rdb.dump import dump_payload
 
 if TYPE_CHECKING:
-    from pyredis_cluster.deployment.data.shelf import Extent, Shelf
+    from pyredis_cluster.deployment.data.shelf import Extent, SpillFile
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash
 
@@ -23,7 +23,7 @@ _SOON_MS: Final = 10_000
 """A key with less TTL may expire in the middle of the next run."""
 
 
-class Copy(NamedTuple):
+class KeyCopy(NamedTuple):
     """A copy of a key. `content` is a string's value, a hash with expiring fields, or else a DUMP payload."""
 
     content: bytes | TimedHash
@@ -50,35 +50,35 @@ class Copy(NamedTuple):
 
 Location = tuple[int, bytes]
 """The number of a database, and a key."""
-Copies = dict[Location, Copy | None]
+Copies = dict[Location, KeyCopy | None]
 """None stands for a missing key."""
 
 
-class Shelved(NamedTuple):
-    """A copy of a key whose value was moved to a temporary file (a `Shelf`) to save memory."""
+class SpilledCopy(NamedTuple):
+    """A copy of a key whose value was moved to a temporary file (a `SpillFile`) to save memory."""
 
-    shelf: Shelf
+    shelf: SpillFile
     extent: Extent
     is_string: bool
     expires_ms: int | None
 
 
-Kept = dict[Location, Copy | Shelved | None]
+Kept = dict[Location, KeyCopy | SpilledCopy | None]
 
 
-def shelve(copies: Kept, shelf: Shelf) -> None:
+def shelve(copies: Kept, shelf: SpillFile) -> None:
     """Move the large values in `copies` to the temporary file `shelf`, to save memory. Raises OSError."""
     for location, copy in copies.items():
-        if not isinstance(copy, Copy) or not isinstance(copy.content, bytes):
+        if not isinstance(copy, KeyCopy) or not isinstance(copy.content, bytes):
             continue
         if len(copy.content) >= _LEAST_SHELVED_BYTES:
-            copies[location] = Shelved(shelf, shelf.put(copy.content), copy.is_string, copy.expires_ms)
+            copies[location] = SpilledCopy(shelf, shelf.put(copy.content), copy.is_string, copy.expires_ms)
 
 
-def unshelve(copy: Copy | Shelved | None) -> Copy | None:
+def unshelve(copy: KeyCopy | SpilledCopy | None) -> KeyCopy | None:
     """Return a saved key with its value, reading that from the temporary file if needed. Raises OSError."""
-    if isinstance(copy, Shelved):
-        return Copy(copy.shelf.get(copy.extent), copy.is_string, copy.expires_ms)
+    if isinstance(copy, SpilledCopy):
+        return KeyCopy(copy.shelf.get(copy.extent), copy.is_string, copy.expires_ms)
     return copy
 
 
@@ -99,19 +99,19 @@ def _find_expiring_keys(db: Database) -> set[bytes]:
     return keys | db.due_keys()
 
 
-def copy_key(db: Database, key: bytes) -> Copy | None:
+def copy_key(db: Database, key: bytes) -> KeyCopy | None:
     """Copy a key, even if it has expired. O(1) for most strings, else O(size)."""
     if (value := db.values.get(key)) is None:
         return None
     expires_ms = db.expires.get(key)
     if type(value) is String:
-        return Copy(bytes(value.data), True, expires_ms)
+        return KeyCopy(bytes(value.data), True, expires_ms)
     if value.has_field_times and (timed := cast("TimedHash", value)).is_live:
-        return Copy(timed.copy(), False, expires_ms)
-    return Copy(dump_payload(value, compress=False), False, expires_ms)
+        return KeyCopy(timed.copy(), False, expires_ms)
+    return KeyCopy(dump_payload(value, compress=False), False, expires_ms)
 
 
-class View:
+class LazySnapshot:
     """A snapshot of a keyspace that copies a key only when the key is about to change.
 
     Creating a view is O(1). Any thread may release the last reference to it.
@@ -139,11 +139,11 @@ class View:
                 locations.update((db.index, key) for key in _find_expiring_keys(db))
         return locations
 
-    def shelve(self, shelf: Shelf) -> None:
+    def shelve(self, shelf: SpillFile) -> None:
         """Move the large values of all views of the keyspace to `shelf`. Raises OSError."""
         self._log.shelve(shelf)
 
-    def existing(self, locations: Iterable[Location]) -> Iterator[tuple[Location, Copy]]:
+    def existing(self, locations: Iterable[Location]) -> Iterator[tuple[Location, KeyCopy]]:
         """Yield the original copy of each key in `locations` that existed when the view was created."""
         originals, databases = self._log.collect_originals(self), self.keyspace.databases
         for location in locations:
@@ -156,17 +156,17 @@ class View:
 
 
 class UndoLog:
-    """Stores the old values of changed keys for all `View` snapshots of a keyspace.
+    """Stores the old values of changed keys for all `LazySnapshot` snapshots of a keyspace.
 
     Each view has one layer: a dictionary of the keys that changed while it was the newest view. When all
     views have been garbage-collected, the next write detaches the log from the keyspace.
     """
 
     def __init__(self, keyspace: Keyspace) -> None:
-        self._layers: list[tuple[weakref.ref[View], Kept]] = []
+        self._layers: list[tuple[weakref.ref[LazySnapshot], Kept]] = []
         self._shelved_count = 0
         """The number of oldest layers that have not grown since they were shelved."""
-        self._dropped: list[weakref.ref[View]] = []
+        self._dropped: list[weakref.ref[LazySnapshot]] = []
         self.attach(keyspace)
 
     def attach(self, keyspace: Keyspace) -> None:
@@ -188,19 +188,19 @@ class UndoLog:
         for db in self.keyspace.databases:
             db.__class__ = database_class
 
-    def add_view(self, view: View) -> None:
+    def add_view(self, view: LazySnapshot) -> None:
         """Start a new layer for `view`, which becomes the newest view."""
         self._layers.append((weakref.ref(view, self._dropped.append), {}))
         if self._dropped:
             self._merge_dropped()
 
-    def shelve(self, shelf: Shelf) -> None:
+    def shelve(self, shelf: SpillFile) -> None:
         """Move the large values to `shelf`. O(layers that have grown). Raises OSError."""
         for _, layer in self._layers[self._shelved_count :]:
             shelve(layer, shelf)
         self._shelved_count = len(self._layers) - 1
 
-    def collect_originals(self, view: View) -> Kept:
+    def collect_originals(self, view: LazySnapshot) -> Kept:
         """Return the original of each key that was written since `view` was created."""
         originals: Kept = {}
         for owner, layer in reversed(self._layers):
@@ -221,12 +221,12 @@ class UndoLog:
         elif (db.index, key) not in (layer := self._layers[-1][1]):
             layer[db.index, key] = self._deduplicate((db.index, key), copy_key(db, key))
 
-    def _deduplicate(self, location: Location, copy: Copy | None) -> Copy | None:
+    def _deduplicate(self, location: Location, copy: KeyCopy | None) -> KeyCopy | None:
         """Make a large copy share its content with an equal earlier copy, so that it is stored only once."""
         if copy is not None and isinstance(copy.content, bytes) and len(copy.content) >= _LARGE_BYTES:
             for _, layer in self._layers:
                 earlier = layer.get(location)
-                if isinstance(earlier, Copy) and earlier.content == copy.content:
+                if isinstance(earlier, KeyCopy) and earlier.content == copy.content:
                     return copy._replace(content=earlier.content)
         return copy
 

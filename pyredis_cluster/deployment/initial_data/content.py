@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.deployment.data.snapshot import get_cached_scripts
-from pyredis_cluster.deployment.data.undo_log import Copy, Location, copy_key
+from pyredis_cluster.deployment.data.undo_log import KeyCopy, Location, copy_key
 from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 class InitialData:
     """The keys, and the functions, scripts and indexes that all shards share. TTLs count from `time_ms`."""
 
-    keys: Mapping[Location, Copy]
+    keys: Mapping[Location, KeyCopy]
     time_ms: int
     functions: Sequence[bytes]
     scripts: Sequence[bytes]
@@ -45,7 +45,7 @@ class InitialData:
 
     def split(self, owners: Sequence[int]) -> dict[int, InitialData]:
         """Split the keys by shard. `owners` has the port of each slot's primary. O(keys)."""
-        parts: dict[int, dict[Location, Copy]] = {port: {} for port in owners}
+        parts: dict[int, dict[Location, KeyCopy]] = {port: {} for port in owners}
         for location, copy in self.keys.items():
             parts[owners[key_slot(location[1])]][location] = copy
         return {port: replace(self, keys=keys) for port, keys in parts.items()}

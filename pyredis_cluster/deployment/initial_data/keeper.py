@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final, cast
 
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked
-from pyredis_cluster.deployment.data.undo_log import Location, View
+from pyredis_cluster.deployment.data.undo_log import LazySnapshot, Location
 from pyredis_cluster.deployment.initial_data.content import InitialData
 from pyredis_cluster.deployment.initial_data.renewal import RenewalSchedule
 from pyredis_cluster.deployment.initial_data.stream_times import has_consumers, shift_consumer_times
@@ -46,7 +46,7 @@ class DataKeeper:
         """The size of each stream with consumers."""
         self._renewal = RenewalSchedule(data, now_ms, self._stream_bytes)
         self._unwritten = self._make_writes(data.keys, now_ms)
-        self._view: View | None = None
+        self._view: LazySnapshot | None = None
         self.also_changed: set[Location] = set()
         """Further keys that the next `restore` of a primary writes."""
 
@@ -87,7 +87,7 @@ class DataKeeper:
         self._track_changes(server)
 
     def _track_changes(self, server: Server) -> None:
-        self._view = View(server.state.keyspace)
+        self._view = LazySnapshot(server.state.keyspace)
 
     @property
     def is_tracking(self) -> bool:

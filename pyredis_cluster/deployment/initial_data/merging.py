@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from pyredis_cluster.deployment.data.undo_log import Copy, Location
+from pyredis_cluster.deployment.data.undo_log import KeyCopy, Location
 from pyredis_cluster.deployment.initial_data.content import InitialData
 from pyredis_cluster.protocol.numbers import INT64_MAX
 from pyredis_cluster.protocol.slots import key_slot
@@ -19,7 +19,7 @@ class Merger:
 
     def __init__(self, time_ms: int) -> None:
         self._time_ms = time_ms
-        self._keys: dict[Location, Copy] = {}
+        self._keys: dict[Location, KeyCopy] = {}
         self._functions: dict[bytes, bytes] = {}
         self._scripts: set[bytes] = set()
         self._module_requests: dict[tuple[bytes, ...], Sequence[list[bytes]]] = {}
@@ -64,7 +64,7 @@ class Merger:
         return data
 
 
-def _postpone_expiry(copy: Copy, delay_ms: int) -> Copy:
+def _postpone_expiry(copy: KeyCopy, delay_ms: int) -> KeyCopy:
     """Return `copy` with the expiry times of the key and its fields `delay_ms` later."""
     if not isinstance(copy.content, bytes):
         copy = copy._replace(content=copy.content.shifted(delay_ms))

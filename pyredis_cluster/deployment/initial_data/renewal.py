@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from pyredis_cluster.deployment.data.undo_log import Copy, Location
+from pyredis_cluster.deployment.data.undo_log import KeyCopy, Location
 from pyredis_cluster.deployment.initial_data.content import InitialData
 
 _DRIFT_MS_PER_KEY: Final = 1.0
@@ -71,7 +71,7 @@ class RenewalSchedule:
         return [group for group in self._groups if abs(now_ms - group.renewed_ms) > group.allowed_drift_ms]
 
 
-def _first_expiry_ms(copy: Copy) -> int | None:
+def _first_expiry_ms(copy: KeyCopy) -> int | None:
     """Return the earliest expiry time of a key and its hash fields, or None if nothing expires."""
     times = [copy.expires_ms]
     if not isinstance(copy.content, bytes):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from pyredis_cluster.deployment.data.undo_log import Copy
+from pyredis_cluster.deployment.data.undo_log import KeyCopy
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.types.stream import Stream
 from pyredis_cluster.persistence.rdb import opcodes
@@ -22,14 +22,14 @@ _STREAM_TYPES: Final = frozenset(
 )
 
 
-def has_consumers(copy: Copy, limits: EncodingLimits) -> bool:
+def has_consumers(copy: KeyCopy, limits: EncodingLimits) -> bool:
     """Return whether a key is a stream with consumers. O(size) for a stream, else O(1)."""
     if copy.is_string or not isinstance(copy.content, bytes) or copy.content[0] not in _STREAM_TYPES:
         return False
     return any(group.consumers for group in _load_stream(copy, limits).groups.values())
 
 
-def shift_consumer_times(copy: Copy, delay_ms: int, limits: EncodingLimits) -> Copy:
+def shift_consumer_times(copy: KeyCopy, delay_ms: int, limits: EncodingLimits) -> KeyCopy:
     """Return a copy of a stream with all delivery and consumer times `delay_ms` later. O(size)."""
     stream = _load_stream(copy, limits)
     for group in stream.groups.values():
@@ -42,7 +42,7 @@ def shift_consumer_times(copy: Copy, delay_ms: int, limits: EncodingLimits) -> C
     return copy._replace(content=dump_payload(stream, compress=False))
 
 
-def _load_stream(copy: Copy, limits: EncodingLimits) -> Stream:
+def _load_stream(copy: KeyCopy, limits: EncodingLimits) -> Stream:
     payload = copy.content
     assert isinstance(payload, bytes)
     stream, _ = load_value(payload[0], payload, 1, limits, version=opcodes.REDIS_8_8_VERSION, now_ms=0)

@@ -23,7 +23,7 @@ _CONTAINERS: Final = frozenset(
 )
 
 
-class Breach(NamedTuple):
+class RuleViolation(NamedTuple):
     """A request's violation of a profile rule.
 
     `kind` names the violation in reports. `keys` are the offending keys if the rule is about slots, and
@@ -55,7 +55,9 @@ def full_name(entry: Entry, argv: Request) -> str:
     return name
 
 
-def _find_version_breach(profile: Profile, session: Session, entry: Entry, argv: Request) -> Breach | None:
+def _find_version_breach(
+    profile: Profile, session: Session, entry: Entry, argv: Request
+) -> RuleViolation | None:
     """Return a breach if the request uses a command or argument that the service's version lacks."""
     version, name = profile.version, full_name(entry, argv)
     # A server of the service's version needs no help, and modules have versions of their own.
@@ -65,57 +67,57 @@ def _find_version_breach(profile: Profile, session: Session, entry: Entry, argv:
     if rule is None:
         return None
     if not has(version, entry.command.since) and not name.endswith("|help"):
-        return Breach("newer_command", rule)
+        return RuleViolation("newer_command", rule)
     error = find_form_error(version, name, argv) if entry.takes(len(argv)) else None
-    return Breach("newer_argument", rule, error=error) if error else None
+    return RuleViolation("newer_argument", rule, error=error) if error else None
 
 
-def find_in_request(profile: Profile, session: Session, entry: Entry, argv: Request) -> Breach | None:
+def find_in_request(profile: Profile, session: Session, entry: Entry, argv: Request) -> RuleViolation | None:
     """Return the first rule that a client's request breaks, or None. Call this before the request runs."""
     name = full_name(entry, argv)
     if rule := profile.find_refusing_rule(name):
-        return Breach("refused_command", rule)
+        return RuleViolation("refused_command", rule)
     if breach := _find_version_breach(profile, session, entry, argv):
         return breach
     if not entry.takes(len(argv)):
         return None
     if (rule := profile.rule("most_arguments")) and len(argv) - 1 > rule.value:
-        return Breach("too_many_arguments", rule)
+        return RuleViolation("too_many_arguments", rule)
     if name == "config|set":
         for directive in argv[2::2]:
             if rule := profile.find_fixing_rule(directive.decode("latin-1").lower()):
-                return Breach("fixed_setting", rule)
+                return RuleViolation("fixed_setting", rule)
     if name in _SCRIPTS and argv[2] == b"0" and (rule := profile.rule("script_needs_key")):
-        return Breach("keyless_script", rule)
+        return RuleViolation("keyless_script", rule)
     if (rule := profile.rule("one_slot")) and name not in rule.but:
         keys = routed_keys(session, entry, argv)
         if name == "exec" and session.transaction is not None:
             keys = [key for _, key in session.watched] + keys
         if len(keys) > 1 and len(slots_of(keys)) > 1:
-            return Breach("transaction" if name == "exec" else "cross_slot", rule, keys)
+            return RuleViolation("transaction" if name == "exec" else "cross_slot", rule, keys)
     return None
 
 
 def find_in_script_call(
     profile: Profile, caller: Session, script: Request, entry: Entry, argv: Request
-) -> Breach | None:
+) -> RuleViolation | None:
     """Return the first profile rule that a script breaks by calling the command `argv`, or None.
 
     `script` is the EVAL or FCALL request that started the script.
     """
     name = full_name(entry, argv)
     if rule := profile.find_refusing_rule(name):
-        return Breach("refused_command", rule)
+        return RuleViolation("refused_command", rule)
     if breach := _find_version_breach(profile, caller, entry, argv):
         return breach
     if (rule := profile.rule("refuse_in_scripts")) and (
         name in rule.value or name.partition("|")[0] in rule.value
     ):
-        return Breach("refused_in_script", rule)
+        return RuleViolation("refused_in_script", rule)
     if rule := profile.rule("script_stays_in_slot"):
         key_count = int(script[2])
         declared = script[3 : 3 + key_count]
         keys = routed_keys(caller, entry, argv)
         if keys and not slots_of(keys) <= slots_of(declared):
-            return Breach("undeclared_key", rule, [*declared[:1], *keys])
+            return RuleViolation("undeclared_key", rule, [*declared[:1], *keys])
     return None

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 _Matcher = Callable[["Request"], bool]
 
 
-class Form(NamedTuple):
+class CommandVariant(NamedTuple):
     """A syntax variant of `commands`, such as a new option, that exists only from the versions in `since`.
 
     `is_used` tells whether a request uses it. Older versions reply with `error`.
@@ -79,41 +79,43 @@ def _arity_error(argv: Request) -> CommandError:
 
 _GEOADD: Final = CommandError("ERR syntax error. Try GEOADD key [x1] [y1] [name1] [x2] [y2] [name2] ... ")
 _FORMS: Final = (
-    Form("6.2", "lpop rpop", _match_longer_than(2), _arity_error),
-    Form("6.2", "hello", lambda argv: len(argv) == 1, _arity_error),
-    Form("6.2", "set", _match_option(b"GET EXAT PXAT", 3)),
-    Form("6.2", "zadd", _match_leading_option(b"GT LT")),
-    Form("6.2", "zrange", _match_option(b"BYSCORE BYLEX REV LIMIT", 4)),
-    Form("6.2", "geoadd", _match_leading_option(b"NX XX CH"), _GEOADD),
-    Form("6.2", "georadius georadius_ro georadiusbymember georadiusbymember_ro", _match_option(b"ANY", 7)),
-    Form("6.2", "xadd", _match_xadd_option(b"NOMKSTREAM MINID LIMIT"), INVALID_ID),
-    Form("6.2", "xtrim", _match_option(b"MINID LIMIT", 2)),
-    Form("6.2", "xrange xrevrange", _match_exclusive_range(2), INVALID_ID),
-    Form("6.2", "xpending", _match_longer_than(7)),
-    Form("6.2", "xpending", _match_exclusive_range(3), INVALID_ID),
-    Form("6.2", "flushall flushdb", _match_option(b"SYNC", 1)),
-    Form("6.2", "script|flush", _match_longer_than(2), former_subcommand_syntax),
-    Form("6.2", "client|pause", _match_longer_than(3), former_subcommand_syntax),
-    Form("6.2", "client|list", _match_option(b"ID", 2, 2)),
-    Form("6.2", "client|kill", _match_option(b"LADDR", 2, 2)),
-    Form("7.0", "expire pexpire expireat pexpireat config|get xsetid", _match_longer_than(3)),
-    Form("7.0", "set", lambda argv: {b"NX", b"GET"} <= set(map(bytes.upper, argv[3:]))),
-    Form("7.0", "bitcount config|set", _match_longer_than(4)),
-    Form("7.0", "bitpos", _match_longer_than(5)),
-    Form("7.0", "info", _match_longer_than(2)),
-    Form(
+    CommandVariant("6.2", "lpop rpop", _match_longer_than(2), _arity_error),
+    CommandVariant("6.2", "hello", lambda argv: len(argv) == 1, _arity_error),
+    CommandVariant("6.2", "set", _match_option(b"GET EXAT PXAT", 3)),
+    CommandVariant("6.2", "zadd", _match_leading_option(b"GT LT")),
+    CommandVariant("6.2", "zrange", _match_option(b"BYSCORE BYLEX REV LIMIT", 4)),
+    CommandVariant("6.2", "geoadd", _match_leading_option(b"NX XX CH"), _GEOADD),
+    CommandVariant(
+        "6.2", "georadius georadius_ro georadiusbymember georadiusbymember_ro", _match_option(b"ANY", 7)
+    ),
+    CommandVariant("6.2", "xadd", _match_xadd_option(b"NOMKSTREAM MINID LIMIT"), INVALID_ID),
+    CommandVariant("6.2", "xtrim", _match_option(b"MINID LIMIT", 2)),
+    CommandVariant("6.2", "xrange xrevrange", _match_exclusive_range(2), INVALID_ID),
+    CommandVariant("6.2", "xpending", _match_longer_than(7)),
+    CommandVariant("6.2", "xpending", _match_exclusive_range(3), INVALID_ID),
+    CommandVariant("6.2", "flushall flushdb", _match_option(b"SYNC", 1)),
+    CommandVariant("6.2", "script|flush", _match_longer_than(2), former_subcommand_syntax),
+    CommandVariant("6.2", "client|pause", _match_longer_than(3), former_subcommand_syntax),
+    CommandVariant("6.2", "client|list", _match_option(b"ID", 2, 2)),
+    CommandVariant("6.2", "client|kill", _match_option(b"LADDR", 2, 2)),
+    CommandVariant("7.0", "expire pexpire expireat pexpireat config|get xsetid", _match_longer_than(3)),
+    CommandVariant("7.0", "set", lambda argv: {b"NX", b"GET"} <= set(map(bytes.upper, argv[3:]))),
+    CommandVariant("7.0", "bitcount config|set", _match_longer_than(4)),
+    CommandVariant("7.0", "bitpos", _match_longer_than(5)),
+    CommandVariant("7.0", "info", _match_longer_than(2)),
+    CommandVariant(
         "7.0", "xadd", lambda argv: any(word.endswith(b"-*") for word in _parse_xadd_head(argv)), INVALID_ID
     ),
-    Form("7.0", "xgroup|create xgroup|setid", _match_option(b"ENTRIESREAD", 5)),
-    Form("7.0", "eval", lambda argv: argv[1].startswith(b"#!")),
-    Form("7.0", "script|load", lambda argv: argv[-1].startswith(b"#!")),
-    Form("7.2", "zrank zrevrank", _match_longer_than(3)),
-    Form("7.4,valkey-8.0", "hscan", _match_option(b"NOVALUES", 3, 2)),
-    Form("7.4,valkey-8.0", "client|kill", _match_option(b"MAXAGE", 2, 2)),
-    Form("8.2", "xadd", _match_xadd_option(b"KEEPREF DELREF ACKED")),
-    Form("8.2", "xtrim", _match_option(b"KEEPREF DELREF ACKED", 2)),
-    Form("8.4,valkey-8.1", "set", _match_option(b"IFEQ", 3)),
-    Form("8.4", "set", _match_option(b"IFNE IFDEQ IFDNE", 3)),
+    CommandVariant("7.0", "xgroup|create xgroup|setid", _match_option(b"ENTRIESREAD", 5)),
+    CommandVariant("7.0", "eval", lambda argv: argv[1].startswith(b"#!")),
+    CommandVariant("7.0", "script|load", lambda argv: argv[-1].startswith(b"#!")),
+    CommandVariant("7.2", "zrank zrevrank", _match_longer_than(3)),
+    CommandVariant("7.4,valkey-8.0", "hscan", _match_option(b"NOVALUES", 3, 2)),
+    CommandVariant("7.4,valkey-8.0", "client|kill", _match_option(b"MAXAGE", 2, 2)),
+    CommandVariant("8.2", "xadd", _match_xadd_option(b"KEEPREF DELREF ACKED")),
+    CommandVariant("8.2", "xtrim", _match_option(b"KEEPREF DELREF ACKED", 2)),
+    CommandVariant("8.4,valkey-8.1", "set", _match_option(b"IFEQ", 3)),
+    CommandVariant("8.4", "set", _match_option(b"IFNE IFDEQ IFDNE", 3)),
 )
 _BY_COMMAND: Final = {
     name: [each for each in _FORMS if name in each.commands.split()]

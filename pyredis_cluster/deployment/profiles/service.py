@@ -109,7 +109,7 @@ def _is_internal_client(session: Session) -> bool:
     return session.obeys or type(session.connection) is LocalClient or session.name == TOOL_NAME
 
 
-def _make_error(breach: breaches.Breach, argv: Request) -> CommandError:
+def _make_error(breach: breaches.RuleViolation, argv: Request) -> CommandError:
     """Return the error reply for a breach: the rule's own text with its fields filled in, or the default."""
     if not breach.rule.error:
         return breach.error or _ERRORS[breach.kind]

@@ -36,7 +36,7 @@ _ANNOUNCE_S: Final = 1.0
 """The pause between two announcements at the start. More messages would slow a large cluster down."""
 
 
-class Clustered(Deployment[MemberT]):
+class ClusterDeployment(Deployment[MemberT]):
     """The nodes of a cluster, with operations such as failover and slot migration.
 
     At the start, `primary_count` nodes are primaries, and the rest are spread evenly among them as replicas.

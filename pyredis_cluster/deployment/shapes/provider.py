@@ -13,7 +13,7 @@ from pyredis_cluster.deployment.readiness import NodeState, read_state
 from pyredis_cluster.protocol.request import hiredis
 
 
-class Provider(Generic[MemberT]):
+class ManagedFailover(Generic[MemberT]):
     """Acts as the hosting provider: promotes a replica when the endpoint's primary is down or paused."""
 
     def __init__(self, endpoint: Endpoint[MemberT]) -> None:

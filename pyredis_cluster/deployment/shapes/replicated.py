@@ -8,13 +8,13 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from pyredis_cluster.deployment.node import LocalNode, is_replica
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.readiness import NodeState, are_serving, collect_states, is_ready, read_state
-from pyredis_cluster.deployment.shapes.provider import Provider, set_replicaof
+from pyredis_cluster.deployment.shapes.provider import ManagedFailover, set_replicaof
 from pyredis_cluster.deployment.shapes.single import STEP_LIMIT_S, Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.server.errors import MissingError, UnsupportedError
 
 
-class Replicated(Deployment[MemberT]):
+class ReplicatedDeployment(Deployment[MemberT]):
     """A primary with replicas and optional sentinels. At the start, the first of `servers` is the primary."""
 
     def __init__(
@@ -22,7 +22,7 @@ class Replicated(Deployment[MemberT]):
     ) -> None:
         super().__init__(node_host, [*servers, *sentinels])
         self._sentinels = list(sentinels)
-        self._provider: Provider[MemberT] | None = None
+        self._provider: ManagedFailover[MemberT] | None = None
 
     @property
     def servers(self) -> list[MemberT]:
@@ -39,7 +39,7 @@ class Replicated(Deployment[MemberT]):
         # A replica that cannot connect to its primary tries again only after a second, and a sentinel that
         # finds a disconnected replica looks again even later. So each group waits for the one before it.
         servers = self.servers
-        self._provider = Provider(self.endpoint) if self.endpoint and not self.sentinels else None
+        self._provider = ManagedFailover(self.endpoint) if self.endpoint and not self.sentinels else None
         are_replicas = await self._call_each(servers, _prepare)
         replicas = [node for node, is_a_replica in zip(servers, are_replicas, strict=True) if is_a_replica]
         primaries = [node for node in servers if node not in replicas]

@@ -19,7 +19,7 @@ from pyredis_cluster.finders.cluster_check import of_service, rules, violations
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
 from pyredis_cluster.finders.cluster_check.findings import Finding, Findings, note_caller, slots_by_key
 from pyredis_cluster.finders.cluster_check.report import Report
-from pyredis_cluster.finders.cluster_check.spread import Spread
+from pyredis_cluster.finders.cluster_check.spread import SlotDistribution
 from pyredis_cluster.finders.command_sets import EVALSHAS, FLUSHES
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ class Checker:
     def clear(self) -> None:
         """Forget the findings and counts."""
         self._findings = Findings()
-        self._spread = Spread()
+        self._spread = SlotDistribution()
         self._shard_coverage: dict[str, _ShardCoverage] = {}
         self._request_count = 0
         self._allowed_count = 0

@@ -23,7 +23,7 @@ _ALLOWED: Final = -1
 Counts = tuple[dict[int, int], dict[bytes, int]]
 
 
-class Spread:
+class SlotDistribution:
     """The number of requests for each slot, and the slot of each key."""
 
     def __init__(self) -> None:

@@ -33,9 +33,9 @@ class Django(Framework):
         return http_outcome(result.status_code, headers=result, body=b"".join(chunks))
 
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
-        twin = copy.copy(client)
-        twin.cookies = copy.deepcopy(client.cookies)
-        return twin
+        client_copy = copy.copy(client)
+        client_copy.cookies = copy.deepcopy(client.cookies)
+        return client_copy
 
     @contextlib.contextmanager
     def allow_overlap(self) -> Iterator[ThreadSetUp]:

@@ -28,12 +28,12 @@ class Flask(Framework):
         return http_outcome(result.status_code, result.headers, body)
 
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
-        twin = copy.copy(client)
+        client_copy = copy.copy(client)
         if jar := vars(client).get("cookie_jar"):  # before Werkzeug 2.3
             not_copied = {id(jar._cookies_lock): jar._cookies_lock}  # A lock cannot be copied.
-            twin.cookie_jar = copy.deepcopy(jar, memo=not_copied)
-        twin._cookies = copy.copy(vars(client).get("_cookies"))
-        return twin
+            client_copy.cookie_jar = copy.deepcopy(jar, memo=not_copied)
+        client_copy._cookies = copy.copy(vars(client).get("_cookies"))
+        return client_copy
 
     @contextlib.contextmanager
     def allow_overlap(self) -> Iterator[ThreadSetUp]:
@@ -48,11 +48,11 @@ class Flask(Framework):
         usual_open = client_class.open
 
         def open_alone(client: Any, /, *args: Any, **options: Any) -> Any:
-            twin = copy.copy(client)
-            twin.preserve_context = False
-            twin._context_stack = contextlib.ExitStack()
+            client_copy = copy.copy(client)
+            client_copy.preserve_context = False
+            client_copy._context_stack = contextlib.ExitStack()
             context = _context_without_flask()
-            request = partial(usual_open, twin, *args, **options)
+            request = partial(usual_open, client_copy, *args, **options)
             return context.run(_request_with_globals, client.application, _copy_globals(client), request)
 
         with patch.object(client_class, "open", open_alone):

@@ -19,10 +19,10 @@ class Httpx(Framework):
         return http_outcome(result.status_code or 0, result.headers, vars(result).get("_content"))
 
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
-        twin = copy.copy(client)
-        twin.cookies = client.cookies  # The setter makes a copy.
+        client_copy = copy.copy(client)
+        client_copy.cookies = client.cookies  # The setter makes a copy.
         if blocks_loop and getattr(client, "portal", None):  # Give each request its own loop, like a worker.
-            twin.portal = None
-            twin._transport = copy.copy(client._transport)
-            twin._transport.portal_factory = twin._portal_factory
-        return twin
+            client_copy.portal = None
+            client_copy._transport = copy.copy(client._transport)
+            client_copy._transport.portal_factory = client_copy._portal_factory
+        return client_copy

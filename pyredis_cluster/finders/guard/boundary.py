@@ -14,7 +14,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
-from pyredis_cluster.finders.inject.schedule import Abandoned
+from pyredis_cluster.finders.inject.schedule import CallAborted
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
 from pyredis_cluster.finders.record import tracer
@@ -44,7 +44,7 @@ class Phase(Enum):
     """The teardown of the fixtures after the extra calls, with the same restriction as `REST`."""
 
 
-class Refused(Abandoned):
+class SideEffectRefused(CallAborted):
     """Raised in application code to stop it just before a side effect that is not allowed.
 
     An example is a call that the search has repeated, and that is about to send a mail.
@@ -52,7 +52,7 @@ class Refused(Abandoned):
 
 
 @dataclass
-class Rehearsed:
+class RehearsalResult:
     """What a test did in its rehearsal, the run without repeated calls.
 
     Later runs may do the same again: start background work at these lines, use these libraries, and have
@@ -65,7 +65,7 @@ class Rehearsed:
     """The project's line and the advice of each effect. The reason may have a name or port that varies."""
 
 
-class Boundary:
+class SideEffectPolicy:
     """Receives the side effects of a test run, and records or blocks them, depending on the `phase`.
 
     It also knows which files are temporary, and so may be changed freely. `on_effect` is called with each
@@ -73,11 +73,14 @@ class Boundary:
     """
 
     def __init__(
-        self, on_effect: Callable[[Obstacle], None], scratch: Path | None, rehearsed: Rehearsed | None = None
+        self,
+        on_effect: Callable[[Obstacle], None],
+        scratch: Path | None,
+        rehearsed: RehearsalResult | None = None,
     ) -> None:
         self.phase = Phase.UNWATCHED
         self.is_tearing_down = False
-        self.rehearsed = rehearsed or Rehearsed()
+        self.rehearsed = rehearsed or RehearsalResult()
         self._on_effect = on_effect
         self._project = Path(os.path.realpath(PROJECT.root))
         self._system_folder = Path(os.path.realpath(tempfile.gettempdir()))
@@ -112,7 +115,7 @@ class Boundary:
             return
         self._on_effect(effect)
         if self.phase is Phase.EXTRA_CALLS:
-            raise Refused(effect.reason)
+            raise SideEffectRefused(effect.reason)
         if self.is_rehearsal:
             self.rehearsed.effects.add((_current_project_line(), effect.advice))
 
@@ -126,7 +129,7 @@ class Boundary:
             return
         if self.phase is Phase.LAST_TEARDOWN:  # After a BaseException, pytest would skip the other fixtures.
             raise PermissionError(effect.reason)
-        raise Refused(effect.reason)
+        raise SideEffectRefused(effect.reason)
 
     def add_temporary(self, path: str | Path) -> None:
         """Treat a file or folder as temporary, so that extra calls may change it."""

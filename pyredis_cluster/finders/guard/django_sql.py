@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 from unittest.mock import patch
 
-from pyredis_cluster.finders.guard.boundary import Boundary
+from pyredis_cluster.finders.guard.boundary import SideEffectPolicy
 from pyredis_cluster.finders.guard.sql import NOT_ROLLED_BACK, Statement, is_temporary_sqlite
 
 
@@ -19,7 +19,7 @@ class DjangoWatch:
     test.
     """
 
-    def __init__(self, boundary: Boundary, *, is_flushed: bool) -> None:
+    def __init__(self, boundary: SideEffectPolicy, *, is_flushed: bool) -> None:
         self._boundary = boundary
         self._is_flushed = is_flushed
         self._written: set[object] = set()

@@ -16,7 +16,7 @@ from unittest.mock import patch
 
 from pyredis_cluster.finders.guard.boundary import (
     MOCK_IT,
-    Boundary,
+    SideEffectPolicy,
     calling_package,
     is_called_by,
     is_called_by_runner,
@@ -42,7 +42,7 @@ _FILE_CLASSES: Final = frozenset({io.TextIOWrapper, io.BufferedWriter, io.Buffer
 class FileWatch:
     """Reports changes to files and uses of processes. `handlers` maps audit events to their checks."""
 
-    def __init__(self, boundary: Boundary) -> None:
+    def __init__(self, boundary: SideEffectPolicy) -> None:
         self._boundary = boundary
         self.handlers: dict[str, Callable[..., None]] = {
             **dict.fromkeys(_PROCESS_EVENTS, self._report_process_use),

@@ -23,7 +23,7 @@ from functools import cache
 from types import FrameType
 from typing import Any, Final
 
-from pyredis_cluster.finders.guard.boundary import Boundary, Phase, Refused
+from pyredis_cluster.finders.guard.boundary import Phase, SideEffectPolicy, SideEffectRefused
 from pyredis_cluster.finders.guard.django_sql import DjangoWatch
 from pyredis_cluster.finders.guard.files import WRITING_METHODS, FileWatch
 from pyredis_cluster.finders.guard.handovers import HANDOVERS, HandoverWatch
@@ -33,7 +33,7 @@ from pyredis_cluster.finders.guard.references import is_plain
 from pyredis_cluster.finders.guard.sql import DRIVER_METHODS, check_driver_call, is_driver, is_driver_class
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
 from pyredis_cluster.finders.guard.unseen import UnseenWatch
-from pyredis_cluster.finders.inject.stage import Actor
+from pyredis_cluster.finders.inject.stage import ScheduledCall
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role
 from pyredis_cluster.finders.record.gates import GATE
@@ -61,7 +61,7 @@ class Guard:
 
     def __init__(
         self,
-        boundary: Boundary,
+        boundary: SideEffectPolicy,
         *,
         is_flushed: bool,
         harmless_packages: Collection[str],
@@ -229,7 +229,7 @@ class Guard:
 
         Also abort it if it belongs to a repeated call that should have ended by now.
         """
-        if self._boundary.phase is not Phase.EXTRA_CALLS and isinstance(GATE.get(), Actor):
+        if self._boundary.phase is not Phase.EXTRA_CALLS and isinstance(GATE.get(), ScheduledCall):
             _stop_if_abandoned(frame)
         code = frame.f_code
         if code.co_name in _WATCHED_NAMES:
@@ -255,10 +255,10 @@ def _stop_if_abandoned(frame: FrameType) -> None:
     It must not go on, because the test's mocks may be gone by now. In any other thread, only remove the
     profile function.
     """
-    if not isinstance(GATE.get(), Actor):
+    if not isinstance(GATE.get(), ScheduledCall):
         sys.setprofile(None)
     elif PROJECT.file_of(frame).is_project_code:
-        raise Refused("the pair is over")
+        raise SideEffectRefused("the pair is over")
 
 
 @cache

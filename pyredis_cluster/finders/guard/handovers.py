@@ -17,7 +17,7 @@ from types import FrameType
 from typing import Any, Final
 
 from pyredis_cluster.finders.guard import harmless
-from pyredis_cluster.finders.guard.boundary import Boundary, is_called_by
+from pyredis_cluster.finders.guard.boundary import SideEffectPolicy, is_called_by
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
 from pyredis_cluster.finders.record import tracer
@@ -47,7 +47,7 @@ _THREAD_END_S: Final = 0.2
 class HandoverWatch:
     """Reports work that is handed to threads, tasks or timers, and may outlast the test."""
 
-    def __init__(self, boundary: Boundary) -> None:
+    def __init__(self, boundary: SideEffectPolicy) -> None:
         self._boundary = boundary
         self._old_queues: dict[int, object] = {}
         self._old_workers: dict[int, object] = {}

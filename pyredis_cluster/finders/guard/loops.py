@@ -10,7 +10,7 @@ from functools import wraps
 from typing import Any
 from unittest.mock import patch
 
-from pyredis_cluster.finders.guard.boundary import Boundary
+from pyredis_cluster.finders.guard.boundary import SideEffectPolicy
 from pyredis_cluster.finders.guard.files import PROCESSES
 from pyredis_cluster.finders.guard.handovers import HandoverWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
@@ -26,7 +26,7 @@ class LoopWatch:
     Their I/O raises no audit events, so their methods are patched to call the other watches.
     """
 
-    def __init__(self, boundary: Boundary, network: NetworkWatch, handovers: HandoverWatch) -> None:
+    def __init__(self, boundary: SideEffectPolicy, network: NetworkWatch, handovers: HandoverWatch) -> None:
         self._boundary = boundary
         self._network = network
         self._handovers = handovers

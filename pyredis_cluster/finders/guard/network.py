@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
-from pyredis_cluster.finders.guard.boundary import MOCK_IT, Boundary, is_called_by
+from pyredis_cluster.finders.guard.boundary import MOCK_IT, SideEffectPolicy, is_called_by
 from pyredis_cluster.finders.guard.sql import ORMS, is_driver_class
 from pyredis_cluster.finders.points import Obstacle
 
@@ -34,7 +34,7 @@ class _OpenSocket(NamedTuple):
 class NetworkWatch:
     """Reports traffic to servers outside this process. `handlers` maps audit events to checks."""
 
-    def __init__(self, boundary: Boundary) -> None:
+    def __init__(self, boundary: SideEffectPolicy) -> None:
         self._boundary = boundary
         self._own_ports_and_paths: set[object] = set()
         """The ports and paths that sockets of this process have had."""

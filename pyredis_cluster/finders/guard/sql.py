@@ -10,7 +10,7 @@ import sys
 from enum import Enum, auto
 from typing import Any, Final
 
-from pyredis_cluster.finders.guard.boundary import Boundary, is_called_by
+from pyredis_cluster.finders.guard.boundary import SideEffectPolicy, is_called_by
 from pyredis_cluster.finders.points import Obstacle
 
 ORMS: Final = ("django.db.backends", "sqlalchemy")
@@ -76,12 +76,12 @@ def is_driver_class(kind: type) -> bool:
     return False
 
 
-def is_temporary_sqlite(name: str, boundary: Boundary) -> bool:
+def is_temporary_sqlite(name: str, boundary: SideEffectPolicy) -> bool:
     """Return whether the SQLite database with this name is in memory, or in a temporary file."""
     return not name or ":memory:" in name or "mode=memory" in name or boundary.is_temporary(name)
 
 
-def check_driver_call(receiver: object, boundary: Boundary) -> None:
+def check_driver_call(receiver: object, boundary: SideEffectPolicy) -> None:
     """Report the direct use of a SQL driver, such as `cursor.execute`, as a side effect.
 
     It is allowed for Django, SQLAlchemy and coverage.py, and on a temporary SQLite database.
@@ -91,7 +91,7 @@ def check_driver_call(receiver: object, boundary: Boundary) -> None:
     boundary.report_effect(_UNSEEN)
 
 
-def _uses_temporary_sqlite(receiver: Any, boundary: Boundary) -> bool:
+def _uses_temporary_sqlite(receiver: Any, boundary: SideEffectPolicy) -> bool:
     """Return whether this is a connection or cursor of sqlite3 whose databases are all temporary."""
     sqlite3 = sys.modules.get("sqlite3")
     if sqlite3 is None or not isinstance(receiver, (sqlite3.Connection, sqlite3.Cursor)):

@@ -11,7 +11,7 @@ from typing import Any, Final
 from weakref import WeakSet
 
 from pyredis_cluster.finders.frameworks.base import NO_ROW_LOCKS
-from pyredis_cluster.finders.guard.boundary import Boundary, Phase
+from pyredis_cluster.finders.guard.boundary import Phase, SideEffectPolicy
 from pyredis_cluster.finders.guard.sql import NOT_ROLLED_BACK, Statement, first_keyword, is_temporary_sqlite
 
 _ROW_LOCK: Final = re.compile(r"\bFOR (NO KEY )?(UPDATE|SHARE)\b|\bpg_advisory", re.IGNORECASE)
@@ -24,7 +24,7 @@ class SqlAlchemyWatch:
     with `allows_writes`, which means that such a rollback was seen in the rehearsal.
     """
 
-    def __init__(self, boundary: Boundary, *, allows_writes: bool) -> None:
+    def __init__(self, boundary: SideEffectPolicy, *, allows_writes: bool) -> None:
         self._boundary = boundary
         self._allows_writes = allows_writes
         self._test_thread = threading.get_ident()

@@ -14,11 +14,11 @@ from types import BuiltinFunctionType, CodeType, FrameType, ModuleType
 from typing import Any, Final
 
 from pyredis_cluster.finders.guard import harmless
-from pyredis_cluster.finders.guard.boundary import Boundary, Phase, is_called_by, is_called_by_runner
+from pyredis_cluster.finders.guard.boundary import Phase, SideEffectPolicy, is_called_by, is_called_by_runner
 from pyredis_cluster.finders.guard.origins import compiled_modules_behind, defining_module
 from pyredis_cluster.finders.guard.references import reachable_from
 from pyredis_cluster.finders.guard.sql import is_driver
-from pyredis_cluster.finders.inject.stage import Actor
+from pyredis_cluster.finders.inject.stage import ScheduledCall
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
 from pyredis_cluster.finders.record.gates import GATE
@@ -38,7 +38,7 @@ class UnseenWatch:
     `packages` are exempt, because the user has declared them harmless.
     """
 
-    def __init__(self, boundary: Boundary, packages: Collection[str]) -> None:
+    def __init__(self, boundary: SideEffectPolicy, packages: Collection[str]) -> None:
         self._boundary = boundary
         self._declared = frozenset(packages)
         self._harmless = harmless.PACKAGES | harmless.STANDARD_MODULES | _WATCHED_LOOPS | self._declared
@@ -119,7 +119,7 @@ class UnseenWatch:
             libraries.add(package)
         if package in libraries or package in self._harmless:
             return True
-        is_in_extra_call = self._boundary.phase is Phase.EXTRA_CALLS and isinstance(GATE.get(), Actor)
+        is_in_extra_call = self._boundary.phase is Phase.EXTRA_CALLS and isinstance(GATE.get(), ScheduledCall)
         if is_in_extra_call and not _is_called_by_python(frame) and not _is_needed_by_orm(package):
             self._boundary.report_effect(
                 Obstacle(

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.listeners import Listeners
     from pyredis_cluster.finders.inject.shard import Shard
     from pyredis_cluster.finders.inject.traffic import Traffic
-    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.record.arrival import IncomingRequest
 
 
 class FaultSettings(NamedTuple):
@@ -44,7 +44,7 @@ class ActiveFault:
 
     def __init__(
         self,
-        arrival: Arrival,
+        arrival: IncomingRequest,
         shard: Shard,
         *,
         traffic: Traffic,
@@ -78,7 +78,7 @@ class ActiveFault:
         """The pauses that each thread or task has skipped in this phase."""
         self._is_hurried = False
         self._woken = asyncio.Event()
-        self._is_awaited: Callable[[Session, Arrival | None], bool] = lambda session, arrival: False
+        self._is_awaited: Callable[[Session, IncomingRequest | None], bool] = lambda session, arrival: False
 
     async def run(self, point: Point, cause: Callable[[ActiveFault], Awaitable[None]]) -> None:
         """Inject the fault by awaiting `cause`, before or after the request runs, as `point.when` says.
@@ -95,11 +95,11 @@ class ActiveFault:
         finally:
             self.shard.deployment.on_end.remove(self.end)
 
-    def wake_at(self, is_awaited: Callable[[Session, Arrival | None], bool]) -> None:
+    def wake_at(self, is_awaited: Callable[[Session, IncomingRequest | None], bool]) -> None:
         """Make `keep_active` return at the first request for which `is_awaited` is true."""
         self._is_awaited = is_awaited
 
-    def note_request(self, session: Session, arrival: Arrival | None) -> None:
+    def note_request(self, session: Session, arrival: IncomingRequest | None) -> None:
         """Wake the fault if it awaits this request. `arrival` is None for a request that is not recorded."""
         if self._is_awaited(session, arrival):
             self.has_awaited_request = True

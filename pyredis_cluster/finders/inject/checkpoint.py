@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked, get_cached_scripts
 from pyredis_cluster.deployment.data.undo_log import (
     Copies,
-    Copy,
     Kept,
+    KeyCopy,
+    LazySnapshot,
     Location,
-    View,
     copy_key,
     shelve,
     unshelve,
@@ -19,7 +19,7 @@ from pyredis_cluster.deployment.data.undo_log import (
 from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
-    from pyredis_cluster.deployment.data.shelf import Shelf
+    from pyredis_cluster.deployment.data.shelf import SpillFile
     from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.deployment.shapes.single import Deployment
     from pyredis_cluster.server.server import Server
@@ -35,7 +35,7 @@ class Checkpoint:
     def __init__(self, deployment: Deployment[Any]) -> None:
         self.deployment = deployment
         states = [node.server.state for node in self._primaries()]
-        self._views = [View(state.keyspace) for state in states]
+        self._views = [LazySnapshot(state.keyspace) for state in states]
         self._timed: Kept = {}
         """The restored keys that expire. The views have them with later expiry times."""
         self._scripts = {source for node in self._primaries() for source in get_cached_scripts(node.server)}
@@ -67,10 +67,10 @@ class Checkpoint:
             self._views = []  # They are needed only for keys whose primary is down.
         self.write(originals, is_original=True)
         if not self._views:
-            self._views = [View(server.state.keyspace) for server in servers]
+            self._views = [LazySnapshot(server.state.keyspace) for server in servers]
             self._timed = {location: copy for location, copy in originals.items() if copy and copy.is_timed}
 
-    def shelve(self, shelf: Shelf) -> None:
+    def shelve(self, shelf: SpillFile) -> None:
         """Save memory by moving the large values of this and older checkpoints to the temporary file `shelf`.
 
         If the disk is full, they stay in memory.
@@ -152,7 +152,7 @@ class Checkpoint:
 
 
 def _restoring_request(
-    server: Server, location: Location, copy: Copy | None, delay_ms: int
+    server: Server, location: Location, copy: KeyCopy | None, delay_ms: int
 ) -> list[bytes] | None:
     """Return the request that restores or deletes a key, or None if the key is unchanged."""
     db_number, key = location
@@ -164,7 +164,7 @@ def _restoring_request(
     return None
 
 
-def _content_of(copy: Copy | None) -> object:
+def _content_of(copy: KeyCopy | None) -> object:
     return None if copy is None else copy.content
 
 

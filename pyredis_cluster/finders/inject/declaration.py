@@ -9,13 +9,13 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.active_fault import ActiveFault
     from pyredis_cluster.finders.inject.fault_driver import FaultDriver, PendingRequest
     from pyredis_cluster.finders.inject.shard import Shard
-    from pyredis_cluster.finders.points import Moment, Point
-    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.points import Point, RequestPosition
+    from pyredis_cluster.finders.record.arrival import IncomingRequest
     from pyredis_cluster.finders.record.history import History
-    from pyredis_cluster.finders.record.runs import Sent
+    from pyredis_cluster.finders.record.runs import SentRequest
 
 
-class Declaration(ABC):
+class FaultKind(ABC):
     """The base class for the code that injects one kind of fault.
 
     Its static methods decide at which requests the fault can be tried. An instance injects the fault in one
@@ -26,17 +26,17 @@ class Declaration(ABC):
     """Whether a slow fault is tried again at a similar request that follows a different one."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         """Return whether this request and topology allow the fault. This runs for every request."""
         return True
 
     @staticmethod
-    def applies_in_run(sent: Sent, history: History) -> bool:
+    def applies_in_run(sent: SentRequest, history: History) -> bool:
         """Return whether the fault is worth trying at this request, given the whole normal run."""
         return True
 
     @staticmethod
-    def prepared_at(sent: Sent, history: History) -> Moment | None:
+    def prepared_at(sent: SentRequest, history: History) -> RequestPosition | None:
         """Return the earlier request at which the fault must be set up, or None if it needs no setup.
 
         For a stale read, that is the write that the replica must miss. The result becomes `Point.since`.
@@ -72,7 +72,7 @@ class Declaration(ABC):
         """Undo whatever the fault has left after the test. This may be called twice."""
 
 
-class TaskDeclaration(Declaration):
+class AsyncFaultKind(FaultKind):
     """The base class for faults that take several asynchronous steps, such as a failover.
 
     Subclasses implement `cause`, which runs in a task while the requests of all clients are kept waiting.

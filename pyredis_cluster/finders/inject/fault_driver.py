@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.finders.inject.active_fault import ActiveFault, FaultSettings
 from pyredis_cluster.finders.points import NotReachedError, Obstacle, Point
-from pyredis_cluster.finders.record.runs import Injection, Sent
+from pyredis_cluster.finders.record.runs import Injection, SentRequest
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.server.errors import MissingError, StartError, StateError
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.own_errors import OwnErrors
     from pyredis_cluster.finders.inject.shard import Shard
     from pyredis_cluster.finders.inject.traffic import Traffic
-    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.record.arrival import IncomingRequest
 
 OBSTACLES: Final = (TimeoutError, MissingError, StateError, StartError, CommandError, hiredis.ReplyError)
 """The errors of a fault that does not come about. Only MissingError is known to be caused by the test."""
@@ -32,8 +32,8 @@ _PAUSE_S: Final = 0.002
 class PendingRequest(NamedTuple):
     """A request that `shard` has received, but not run yet. `execute` runs and records it."""
 
-    arrival: Arrival
-    sent: Sent
+    arrival: IncomingRequest
+    sent: SentRequest
     shard: Shard
     execute: Callable[[], None]
 
@@ -102,12 +102,12 @@ class FaultDriver:
         try:
             await work
         except NotReachedError as error:
-            self.note(hit=None, obstacle=error.obstacle, is_void=True)
+            self.note(faulted_request=None, obstacle=error.obstacle, is_void=True)
         except OBSTACLES as error:
             # A fault that has happened counts, even if it cannot be undone.
             if self.active is None or not self.active.has_happened:
                 obstacle = _obstacle_from_error(error)
-                self.note(hit=None, obstacle=obstacle, is_void=obstacle.is_our_failure)
+                self.note(faulted_request=None, obstacle=obstacle, is_void=obstacle.is_our_failure)
         except Exception:
             with self._own_errors.record():
                 raise
@@ -133,7 +133,7 @@ class FaultDriver:
         # Read these first: the fault may begin in the servers' thread during the usual pause.
         active = self.active
         task = self._task
-        if self.injection.hit is None:
+        if self.injection.faulted_request is None:
             yield seconds
         if active is None or task is None:
             return

@@ -22,18 +22,18 @@ from pyredis_cluster.finders.inject.shard import find_shard
 from pyredis_cluster.finders.inject.traffic import Traffic
 from pyredis_cluster.finders.inject.waiters import Waiter
 from pyredis_cluster.finders.points import Point
-from pyredis_cluster.finders.record.arrival import Arrival
+from pyredis_cluster.finders.record.arrival import IncomingRequest
 from pyredis_cluster.finders.record.caller_finder import CallerFinder
 from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.recording import Recording
-from pyredis_cluster.finders.record.runs import Run, SecondCall, Sent
+from pyredis_cluster.finders.record.runs import Run, SecondCall, SentRequest
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.shapes.single import Deployment
     from pyredis_cluster.execution.interfaces.interceptor import Proceed
     from pyredis_cluster.execution.session import Request, Session
     from pyredis_cluster.execution.table import Entry
-    from pyredis_cluster.finders.inject.declaration import Declaration
+    from pyredis_cluster.finders.inject.declaration import FaultKind
     from pyredis_cluster.finders.record.tracer import Tracer
 
 
@@ -75,7 +75,7 @@ class Injector:
         self._own_errors = OwnErrors(point)
         settings = FaultSettings(outage_s, is_follow_up)
         self._driver = FaultDriver(self._traffic, self._listeners, self._own_errors, settings)
-        self._fault: Declaration | None = None
+        self._fault: FaultKind | None = None
         if point is not None:
             self._fault = DECLARATIONS[point.fault](point, self._driver)
         self._later_connections: set[object] = set()
@@ -135,7 +135,7 @@ class Injector:
         """
         if self._traffic.hold_if_stopped(session, argv):
             return
-        arrival = Arrival.from_request(session, argv, proceed)
+        arrival = IncomingRequest.from_request(session, argv, proceed)
         if arrival is not None:
             self._listeners.before_request(arrival)
             if self._listeners.must_postpone(arrival):
@@ -153,7 +153,7 @@ class Injector:
         else:
             self._record_and_run(arrival)
 
-    def _record_and_run(self, arrival: Arrival) -> None:
+    def _record_and_run(self, arrival: IncomingRequest) -> None:
         """Record a request, and run it. If it is the request that `point` names, inject the fault."""
         shard = find_shard(arrival.session, self._deployments())
         sent = self._recording.recorder.add(arrival, possible_faults(arrival, shard))
@@ -175,14 +175,14 @@ class Injector:
         else:
             request.execute()
 
-    def _execute(self, arrival: Arrival, sent: Sent) -> None:
-        self._recording.execute(arrival, sent, hit=self._driver.injection.hit)
+    def _execute(self, arrival: IncomingRequest, sent: SentRequest) -> None:
+        self._recording.execute(arrival, sent, faulted_request=self._driver.injection.faulted_request)
 
     def _note_hit(self, point: Point, request: PendingRequest) -> None:
         """Note in the record and in the timeline that this request gets the fault."""
         arrival = request.arrival
         self._recording.before_fault()
-        self._driver.note(hit=request.sent)
+        self._driver.note(faulted_request=request.sent)
         fault_name = point.fault.name.lower()
         if point.when is not When.BEFORE:
             fault_name += " afterwards"
@@ -244,9 +244,9 @@ class Injector:
             return self._final
         run = self._recording.finish()
         injection = self._driver.record()._replace(point=self.point, expired=self._recording.expiries.expired)
-        if self.point is not None and injection.hit is not None:
+        if self.point is not None and injection.faulted_request is not None:
             # The driver has the request as it arrived, without its caller and its effect.
-            injection = injection._replace(hit=run.request_at(self.point))
+            injection = injection._replace(faulted_request=run.request_at(self.point))
         return replace(run, injection=injection, failure=self.timeout)
 
     def close(self) -> None:

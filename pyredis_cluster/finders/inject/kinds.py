@@ -17,11 +17,11 @@ from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.finders.command_sets import EVALSHAS
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.connections import kill_silently, withhold_replies
-from pyredis_cluster.finders.inject.declaration import Declaration, TaskDeclaration
+from pyredis_cluster.finders.inject.declaration import AsyncFaultKind, FaultKind
 from pyredis_cluster.finders.inject.reordering import can_reorder, reorder_replies
 from pyredis_cluster.finders.inject.restart import Restart
 from pyredis_cluster.finders.inject.waiters import find_waiters
-from pyredis_cluster.finders.points import WAITS_FOR_REPLICA, Moment, NotReachedError, Obstacle
+from pyredis_cluster.finders.points import WAITS_FOR_REPLICA, NotReachedError, Obstacle, RequestPosition
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
@@ -30,9 +30,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.active_fault import ActiveFault
     from pyredis_cluster.finders.inject.fault_driver import PendingRequest
     from pyredis_cluster.finders.inject.shard import Shard
-    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.record.arrival import IncomingRequest
     from pyredis_cluster.finders.record.history import History
-    from pyredis_cluster.finders.record.runs import Sent
+    from pyredis_cluster.finders.record.runs import SentRequest
 
 _LATE_S: Final = 6.0
 """The most that a reply is late. The usual timeouts of clients are shorter."""
@@ -40,8 +40,8 @@ _LOADING_S: Final = 1.0
 _RIVAL_S: Final = 1.0
 """How long a request waits for another connection to use its key."""
 
-DECLARATIONS: Final[dict[Fault, type[Declaration]]] = {}
-_Class = TypeVar("_Class", bound=type[Declaration])
+DECLARATIONS: Final[dict[Fault, type[FaultKind]]] = {}
+_Class = TypeVar("_Class", bound=type[FaultKind])
 
 
 def declare(fault: Fault) -> Callable[[_Class], _Class]:
@@ -61,13 +61,13 @@ def declare(fault: Fault) -> Callable[[_Class], _Class]:
     return register
 
 
-def possible_faults(arrival: Arrival, shard: Shard) -> list[Fault]:
+def possible_faults(arrival: IncomingRequest, shard: Shard) -> list[Fault]:
     """Return the faults that a request and the topology allow."""
     return [fault for fault, declaration in DECLARATIONS.items() if declaration.applies_to(arrival, shard)]
 
 
 @declare(Fault.LOST_REQUEST)
-class LostRequest(Declaration):
+class LostRequest(FaultKind):
     """Closes the connection instead of running the request."""
 
     def inject(self, request: PendingRequest) -> None:
@@ -77,7 +77,7 @@ class LostRequest(Declaration):
 
 
 @declare(Fault.LOST_REPLY)
-class LostReply(Declaration):
+class LostReply(FaultKind):
     """Runs the request, and closes the connection instead of replying."""
 
     def inject(self, request: PendingRequest) -> None:
@@ -96,19 +96,19 @@ class LostReply(Declaration):
 
 
 @declare(Fault.STALE_READ)
-class StaleRead(Declaration):
+class StaleRead(FaultKind):
     """Pauses replication from the last write of a key until a replica has answered a read of that key."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return shard.follows_running_primary()
 
     @staticmethod
-    def applies_in_run(sent: Sent, history: History) -> bool:
+    def applies_in_run(sent: SentRequest, history: History) -> bool:
         return history.last_write_before(sent) is not None
 
     @staticmethod
-    def prepared_at(sent: Sent, history: History) -> Moment | None:
+    def prepared_at(sent: SentRequest, history: History) -> RequestPosition | None:
         write = history.last_write_before(sent)
         assert write is not None
         return write.moment
@@ -145,15 +145,15 @@ class StaleRead(Declaration):
 
 
 @declare(Fault.LOST_WRITE)
-class LostWrite(TaskDeclaration):
+class LostWrite(AsyncFaultKind):
     """Acknowledges a write that no replica gets, and then replaces the primary."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return shard.is_replaced_on_death()
 
     @staticmethod
-    def applies_in_run(sent: Sent, history: History) -> bool:
+    def applies_in_run(sent: SentRequest, history: History) -> bool:
         return sent.has_written
 
     async def cause(self, active: ActiveFault) -> None:
@@ -164,11 +164,11 @@ class LostWrite(TaskDeclaration):
 
 
 @declare(Fault.KILL)
-class Kill(TaskDeclaration):
+class Kill(AsyncFaultKind):
     """Kills the primary, and starts it again after any failover."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return shard.is_replaced_on_death() or shard.is_standalone_with_aof()
 
     async def cause(self, active: ActiveFault) -> None:
@@ -177,11 +177,11 @@ class Kill(TaskDeclaration):
 
 
 @declare(Fault.DEAD)
-class Dead(TaskDeclaration):
+class Dead(AsyncFaultKind):
     """Kills the primary, and leaves it down until the test ends."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return shard.is_replaced_on_death()
 
     async def cause(self, active: ActiveFault) -> None:
@@ -191,11 +191,11 @@ class Dead(TaskDeclaration):
 
 
 @declare(Fault.FROZEN)
-class Frozen(TaskDeclaration):
+class Frozen(AsyncFaultKind):
     """Replaces the primary. Its port and connections stay open but silent until the test ends."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return shard.is_replaced_on_death()
 
     async def cause(self, active: ActiveFault) -> None:
@@ -208,11 +208,11 @@ class Frozen(TaskDeclaration):
 
 
 @declare(Fault.FAILOVER)
-class Failover(TaskDeclaration):
+class Failover(AsyncFaultKind):
     """Lets a replica take over from the running primary."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return shard.can_fail_over()
 
     async def cause(self, active: ActiveFault) -> None:
@@ -220,7 +220,7 @@ class Failover(TaskDeclaration):
 
 
 @declare(Fault.RESHARD_HALF)
-class ReshardHalf(TaskDeclaration):
+class ReshardHalf(AsyncFaultKind):
     """Starts a slot migration, and moves only the request's first key, so that the client gets ASK.
 
     The migration is finished once the client has followed that redirection.
@@ -231,7 +231,7 @@ class ReshardHalf(TaskDeclaration):
     _has_forgotten_asking = False
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return bool(arrival.keys) and shard.can_migrate(arrival.keys[0])
 
     async def cause(self, active: ActiveFault) -> None:
@@ -268,11 +268,11 @@ class ReshardHalf(TaskDeclaration):
 
 
 @declare(Fault.RESHARD_MOVED)
-class ReshardMoved(TaskDeclaration):
+class ReshardMoved(AsyncFaultKind):
     """Moves the whole slot of the request's first key to another primary."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return bool(arrival.keys) and shard.can_migrate(arrival.keys[0])
 
     async def cause(self, active: ActiveFault) -> None:
@@ -281,7 +281,7 @@ class ReshardMoved(TaskDeclaration):
 
 
 @declare(Fault.RESTART)
-class ServerRestart(TaskDeclaration):
+class ServerRestart(AsyncFaultKind):
     """Kills the node, and starts it again at once with its data."""
 
     async def cause(self, active: ActiveFault) -> None:
@@ -291,7 +291,7 @@ class ServerRestart(TaskDeclaration):
 
 
 @declare(Fault.OUTAGE)
-class Outage(TaskDeclaration):
+class Outage(AsyncFaultKind):
     """Kills all nodes. They come back after the outage, and reply with LOADING at first."""
 
     async def cause(self, active: ActiveFault) -> None:
@@ -311,7 +311,7 @@ class Outage(TaskDeclaration):
 
 
 @declare(Fault.BLACK_HOLE)
-class BlackHole(TaskDeclaration):
+class BlackHole(AsyncFaultKind):
     """Drops the packets of the request's connection until the test ends."""
 
     async def cause(self, active: ActiveFault) -> None:
@@ -328,15 +328,15 @@ class BlackHole(TaskDeclaration):
 
 
 @declare(Fault.REORDERED)
-class Reordered(TaskDeclaration):
+class Reordered(AsyncFaultKind):
     """Reverses the order of replies such as SMEMBERS or SCAN for the request's keys, until the test ends."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return can_reorder(arrival.entry, arrival.argv)
 
     @staticmethod
-    def applies_in_run(sent: Sent, history: History) -> bool:
+    def applies_in_run(sent: SentRequest, history: History) -> bool:
         """Return whether this is the first request such as SMEMBERS for its keys since they last changed."""
         write = history.last_write_before(sent)
         for earlier in history.earlier_with_same_keys(sent):
@@ -351,11 +351,11 @@ class Reordered(TaskDeclaration):
 
 
 @declare(Fault.READONLY)
-class ReadOnly(TaskDeclaration):
+class ReadOnly(AsyncFaultKind):
     """Moves the endpoint to a replica, while the connection stays on the demoted primary."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return shard.keeps_client_after_switch(arrival.session)
 
     async def cause(self, active: ActiveFault) -> None:
@@ -363,11 +363,11 @@ class ReadOnly(TaskDeclaration):
 
 
 @declare(Fault.LATE_REPLY)
-class LateReply(TaskDeclaration):
+class LateReply(AsyncFaultKind):
     """Withholds the reply for some seconds, or until the client sends its next request."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return not arrival.is_queued
 
     async def cause(self, active: ActiveFault) -> None:
@@ -382,24 +382,24 @@ class LateReply(TaskDeclaration):
 
 
 @declare(Fault.RACE)
-class Race(TaskDeclaration):
+class Race(AsyncFaultKind):
     """Delays the request until another connection uses one of its keys. One of the two must be a write."""
 
     # Without call sites, the SET after a GET must not be taken for the SET that has prepared the test.
     depends_on_previous_request = True
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return not arrival.is_queued
 
     @staticmethod
-    def applies_in_run(sent: Sent, history: History) -> bool:
+    def applies_in_run(sent: SentRequest, history: History) -> bool:
         return history.has_later_conflict(sent)
 
     async def cause(self, active: ActiveFault) -> None:
         held = active.arrival
 
-        def is_rival(session: Session, other: Arrival | None) -> bool:
+        def is_rival(session: Session, other: IncomingRequest | None) -> bool:
             if other is None or other.is_queued:
                 return False
             shares_key = not set(held.keys).isdisjoint(other.keys)
@@ -412,11 +412,11 @@ class Race(TaskDeclaration):
 
 
 @declare(Fault.SCRIPT_FLUSH)
-class ScriptFlush(TaskDeclaration):
+class ScriptFlush(AsyncFaultKind):
     """Empties the node's script cache."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return arrival.entry.command.name in EVALSHAS and not arrival.is_queued
 
     async def cause(self, active: ActiveFault) -> None:
@@ -424,11 +424,11 @@ class ScriptFlush(TaskDeclaration):
 
 
 @declare(Fault.EXPIRY)
-class Expiry(TaskDeclaration):
+class Expiry(AsyncFaultKind):
     """Expires the request's key with the shortest TTL, and all keys that are due before it."""
 
     @staticmethod
-    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
         return not arrival.is_queued and arrival.expiry_ms is not None and not shard.node.is_replica
 
     async def cause(self, active: ActiveFault) -> None:

@@ -14,7 +14,7 @@ from pyredis_cluster.server import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.waiters import Waiter
-    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.record.arrival import IncomingRequest
     from pyredis_cluster.finders.record.runs import Listener
 
 _RECONNECT_S: Final = 4.0
@@ -40,17 +40,17 @@ class Listeners:
         """Whether a disconnected client has not yet subscribed or blocked again as before."""
         return any(waiter.missing for waiter in self._waiters)
 
-    def before_request(self, arrival: Arrival) -> None:
+    def before_request(self, arrival: IncomingRequest) -> None:
         """Before a request runs, note the listeners that have disconnected again."""
         for waiter in self._waiters:
             waiter.check_still_subscribed(arrival)
 
-    def after_request(self, arrival: Arrival) -> None:
+    def after_request(self, arrival: IncomingRequest) -> None:
         """After a request has run, note the listeners that it has reconnected."""
         for waiter in self._waiters:
             waiter.note_request(arrival)
 
-    def must_postpone(self, arrival: Arrival) -> bool:
+    def must_postpone(self, arrival: IncomingRequest) -> bool:
         """Return whether to delay a request, so that a reconnecting listener does not miss its message.
 
         In a follow-up run, it waits a few seconds for listeners that are still disconnected. In a search, a

@@ -12,7 +12,7 @@ from pyredis_cluster.finders.callers import Caller
 from pyredis_cluster.finders.command_sets import SCRIPT_CALLS
 from pyredis_cluster.finders.faults import When
 from pyredis_cluster.finders.inject.load_timeout import LoadAwareTimeout
-from pyredis_cluster.finders.record.runs import Effect, Sent
+from pyredis_cluster.finders.record.runs import Effect, SentRequest
 
 _STALL_S: Final = 0.5
 """A call that sends nothing for so long may be waiting for another, as for a lock of Python."""
@@ -20,7 +20,7 @@ _POLLS: Final = 2
 """A call is polling if one of its lines has sent the same request so often since the last write."""
 
 
-class Abandoned(BaseException):
+class CallAborted(BaseException):
     """Raised in a concurrent call to abort it, for example because it would wait forever.
 
     It is a BaseException, so that a retry loop with `except Exception` does not catch it.
@@ -38,7 +38,7 @@ class Turn:
     ready: list[int]
     caller: Caller | None
     """None until the call has passed a gate."""
-    requests: list[Sent] = field(default_factory=list)
+    requests: list[SentRequest] = field(default_factory=list)
 
 
 class Schedule:
@@ -93,7 +93,7 @@ class Schedule:
             return True
         if self.is_abandoned or self.is_overdue:
             self.is_abandoned = True
-            raise Abandoned
+            raise CallAborted
         if last is not None and last.actor == actor and not last.requests:
             last.caller = caller  # The start of a call or a handshake does not use up a turn.
             return True
@@ -171,7 +171,7 @@ class Schedule:
         return False
 
 
-def _polling_key(sent: Sent) -> object:
+def _polling_key(sent: SentRequest) -> object:
     """Return a key that is equal for the repeated requests of a polling call."""
     if sent.effect is Effect.READ and sent.command not in SCRIPT_CALLS:
         return sent.digest

@@ -16,13 +16,13 @@ from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.finders import frameworks
 from pyredis_cluster.finders.callers import Caller, common_caller, is_application
 from pyredis_cluster.finders.frameworks.base import ThreadSetUp
-from pyredis_cluster.finders.inject.schedule import Abandoned, Schedule
+from pyredis_cluster.finders.inject.schedule import CallAborted, Schedule
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
-from pyredis_cluster.finders.record.arrival import Arrival
+from pyredis_cluster.finders.record.arrival import IncomingRequest
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.gates import GATE
 from pyredis_cluster.finders.record.recorder import Recorder
-from pyredis_cluster.finders.record.runs import Call, Run, Sent
+from pyredis_cluster.finders.record.runs import Call, Run, SentRequest
 from pyredis_cluster.finders.senders import Stack, frames_from, stack_awaiting
 from pyredis_cluster.finders.values import Value
 from pyredis_cluster.server import real_time
@@ -40,7 +40,7 @@ _ONE_LOOP: Final = Obstacle(
 )
 
 
-class Actor:
+class ScheduledCall:
     """Runs one of several concurrent calls, and makes each of its requests wait for its turn.
 
     It is the `Gate` at which the call's Redis client waits. `value` or `error` holds the call's outcome.
@@ -95,7 +95,7 @@ class Actor:
         token = GATE.set(self)
         try:
             yield
-        except (Abandoned, BaseExceptionGroup, Exception) as error:
+        except (CallAborted, BaseExceptionGroup, Exception) as error:
             self.error = error
             if not self._schedule.is_abandoned:  # An abandoned call has no outcome of its own.
                 self._outcome = (None, error)
@@ -106,13 +106,13 @@ class Actor:
             with self._schedule.changed:
                 self._schedule.end(self._number)
 
-    def record(self, requests: Sequence[Sent]) -> Call:
+    def record(self, requests: Sequence[SentRequest]) -> Call:
         """Return the `Call` record with this call's requests and its result or error.
 
         `requests` are the recorded requests of all concurrent calls.
         """
         operations = []
-        own_requests: list[Sent] = []
+        own_requests: list[SentRequest] = []
         for turn in self._schedule.turns:
             if turn.actor == self._number:
                 # The turn's own copies may lack replies and key states that were added later.
@@ -139,8 +139,8 @@ def _find_current_caller() -> Caller:
 
 
 def _caller_below_actor(stack: Stack) -> Caller:
-    """Return the call site in a stack, ignoring the frames of `Actor` and of the code that started it."""
-    actor_methods = (Actor.run.__code__, Actor.run_in_task.__code__)
+    """Return the call site in a stack, ignoring `ScheduledCall` and the code that started it."""
+    actor_methods = (ScheduledCall.run.__code__, ScheduledCall.run_in_task.__code__)
     frames_of_call = list(takewhile(lambda frame: frame.f_code not in actor_methods, stack))
     return common_caller([frames_of_call])
 
@@ -150,7 +150,7 @@ class ScheduledRun(NamedTuple):
 
     run: Run
     schedule: Schedule
-    actors: list[Actor]
+    actors: list[ScheduledCall]
     is_stuck: bool
 
 
@@ -158,11 +158,11 @@ class _CurrentRun(NamedTuple):
     """The run in progress. It is one object, so that other threads never see the parts of two runs."""
 
     schedule: Schedule
-    actors: list[Actor]
+    actors: list[ScheduledCall]
     recorder: Recorder
 
 
-class Stage:
+class CallScheduler:
     """Runs `calls` concurrently, and controls the order in which their requests reach Redis.
 
     Install it as an `Interceptor` and as the default `Gate`. Set `reset` to a function that restores the data
@@ -199,7 +199,7 @@ class Stage:
         self.reset()
         began_s = real_time.monotonic()
         schedule = self._new_schedule(plan, is_serial=is_serial, stop_at=stop_at)
-        actors = [Actor(number, function, schedule) for number, function in enumerate(self._calls)]
+        actors = [ScheduledCall(number, function, schedule) for number, function in enumerate(self._calls)]
         recorder = Recorder(is_detailed=True)
         with contextlib.ExitStack() as stack:
             set_ups = [
@@ -235,7 +235,7 @@ class Stage:
         return schedule
 
     @property
-    def _running(self) -> Actor | None:
+    def _running(self) -> ScheduledCall | None:
         """The call whose turn it is, if any. Threads and tasks without a gate count as part of it."""
         current = self._current
         if current is None or not current.schedule.turns:
@@ -246,19 +246,19 @@ class Stage:
         return current.actors[number]
 
     def wait(self) -> None:
-        """Block until the running call's next turn. This is for threads that have no `Actor` of their own."""
+        """Block until the running call's next turn. For threads without their own `ScheduledCall`."""
         if actor := self._running:
             actor.wait()
 
     async def wait_in_task(self) -> None:
-        """Wait for the running call's next turn. This is for tasks that have no `Actor` of their own."""
+        """Wait for the running call's next turn. For tasks without their own `ScheduledCall`."""
         if actor := self._running:
             await actor.wait_in_task()
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
         """Execute a request, and add it to the latest turn."""
         current = self._current
-        arrival = Arrival.from_request(session, argv, proceed) if is_application(session) else None
+        arrival = IncomingRequest.from_request(session, argv, proceed) if is_application(session) else None
         if arrival is None or current is None or not current.schedule.turns:
             proceed(session, argv)
             return
@@ -300,16 +300,18 @@ class Stage:
             current.recorder.note_keys(routed_keys(caller, entry, argv))
 
 
-def _share_blocked_loop(actors: list[Actor]) -> bool:
+def _share_blocked_loop(actors: list[ScheduledCall]) -> bool:
     """Return whether two calls have used a blocking client in one event loop, so that they cannot overlap."""
     loops = [actor.blocked_loop for actor in actors if actor.blocked_loop]
     return len(set(loops)) < len(loops)
 
 
-def _run_in_threads(actors: list[Actor], main: Actor, schedule: Schedule, set_ups: list[ThreadSetUp]) -> bool:
+def _run_in_threads(
+    actors: list[ScheduledCall], main: ScheduledCall, schedule: Schedule, set_ups: list[ThreadSetUp]
+) -> bool:
     """Run `main` in this thread and each other call in a new one. Returns whether all have ended in time."""
 
-    def run(actor: Actor) -> None:
+    def run(actor: ScheduledCall) -> None:
         with contextlib.ExitStack() as stack:
             for set_up in set_ups:
                 stack.enter_context(set_up())
@@ -329,7 +331,7 @@ def _run_in_threads(actors: list[Actor], main: Actor, schedule: Schedule, set_up
     return not any(thread.is_alive() for thread in threads)
 
 
-async def _run_in_tasks(actors: list[Actor], schedule: Schedule) -> bool:
+async def _run_in_tasks(actors: list[ScheduledCall], schedule: Schedule) -> bool:
     """Run each call in a task, and cancel overdue ones. Returns whether all have ended in time."""
     tasks = [asyncio.create_task(actor.run_in_task()) for actor in actors]
     try:

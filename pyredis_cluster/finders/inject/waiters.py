@@ -14,7 +14,7 @@ from pyredis_cluster.server import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
-    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.record.arrival import IncomingRequest
 
 _SETTLING_S: Final = 0.4
 """redis-py subscribes again before it raises the error, and the application may then close the connection.
@@ -47,13 +47,13 @@ class Waiter:
         """Return the channels that the client rejoined on a connection that has since closed."""
         return [name for name, session in list(self._subscribers.items()) if session.is_closing]
 
-    def check_still_subscribed(self, arrival: Arrival) -> None:
+    def check_still_subscribed(self, arrival: IncomingRequest) -> None:
         """Before a PUBLISH, mark channels as `missing` if the client resubscribed and then left again."""
         if arrival.entry.command.name in PUBLISHES:
             self.missing.update(self._left_channels())
             self._has_missed_last_message = bool(self.missing)
 
-    def has_just_resubscribed(self, arrival: Arrival) -> bool:
+    def has_just_resubscribed(self, arrival: IncomingRequest) -> bool:
         """Return whether this is a PUBLISH that comes just after the client has subscribed again.
 
         The client may be about to close that new connection; see `_SETTLING_S`.
@@ -62,7 +62,7 @@ class Waiter:
             return False
         return real_time.monotonic() < self._settled_s
 
-    def would_miss(self, arrival: Arrival) -> bool:
+    def would_miss(self, arrival: IncomingRequest) -> bool:
         """Return whether the disconnected client would miss a message or element of this request."""
         command = arrival.entry.command
         if command.name in PUBLISHES:
@@ -71,7 +71,7 @@ class Waiter:
             return False
         return arrival.may_write and not self.missing.isdisjoint(arrival.keys)
 
-    def note_request(self, arrival: Arrival) -> None:
+    def note_request(self, arrival: IncomingRequest) -> None:
         """Mark the keys or channels that this request waits for as no longer `missing`."""
         replies = arrival.session.out
         if replies and replies[-1].startswith(b"-"):  # A refused request waits for nothing.

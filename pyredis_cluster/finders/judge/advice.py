@@ -48,7 +48,7 @@ def choose_advice(evidence: Evidence) -> str:
 
 def _has_committed_again(evidence: Evidence) -> bool:
     """Return whether a WATCH loop has repeated its transaction, because the reply to EXEC was lost."""
-    if not evidence.has_unanswered_write or evidence.hit.command != "exec":
+    if not evidence.has_unanswered_write or evidence.faulted_request.command != "exec":
         return False
     commands = [sent.command for sent in evidence.call.requests]
     usual_commands = [sent.command for sent in evidence.normal_call.requests]
@@ -61,7 +61,7 @@ def _adapt_fault_advice(evidence: Evidence) -> str:
     For example, after a restart it mentions scripts only if the test uses EVALSHA.
     """
     fault = evidence.fault
-    has_repeated_write = evidence.hit.has_written and evidence.is_resent
+    has_repeated_write = evidence.faulted_request.has_written and evidence.is_resent
     if fault is Fault.LOST_REPLY and not has_repeated_write:
         return BROKEN  # An idempotent write, which the fault advises, would not help.
     sentences = []

@@ -9,7 +9,7 @@ from __future__ import annotations
 from pyredis_cluster.finders.judge.comparison import iter_leaves, matches_samples
 from pyredis_cluster.finders.judge.outcome import is_miss, success_indicator
 from pyredis_cluster.finders.judge.paused_call import PausedCall
-from pyredis_cluster.finders.record.runs import Call, Sent, filter_writes_to
+from pyredis_cluster.finders.record.runs import Call, SentRequest, filter_writes_to
 from pyredis_cluster.finders.values import Value
 
 
@@ -67,7 +67,7 @@ def _distinctive_parts(value: Value) -> set[Value]:
     return {leaf for leaf in iter_leaves(value) if leaf and leaf is not True}
 
 
-def _increments_by_one(write: Sent) -> bool:
+def _increments_by_one(write: SentRequest) -> bool:
     if write.command in ("incrby", "hincrby"):
         return write.arguments[-1] == b"1"
     return write.command == "incr"

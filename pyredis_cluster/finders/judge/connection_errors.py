@@ -8,10 +8,10 @@ from pyredis_cluster.finders.command_sets import CONSUMING
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.project import Role
 from pyredis_cluster.finders.record.failures import Verdict
-from pyredis_cluster.finders.record.runs import Break, Call
+from pyredis_cluster.finders.record.runs import Call, ConnectionFailure
 
 
-def swallowed_errors(evidence: Evidence) -> Sequence[Break]:
+def swallowed_errors(evidence: Evidence) -> Sequence[ConnectionFailure]:
     """Return the connection errors of a failed test that the application has hidden from the test.
 
     The result is empty if the test has passed, or if any connection error has reached it.
@@ -41,7 +41,7 @@ def _fails_with_connection_error(evidence: Evidence) -> bool:
     return True
 
 
-def _has_error_reached_caller(evidence: Evidence, broken: Break) -> bool:
+def _has_error_reached_caller(evidence: Evidence, broken: ConnectionFailure) -> bool:
     """Return whether the call that met this connection error has told its caller of the failure.
 
     An exception counts, and so do an error response and a return value that differs from the normal one.
@@ -51,7 +51,7 @@ def _has_error_reached_caller(evidence: Evidence, broken: Break) -> bool:
         return True
     if call.view_error is not None and call.view_error.is_connection_error:
         return True
-    normal_call = evidence.twin_of(call) or Call()
+    normal_call = evidence.find_counterpart(call) or Call()
     if call.error is None:
         return not _is_result_ambiguous(broken, normal_call) and evidence.has_unusual_result(call)
     if "AssertionError" in call.error.classes:
@@ -59,7 +59,7 @@ def _has_error_reached_caller(evidence: Evidence, broken: Break) -> bool:
     return _is_exception_received(evidence, call, normal_call)
 
 
-def _is_result_ambiguous(broken: Break, normal_call: Call) -> bool:
+def _is_result_ambiguous(broken: ConnectionFailure, normal_call: Call) -> bool:
     """Return whether a changed return value could mean "nothing to do", and not "the connection failed".
 
     Examples are None, and the False of a worker whose queue is empty.

@@ -8,7 +8,7 @@ from typing import Final
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.points import Point
-from pyredis_cluster.finders.record.runs import Call, Injection, Run, Sent
+from pyredis_cluster.finders.record.runs import Call, Injection, Run, SentRequest
 
 _ASSUMED_CALL_LENGTH: Final = 4
 """If calls are unknown, this many consecutive requests of one connection count as a call."""
@@ -26,19 +26,24 @@ def derive_evidence(point: Point, normal: Run) -> Evidence:
     return _simulate_crash_before(request, point, normal)
 
 
-def _simulate_crash_before(request: Sent, point: Point, normal: Run) -> Evidence:
+def _simulate_crash_before(request: SentRequest, point: Point, normal: Run) -> Evidence:
     """Return the evidence of a run in which the application dies just before `request` runs."""
     call = normal.call_of(request)
     if call is None:
         call = _guess_call(request, normal)
         normal = replace(normal, calls=(call,))
-    hit = replace(request, has_written=False, before={}, after={})
-    requests = (*call.requests[: call.requests.index(request)], hit)
-    run = Run(requests, calls=(Call(requests),), injection=Injection(point, hit), passwords=normal.passwords)
+    faulted_request = replace(request, has_written=False, before={}, after={})
+    requests = (*call.requests[: call.requests.index(request)], faulted_request)
+    run = Run(
+        requests,
+        calls=(Call(requests),),
+        injection=Injection(point, faulted_request),
+        passwords=normal.passwords,
+    )
     return Evidence(normal, run)
 
 
-def _guess_call(last: Sent, run: Run) -> Call:
+def _guess_call(last: SentRequest, run: Run) -> Call:
     """Return a stand-in for an untraced call: the request `last`, and the few before it on its connection."""
     requests = [sent for sent in run.requests[: last.number] if sent.connection == last.connection]
     return Call(tuple(requests[-_ASSUMED_CALL_LENGTH:]))

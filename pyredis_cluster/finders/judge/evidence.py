@@ -13,7 +13,7 @@ from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.comparison import matches_samples
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.failures import Failure, Verdict
-from pyredis_cluster.finders.record.runs import Call, Listener, Run, Sent, keys_of
+from pyredis_cluster.finders.record.runs import Call, Listener, Run, SentRequest, keys_of
 
 _COMPILED_CLIENTS: Final = ("glide/", "glide_shared/")
 """The packages of clients that send, retry and reconnect in compiled code."""
@@ -23,7 +23,7 @@ _COMPILED_CLIENTS: Final = ("glide/", "glide_shared/")
 class Evidence:
     """The input of the rules: a `run` with a fault, and the `normal` run of the same test without it.
 
-    `hit` is the request that got the fault. The *twin* of a request, call or key is its counterpart in the
+    `faulted_request` got the fault. The *counterpart* of a request, call or key is the same one in the
     normal run.
     """
 
@@ -49,15 +49,15 @@ class Evidence:
         return self.point.fault
 
     @property
-    def hit(self) -> Sent:
+    def faulted_request(self) -> SentRequest:
         """The request that got the fault."""
-        assert self.run.hit is not None
-        return self.run.hit
+        assert self.run.faulted_request is not None
+        return self.run.faulted_request
 
     @property
-    def later(self) -> Sequence[Sent]:
+    def later(self) -> Sequence[SentRequest]:
         """The faulted request and all requests after it."""
-        return [sent for sent in self.run.requests if sent.number >= self.hit.number]
+        return [sent for sent in self.run.requests if sent.number >= self.faulted_request.number]
 
     @property
     def failure(self) -> Failure | None:
@@ -69,7 +69,7 @@ class Evidence:
         return self.failure is not None and self.failure.verdict in verdicts
 
     @cached_property
-    def twin(self) -> Sent | None:
+    def counterpart(self) -> SentRequest | None:
         """The request of the normal run that corresponds to the faulted one, or None if there is none."""
         return self.normal.request_at(self.point)
 
@@ -79,8 +79,8 @@ class Evidence:
 
         If either is unknown, all requests of each run stand in for its call.
         """
-        call = self.run.call_of(self.hit)
-        normal_call = self.normal.call_of(self.twin)
+        call = self.run.call_of(self.faulted_request)
+        normal_call = self.normal.call_of(self.counterpart)
         if call is None or normal_call is None:
             return self.run.whole, self.normal.whole
         return call, normal_call
@@ -115,7 +115,7 @@ class Evidence:
     @property
     def operation(self) -> Call | None:
         """The call of the Redis client that has met the fault."""
-        return self.run.operation_of(self.hit)
+        return self.run.operation_of(self.faulted_request)
 
     @property
     def has_restarted_between_requests(self) -> bool:
@@ -125,12 +125,12 @@ class Evidence:
     @property
     def has_unanswered_write(self) -> bool:
         """Whether the faulted request has changed data, but its reply was lost or late."""
-        return self.fault.has(Trait.UNANSWERED) and self.hit.has_written
+        return self.fault.has(Trait.UNANSWERED) and self.faulted_request.has_written
 
     @property
     def has_lost_element(self) -> bool:
         """Whether a command such as LPOP has removed an element, and its reply was lost or late."""
-        return self.has_unanswered_write and self.hit.command in POPS
+        return self.has_unanswered_write and self.faulted_request.command in POPS
 
     @property
     def has_lock_expired(self) -> bool:
@@ -148,7 +148,7 @@ class Evidence:
         """The clients that waited for messages or elements before the fault, and have not done so again."""
         return find_absent_listeners(self.run)
 
-    def twin_of(self, call: Call) -> Call | None:
+    def find_counterpart(self, call: Call) -> Call | None:
         """Return the call of the normal run that corresponds to `call`, or None.
 
         That is the next call of the same function after the point of the fault, or else the last one before
@@ -156,7 +156,7 @@ class Evidence:
         """
         if call is self.call:
             return self.normal_call
-        start = self.twin.number if self.twin is not None else 0
+        start = self.counterpart.number if self.counterpart is not None else 0
         later_then_earlier = [*self.normal.requests[start:], *reversed(self.normal.requests[:start])]
         for sent in later_then_earlier:
             candidate = self.normal.call_of(sent)
@@ -164,29 +164,29 @@ class Evidence:
                 return candidate
         return None
 
-    def twin_key(self, key: bytes) -> bytes:
+    def counterpart_key(self, key: bytes) -> bytes:
         """Return the name that a key of `call` has in the normal run. Only random names differ."""
         if key in self.normal_call.after:
             return key
-        for sent, twin in zip(self.call.requests, self.normal_call.requests, strict=False):
-            names = dict(zip(sent.after, twin.after, strict=False))
-            if sent.command == twin.command and key in names:
+        for sent, counterpart in zip(self.call.requests, self.normal_call.requests, strict=False):
+            names = dict(zip(sent.after, counterpart.after, strict=False))
+            if sent.command == counterpart.command and key in names:
                 return names[key]
         return key
 
     def has_unusual_result(self, call: Call) -> bool:
         """Return whether a call has returned something else than it does in normal runs."""
-        twin = self.twin_of(call)
-        if twin is None or not call.has_ended:
+        counterpart = self.find_counterpart(call)
+        if counterpart is None or not call.has_ended:
             return False
-        usual_results = [twin.result]
+        usual_results = [counterpart.result]
         for other in self.repetition.calls:
-            if (other.location, other.occurrence) == (twin.location, twin.occurrence):
+            if (other.location, other.occurrence) == (counterpart.location, counterpart.occurrence):
                 usual_results.append(other.result)
         return not matches_samples(call.result, usual_results)
 
     @cached_property
-    def client_repeats(self) -> list[Sent]:
+    def client_repeats(self) -> list[SentRequest]:
         """The retries of the faulted request that the Redis client library has made by itself.
 
         If calls were not traced, the first retry is attributed to the client.
@@ -198,34 +198,38 @@ class Evidence:
         return []
 
     @cached_property
-    def application_repeats(self) -> list[Sent]:
+    def application_repeats(self) -> list[SentRequest]:
         """The application's own retries of the faulted request, after the client raised an error."""
         if not self.knows_calls:
             return []
         assert self.operation is not None
-        assert self.twin is not None
+        assert self.counterpart is not None
         if self.operation.error is None:
             return []
         repeats = self._find_retries(self.call)
         # The call may send the same request several times even without a fault.
-        extra_count = len(repeats) - len(_later_copies(self.twin, self.normal_call))
+        extra_count = len(repeats) - len(_later_copies(self.counterpart, self.normal_call))
         return repeats[: max(extra_count, 0)]
 
-    def _find_retries(self, call: Call) -> list[Sent]:
+    def _find_retries(self, call: Call) -> list[SentRequest]:
         """Return the requests of a call that repeat the faulted request on another connection."""
-        return [sent for sent in _later_copies(self.hit, call) if sent.connection != self.hit.connection]
+        return [
+            sent
+            for sent in _later_copies(self.faulted_request, call)
+            if sent.connection != self.faulted_request.connection
+        ]
 
     @property
     def is_resent(self) -> bool:
         """Whether the client or the application has sent the faulted request again."""
         return bool(self.client_repeats or self.application_repeats)
 
-    def is_applied_twice(self, repeats: Sequence[Sent]) -> bool:
+    def is_applied_twice(self, repeats: Sequence[SentRequest]) -> bool:
         """Return whether the faulted request has changed data, and its last retry has changed it again."""
-        if not repeats or not self.hit.has_written:
+        if not repeats or not self.faulted_request.has_written:
             return False
         last = repeats[-1]
-        return last.after not in (last.before, self.hit.after)
+        return last.after not in (last.before, self.faulted_request.after)
 
 
 def find_absent_listeners(run: Run) -> list[Listener]:
@@ -244,7 +248,7 @@ def is_resent(run: Run, normal: Run) -> bool:
     if run.injection.was_only_slow:
         return False  # The client has got its reply, so a copy is a new request.
     assert run.injection.point is not None
-    distances = _distances_to_copies(run.hit, run)
+    distances = _distances_to_copies(run.faulted_request, run)
     usual_distances = _distances_to_copies(normal.request_at(run.injection.point), normal)
     if len(distances) > len(usual_distances):
         return True
@@ -252,13 +256,13 @@ def is_resent(run: Run, normal: Run) -> bool:
     return 1 in distances and 1 not in usual_distances
 
 
-def _distances_to_copies(request: Sent | None, run: Run) -> list[int]:
+def _distances_to_copies(request: SentRequest | None, run: Run) -> list[int]:
     """Return the distance from a request to each later copy of it: 1 if the copy follows directly."""
     if request is None:
         return []
     return [copy.number - request.number for copy in _later_copies(request, run.whole)]
 
 
-def _later_copies(request: Sent, call: Call) -> list[Sent]:
+def _later_copies(request: SentRequest, call: Call) -> list[SentRequest]:
     """Return the later requests of a call that are identical to `request`."""
     return [sent for sent in call.requests if sent.digest == request.digest and sent.number > request.number]

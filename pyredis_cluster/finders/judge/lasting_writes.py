@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from pyredis_cluster.finders.command_sets import CONSUMING, PUBLISHES, PUSHES
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.record.runs import Call, Sent, keys_of
+from pyredis_cluster.finders.record.runs import Call, SentRequest, keys_of
 
 
-def lasting_writes(call: Call, caches: Caches) -> list[Sent]:
+def lasting_writes(call: Call, caches: Caches) -> list[SentRequest]:
     """Return the requests of a call that publish a message, or change data which is not just a cache."""
     keys = _lasting_keys(call, caches)
     return [sent for sent in call.requests if _is_lasting(sent, keys, caches)]
 
 
-def _is_lasting(sent: Sent, lasting_keys: set[bytes], caches: Caches) -> bool:
+def _is_lasting(sent: SentRequest, lasting_keys: set[bytes], caches: Caches) -> bool:
     """Return whether a request publishes a message, changes a queue, or writes one of `lasting_keys`."""
     if sent.command in PUBLISHES:
         return True

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from pyredis_cluster.finders.command_sets import DELETES
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.record.runs import Sent
+from pyredis_cluster.finders.record.runs import SentRequest
 from pyredis_cluster.finders.values import Value
 
 _READABLE_TYPES: Final = ("string", "list", "set", "zset", "hash")
@@ -27,13 +27,13 @@ class Loss(NamedTuple):
     The request `remover` has removed it, and `storer` would have stored it again.
     """
 
-    remover: Sent
-    storer: Sent
+    remover: SentRequest
+    storer: SentRequest
     key: bytes
     element: bytes | None = None
 
 
-class Crash:
+class CrashAnalysis:
     """Works out which data is lost if the application dies between two writes of a call.
 
     It compares the keys at that moment with their states before and after the complete call.
@@ -45,7 +45,7 @@ class Crash:
         self._at_crash = {**self._before, **evidence.call.after}
         self._after = evidence.normal_call.after
         writes = [sent for sent in evidence.normal_call.requests if sent.has_written]
-        self._done = [sent for sent in writes if sent.number < evidence.hit.number]
+        self._done = [sent for sent in writes if sent.number < evidence.faulted_request.number]
         self._pending = writes[len(self._done) :]
 
     def losses(self) -> Iterator[Loss]:
@@ -59,7 +59,7 @@ class Crash:
                 yield from self._lost_key(key, remover)
                 yield from self._lost_elements(key, old_state, remover)
 
-    def _lost_key(self, key: bytes, remover: Sent) -> Iterator[Loss]:
+    def _lost_key(self, key: bytes, remover: SentRequest) -> Iterator[Loss]:
         """Yield a loss if the call deleted a key, and crashed before writing it again."""
         if not self._evidence.knows_calls:
             return  # This is most likely the set-up of a test.
@@ -71,7 +71,7 @@ class Crash:
             if storer.after.get(key) is not None:
                 yield Loss(remover, storer, key)
 
-    def _lost_elements(self, key: bytes, old_state: KeyState, remover: Sent) -> Iterator[Loss]:
+    def _lost_elements(self, key: bytes, old_state: KeyState, remover: SentRequest) -> Iterator[Loss]:
         """Yield a loss for each element that was removed from a key, but not yet stored elsewhere."""
         present = {element for state in self._at_crash.values() for element in _all_elements(state)}
         for element in sorted(_removed_elements(old_state, self._at_crash[key])):

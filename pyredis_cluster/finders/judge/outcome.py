@@ -11,7 +11,7 @@ from functools import cached_property
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.comparison import matches_samples, state_matches_samples
 from pyredis_cluster.finders.record.key_states import KeyState, States
-from pyredis_cluster.finders.record.runs import Call, Effect, Overlap, Run, Sent, keys_of
+from pyredis_cluster.finders.record.runs import Call, Effect, PairEvidence, Run, SentRequest, keys_of
 from pyredis_cluster.finders.values import Composite, Response, Value
 
 _Repetitions = Sequence[Run]
@@ -24,7 +24,7 @@ class Outcome:
     Return values and final data are correct if they match a *serial order*: "A, then B" or "B, then A".
     """
 
-    def __init__(self, overlap: Overlap, run: Run, caches: Caches) -> None:
+    def __init__(self, overlap: PairEvidence, run: Run, caches: Caches) -> None:
         self._orders = overlap.serial
         self._run = run
         self._caches = caches
@@ -102,7 +102,7 @@ class Outcome:
         return len(run.writes.after.keys() - self._initial_states)
 
 
-def _initial_states(overlap: Overlap) -> States:
+def _initial_states(overlap: PairEvidence) -> States:
     """Return the state that each written key had before the two calls.
 
     Keys with random names are left out: a key counts only if all repetitions of some order write it.
@@ -139,7 +139,7 @@ def _comparable_results(run: Run) -> Value:
     return first, second, first == second
 
 
-def is_miss(sent: Sent) -> bool:
+def is_miss(sent: SentRequest) -> bool:
     """Return whether a read has found a value missing."""
     if sent.effect is not Effect.READ:
         return False

@@ -8,7 +8,7 @@ from functools import cached_property
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.outcome import Outcome
 from pyredis_cluster.finders.plan.pauses import differing_reads, replies_to
-from pyredis_cluster.finders.record.runs import Call, Overlap, Run, Sent, keys_of, keys_written_by
+from pyredis_cluster.finders.record.runs import Call, PairEvidence, Run, SentRequest, keys_of, keys_written_by
 from pyredis_cluster.finders.values import Value
 
 
@@ -18,7 +18,7 @@ class PausedCall:
     They include what the same call does when the two run one after the other.
     """
 
-    def __init__(self, overlap: Overlap, run: Run, caches: Caches) -> None:
+    def __init__(self, overlap: PairEvidence, run: Run, caches: Caches) -> None:
         self.overlap = overlap
         self.run = run
         self.caches = caches
@@ -46,7 +46,7 @@ class PausedCall:
         return self.overlap.serial[self.overlap.other][0].calls[self.overlap.other]
 
     @cached_property
-    def stale_reads(self) -> list[Sent]:
+    def stale_reads(self) -> list[SentRequest]:
         """The reads before the pause whose replies the other call has made outdated.
 
         The other call wrote their keys, and they get another reply when this call runs second.
@@ -63,7 +63,7 @@ class PausedCall:
         """The keys of the stale reads."""
         return keys_of(self.stale_reads)
 
-    def fresh_replies(self, read: Sent) -> list[Value]:
+    def fresh_replies(self, read: SentRequest) -> list[Value]:
         """Return the replies that this read gets in the runs in which the other call has finished first."""
         return replies_to(read, self.call.requests, [call.requests for call in self.when_second])
 

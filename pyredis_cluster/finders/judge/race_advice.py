@@ -6,7 +6,7 @@ from typing import Final
 
 from pyredis_cluster.finders.command_sets import DELETES
 from pyredis_cluster.finders.judge.races import Pattern, Race
-from pyredis_cluster.finders.record.runs import Sent
+from pyredis_cluster.finders.record.runs import SentRequest
 
 _ATOMIC: Final = "WATCH the key before you read it and write with MULTI, or do both in a script."
 _STRING_SETS: Final = frozenset({"set", "setex", "psetex"})
@@ -27,7 +27,7 @@ def choose_race_advice(race: Race) -> str:
     return _ATOMIC
 
 
-def _suggest_single_command(read: Sent, write: Sent) -> str:
+def _suggest_single_command(read: SentRequest, write: SentRequest) -> str:
     """Return the advice to use a command that does both the read and the write, or "" if there is none."""
     is_same_key = read.keys == write.keys
     if read.command in ("lindex", "lrange") and (write.command in _LIST_REMOVALS or not is_same_key):
@@ -45,7 +45,7 @@ def _suggest_single_command(read: Sent, write: Sent) -> str:
     return ""
 
 
-def _suggest_set_replacement(read: Sent, write: Sent, *, create: str, increment: str) -> str:
+def _suggest_set_replacement(read: SentRequest, write: SentRequest, *, create: str, increment: str) -> str:
     """Return advice on replacing a read and a SET or HSET with one atomic command, or "".
 
     It suggests the command `create` if the read found nothing, and `increment` if it found a number.
@@ -60,7 +60,7 @@ def _suggest_set_replacement(read: Sent, write: Sent, *, create: str, increment:
     return ""
 
 
-def _has_found_nothing(read: Sent) -> bool:
+def _has_found_nothing(read: SentRequest) -> bool:
     if read.command in ("exists", "hexists"):
         return read.reply == 0
     return read.reply is None

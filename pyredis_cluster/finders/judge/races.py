@@ -30,8 +30,8 @@ from pyredis_cluster.finders.plan.pauses import command_and_keys
 from pyredis_cluster.finders.record.runs import (
     Call,
     Effect,
-    Overlap,
-    Sent,
+    PairEvidence,
+    SentRequest,
     filter_changes,
     filter_writes_to,
     keys_of,
@@ -55,10 +55,10 @@ class Race(NamedTuple):
     """A race: the other call ran between the requests `first` and `second`, and left `damaged` keys wrong."""
 
     pattern: Pattern
-    first: Sent
-    second: Sent
+    first: SentRequest
+    second: SentRequest
     damaged: Sequence[bytes]
-    overlap: Overlap
+    overlap: PairEvidence
     is_harmful: bool = True
     """False if the same requests also occur in code that is correct, such as a cache."""
 
@@ -70,13 +70,13 @@ class Race(NamedTuple):
         return _code_path_key(self.first), _code_path_key(self.second)
 
 
-def find_race(overlap: Overlap, caches: Caches) -> Race | None:
+def find_race(overlap: PairEvidence, caches: Caches) -> Race | None:
     """Return the race in the first overlapping run, or None unless every repetition shows one."""
     races = [_match_race_pattern(PausedCall(overlap, run, caches)) for run in overlap.runs]
     return races[0] if all(races) else None
 
 
-def may_hide_race(overlap: Overlap, caches: Caches) -> bool:
+def may_hide_race(overlap: PairEvidence, caches: Caches) -> bool:
     """Return whether a lost update could have gone unnoticed, because the overwritten value is random.
 
     An encrypted value, for example, differs in every run, with or without a race.
@@ -173,7 +173,7 @@ def _find_half_written(paused: PausedCall) -> Race | None:
     return None
 
 
-def _writes_after_stale_reads(paused: PausedCall) -> Iterator[tuple[Sent, Sent]]:
+def _writes_after_stale_reads(paused: PausedCall) -> Iterator[tuple[SentRequest, SentRequest]]:
     """Yield (read, write) for each write after the pause that may be based on an outdated read.
 
     A read no longer counts once the call has repeated it.
@@ -206,7 +206,7 @@ def _has_adopted_winner(paused: PausedCall) -> bool:
     return repeated.issuperset(command_and_keys(read) for read in paused.stale_reads)
 
 
-def _relevance(read: Sent, write: Sent, *, damaged: Sequence[bytes]) -> int:
+def _relevance(read: SentRequest, write: SentRequest, *, damaged: Sequence[bytes]) -> int:
     """Score a read and a write, to choose the pair that the report shows.
 
     The score is 2 if they share a key that ends up wrong, 1 if they share another key, and otherwise 0.
@@ -247,7 +247,7 @@ def _concerns_only_caches(paused: PausedCall, race: Race) -> bool:
     return all(paused.caches.is_declared(key) for key in keys) or is_surely_cache_fill(paused)
 
 
-def _may_be_intended(paused: PausedCall, read: Sent, write: Sent) -> bool:
+def _may_be_intended(paused: PausedCall, read: SentRequest, write: SentRequest) -> bool:
     """Return whether a write after an outdated read may be acceptable, and so is only a warning.
 
     Examples are filling a cache twice, and two different operations that may be meant to overlap.
@@ -335,14 +335,14 @@ def _has_damage(paused: PausedCall) -> bool:
     return not (outcome.has_serial_results() and outcome.has_serial_key_count())
 
 
-def _races_with_itself(paused: PausedCall, read: Sent, write: Sent) -> bool:
+def _races_with_itself(paused: PausedCall, read: SentRequest, write: SentRequest) -> bool:
     """Return whether the other call sends the same read and write from the same lines of code."""
     other_requests = (*paused.other.requests, *paused.other_when_first.requests)
     other_code = {_code_path_key(sent) for sent in other_requests}
     return _code_path_key(read) in other_code and _code_path_key(write) in other_code
 
 
-def _relies_on_watch(paused: PausedCall, read: Sent, write: Sent) -> bool:
+def _relies_on_watch(paused: PausedCall, read: SentRequest, write: SentRequest) -> bool:
     """Return whether the writing connection had sent WATCH before the read."""
     is_watching = False
     for sent in paused.before_pause[: paused.before_pause.index(read)]:
@@ -366,7 +366,7 @@ def _overwritten_keys(paused: PausedCall) -> set[bytes]:
     return paused.stale_keys & changed_keys & set(paused.outcome.damaged)
 
 
-def _code_path_key(sent: Sent) -> object:
+def _code_path_key(sent: SentRequest) -> object:
     """Return a key that is equal for requests with the same command from the same code.
 
     It includes the last two lines of the application, because the innermost one may be a shared helper.

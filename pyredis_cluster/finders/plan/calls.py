@@ -11,7 +11,7 @@ from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.plan.order import application_requests
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.points import Point
-from pyredis_cluster.finders.record.runs import Run, Sent
+from pyredis_cluster.finders.record.runs import Run, SentRequest
 
 _MAX_TESTS: Final = 3
 """This many tests are traced for each path through the application."""
@@ -38,7 +38,7 @@ def select_tests_to_trace(tests: Iterable[Test]) -> Iterator[Test]:
             yield test
 
 
-def code_path_key(requests: Iterable[Sent]) -> object:
+def code_path_key(requests: Iterable[SentRequest]) -> object:
     """Return a key that is equal for calls that send the same commands from the same lines."""
     return frozenset(
         (sent.caller.called, sent.caller.source, sent.command, sent.has_written) for sent in requests
@@ -60,7 +60,7 @@ def overwrite_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
                 yield Step(test, Point(Fault.NO_FAULT, sent.moment), sent)
 
 
-def _may_remove_ttl(sent: Sent) -> bool:
+def _may_remove_ttl(sent: SentRequest) -> bool:
     """Return whether the application overwrites a key that has a TTL."""
     has_ttl = Fault.EXPIRY in sent.faults  # The first run of a test records no key states.
     return has_ttl and sent.overwrites and not sent.caller.is_sent_by_test
@@ -77,9 +77,9 @@ def crash_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
                 yield Step(test, Point(Fault.APP_CRASH, write.moment), write)
 
 
-def _successive_writes(run: Run) -> Iterator[tuple[Sent, Sent]]:
+def _successive_writes(run: Run) -> Iterator[tuple[SentRequest, SentRequest]]:
     """Yield each two successive writes of a call or, where the call is unknown, of a connection."""
-    last_writes: dict[object, Sent] = {}
+    last_writes: dict[object, SentRequest] = {}
     for sent in application_requests(run):
         if not sent.has_written:
             continue
@@ -89,14 +89,14 @@ def _successive_writes(run: Run) -> Iterator[tuple[Sent, Sent]]:
         last_writes[sender] = sent
 
 
-def _are_sent_together(run: Run, first: Sent, second: Sent) -> bool:
+def _are_sent_together(run: Run, first: SentRequest, second: SentRequest) -> bool:
     """Return whether two requests are in one pipeline."""
     if run.calls:
         return run.operation_of(first) is run.operation_of(second)
     return all(sent.is_pipelined for sent in run.requests[first.number : second.number])
 
 
-def _situation_key(sent: Sent) -> object:
+def _situation_key(sent: SentRequest) -> object:
     """Return a value for dropping duplicates: the request's code, and its keys' types and use of TTLs."""
     states = frozenset((state.type, state.has_ttl) if state else None for state in sent.before.values())
     return sent.caller.called, sent.caller.source or sent.shape, states

@@ -14,7 +14,7 @@ BUDGET: Final = 100
 
 
 @dataclass(slots=True)
-class Choice:
+class FaultChoice:
     """The user's options: try at most `budget` points with faults of these `kinds`, sampled with `seed`.
 
     A run with a fault is aborted after `timeout_s`. The default is 30 s plus five times the duration of the

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 
-class Exploration:
+class OrderGenerator:
     """Generates the orders in which concurrent calls can send their requests, simplest first.
 
     Iterate over it to get the plans, and pass the turns of each finished run to `add`, which derives more

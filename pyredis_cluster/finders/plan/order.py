@@ -12,7 +12,7 @@ from pyredis_cluster.finders.command_sets import FLUSHES
 from pyredis_cluster.finders.faults import Fault, Trait, When
 from pyredis_cluster.finders.plan.sampling import enumerate_in_groups, interleave_groups, list_points
 from pyredis_cluster.finders.plan.steps import Step, Test
-from pyredis_cluster.finders.record.runs import Run, Sent
+from pyredis_cluster.finders.record.runs import Run, SentRequest
 
 _MOMENTS: Final = (When.WAITING, When.BEFORE, When.AFTER)
 _MAX_QUICK: Final = 6
@@ -38,13 +38,13 @@ def list_steps(test: Test, kinds: Collection[str]) -> Iterator[Step]:
         if subject.number not in of_application or subject.command in FLUSHES:
             continue
         # Of equal requests, those with a known call site give the better finding.
-        has_located_twin = not subject.caller.source and subject.shape in located_shapes
-        if has_located_twin and sent.ending is When.AFTER:
+        has_located_counterpart = not subject.caller.source and subject.shape in located_shapes
+        if has_located_counterpart and sent.ending is When.AFTER:
             continue
         yield step
 
 
-def application_requests(run: Run) -> list[Sent]:
+def application_requests(run: Run) -> list[SentRequest]:
     """Return the requests of a run that the application has sent.
 
     If there are none, return those of the test's helper functions or, failing that, those of the test itself.

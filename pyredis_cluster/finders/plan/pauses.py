@@ -6,7 +6,14 @@ from collections.abc import Sequence
 from typing import Final
 
 from pyredis_cluster.finders.plan.sampling import enumerate_in_groups
-from pyredis_cluster.finders.record.runs import Effect, Run, Sent, filter_changes, filter_reads, keys_of
+from pyredis_cluster.finders.record.runs import (
+    Effect,
+    Run,
+    SentRequest,
+    filter_changes,
+    filter_reads,
+    keys_of,
+)
 from pyredis_cluster.finders.values import Value
 
 _MAX_PAUSES: Final = 8
@@ -31,7 +38,7 @@ def choose_pauses(paused: int, as_first: Run, as_second: Run) -> list[int]:
     return list(pauses)[:_MAX_PAUSES]
 
 
-def _delay_until_write(pause: int, round_trips: Sequence[Sequence[Sent]]) -> int:
+def _delay_until_write(pause: int, round_trips: Sequence[Sequence[SentRequest]]) -> int:
     """Move a pause to just before the next round trip that writes, if there is one."""
     for count in range(pause, len(round_trips)):
         if any(sent.is_write for sent in round_trips[count]):
@@ -39,13 +46,15 @@ def _delay_until_write(pause: int, round_trips: Sequence[Sequence[Sent]]) -> int
     return pause
 
 
-def _pauses_between_changes(keys: set[bytes], round_trips: Sequence[Sequence[Sent]]) -> list[int]:
+def _pauses_between_changes(keys: set[bytes], round_trips: Sequence[Sequence[SentRequest]]) -> list[int]:
     """Return the places between a call's changes to these keys, as counts of its round trips."""
     pauses = [count for count, requests in enumerate(round_trips) if keys & keys_of(filter_changes(requests))]
     return pauses[1:]
 
 
-def differing_reads(requests: Sequence[Sent], in_other_run: Sequence[Sent]) -> list[Sent]:
+def differing_reads(
+    requests: Sequence[SentRequest], in_other_run: Sequence[SentRequest]
+) -> list[SentRequest]:
     """Return the reads among a call's requests that have got another reply in another run."""
     counterparts = _index_by_occurrence(in_other_run)
     reads = []
@@ -57,14 +66,16 @@ def differing_reads(requests: Sequence[Sent], in_other_run: Sequence[Sent]) -> l
     return reads
 
 
-def replies_to(read: Sent, requests: Sequence[Sent], other_runs: Sequence[Sequence[Sent]]) -> list[Value]:
+def replies_to(
+    read: SentRequest, requests: Sequence[SentRequest], other_runs: Sequence[Sequence[SentRequest]]
+) -> list[Value]:
     """Return the replies that the same read got in the other runs."""
     occurrence = next(key for key, sent in _index_by_occurrence(requests).items() if sent is read)
     indexes = [_index_by_occurrence(other_requests) for other_requests in other_runs]
     return [index[occurrence].reply for index in indexes if occurrence in index]
 
 
-def _index_by_occurrence(requests: Sequence[Sent]) -> dict[object, Sent]:
+def _index_by_occurrence(requests: Sequence[SentRequest]) -> dict[object, SentRequest]:
     """Map an id such as "the second GET of this key" to each executed request.
 
     These ids are the same in other runs, unlike the requests' numbers.
@@ -76,6 +87,6 @@ def _index_by_occurrence(requests: Sequence[Sent]) -> dict[object, Sent]:
     }
 
 
-def command_and_keys(sent: Sent) -> object:
+def command_and_keys(sent: SentRequest) -> object:
     """Return a request's command and keys, which identify it across repetitions."""
     return sent.command, *sent.keys

@@ -12,12 +12,14 @@ from pyredis_cluster.finders.faults import KINDS, Fault, Trait, When
 from pyredis_cluster.finders.inject.kinds import DECLARATIONS
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.history import History
-from pyredis_cluster.finders.record.runs import Sent
+from pyredis_cluster.finders.record.runs import SentRequest
 
 _T = TypeVar("_T")
 
 
-def list_points(requests: Iterable[Sent], kinds: Collection[str] = KINDS) -> Iterator[tuple[Point, Sent]]:
+def list_points(
+    requests: Iterable[SentRequest], kinds: Collection[str] = KINDS
+) -> Iterator[tuple[Point, SentRequest]]:
     """Yield each injection point with its request, given the requests of a run without a fault.
 
     To save time, a slow fault is listed only at the first of several requests that run the same code.
@@ -32,7 +34,7 @@ def list_points(requests: Iterable[Sent], kinds: Collection[str] = KINDS) -> Ite
         yield point, sent
 
 
-def _similarity_key(point: Point, sent: Sent, previous: Sent | None) -> object:
+def _similarity_key(point: Point, sent: SentRequest, previous: SentRequest | None) -> object:
     """Return a key that is equal for requests at which a fault would test the same code."""
     if point.when is When.AFTER:
         return sent.connection  # What an idle client does is the same after each request.
@@ -43,7 +45,9 @@ def _similarity_key(point: Point, sent: Sent, previous: Sent | None) -> object:
     return sent.shape, None
 
 
-def _all_points(requests: list[Sent], kinds: Collection[str]) -> Iterator[tuple[Point, Sent, Sent | None]]:
+def _all_points(
+    requests: list[SentRequest], kinds: Collection[str]
+) -> Iterator[tuple[Point, SentRequest, SentRequest | None]]:
     """Yield each possible point with its request, and the request before that on the same connection."""
     history = History(requests)
     ambiguous_commands = _commands_with_several_uses(requests)
@@ -60,14 +64,14 @@ def _all_points(requests: list[Sent], kinds: Collection[str]) -> Iterator[tuple[
         history.advance(sent)
 
 
-def _commands_with_several_uses(requests: Iterable[Sent]) -> set[str]:
+def _commands_with_several_uses(requests: Iterable[SentRequest]) -> set[str]:
     """Return the commands that are sent with more than one script or key pattern."""
     uses = {(sent.command, sent.exact.command) for sent in requests if sent.exact}
     use_counts = Counter(command for command, _ in uses)
     return {command for command, count in use_counts.items() if count > 1}
 
 
-def _fault_timings(fault: Fault, sent: Sent, *, is_last: bool) -> Iterator[When]:
+def _fault_timings(fault: Fault, sent: SentRequest, *, is_last: bool) -> Iterator[When]:
     """Yield the times, relative to a request, at which a fault is worth trying."""
     yield When.BEFORE
     if not fault.has(Trait.ANY_TIME):
@@ -83,14 +87,14 @@ class _Candidate(NamedTuple):
 
     position: int
     point: Point
-    sent: Sent
+    sent: SentRequest
 
     def combination(self) -> object:
         """Return the fault with its time, and the request's command and key pattern."""
         return self.point.fault, self.point.when, self.sent.shape
 
 
-def sample(points: Sequence[tuple[Point, Sent]], budget: int, seed: int) -> list[Point]:
+def sample(points: Sequence[tuple[Point, SentRequest]], budget: int, seed: int) -> list[Point]:
     """Choose at most `budget` injection points at random, and keep their order.
 
     The same seed gives the same sample. Each combination of fault, command and key pattern (`cart:*`) is

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pyredis_cluster.finders.faults import Trait, When
 from pyredis_cluster.finders.points import Point
-from pyredis_cluster.finders.record.runs import Call, Run, Sent
+from pyredis_cluster.finders.record.runs import Call, Run, SentRequest
 
 
 @dataclass(frozen=True, eq=False, slots=True)
@@ -31,7 +31,7 @@ class Step(NamedTuple):
 
     test: Test
     point: Point
-    sent: Sent
+    sent: SentRequest
     calls: tuple[Call, ...] = ()
     """For `concurrent_call`, the call of that request and the one with which it overlaps."""
 
@@ -41,7 +41,7 @@ class Step(NamedTuple):
         return not self.point.fault.has(Trait.DERIVED)
 
     @property
-    def subject(self) -> Sent:
+    def subject(self) -> SentRequest:
         """The request whose code meets the fault. For a fault after a reply, that is the next request."""
         requests = self.test.run.requests
         if self.point.when is not When.AFTER or self.sent.number >= len(requests):
@@ -84,12 +84,12 @@ class Step(NamedTuple):
         return {*self.functions, " with ".join(names)}
 
 
-def function_or_shape(sent: Sent) -> str:
+def function_or_shape(sent: SentRequest) -> str:
     """Return the function that has sent a request, or else the shape of the request."""
     return sent.caller.function or _format_shape(sent)
 
 
-def _format_shape(sent: Sent) -> str:
+def _format_shape(sent: SentRequest) -> str:
     """Return the command and the pattern of its first key, such as `GET cart:*`."""
     command, *keys = sent.shape
     return " ".join([command.upper(), *keys])

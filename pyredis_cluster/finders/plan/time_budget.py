@@ -8,7 +8,7 @@ from typing import Final
 
 from pyredis_cluster.finders.callers import UNKNOWN, Caller
 from pyredis_cluster.finders.faults import Fault, Trait, When
-from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.record.runs import Run
@@ -47,7 +47,7 @@ class TimeBudget:
     budget, each step gets only a share of that time, and long waits are not repeated.
     """
 
-    def __init__(self, choice: Choice, limit_s: float = math.inf, *, is_hurried: bool = False) -> None:
+    def __init__(self, choice: FaultChoice, limit_s: float = math.inf, *, is_hurried: bool = False) -> None:
         self._choice = choice
         self._is_hurried = is_hurried
         self._end_s = real_time.monotonic() + limit_s
@@ -195,5 +195,5 @@ def _has_application_waited(run: Run) -> bool:
     """Return whether the client failed quickly, so that any wait was the application's."""
     if not run.breaks:
         return False
-    operation = run.operation_of(run.hit) if run.hit else None
+    operation = run.operation_of(run.faulted_request) if run.faulted_request else None
     return operation is None or operation.duration_s <= _WAIT_S

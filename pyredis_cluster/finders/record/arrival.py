@@ -23,7 +23,7 @@ _OF_RESHARDING: Final = frozenset({"migrate", "restore-asking"})
 
 
 @dataclass(frozen=True, slots=True)
-class Arrival:
+class IncomingRequest:
     """A request that a server has received from the application, but has not run yet.
 
     `proceed` runs it. For EXEC, `keys` are those of the whole transaction.
@@ -36,7 +36,7 @@ class Arrival:
     proceed: Proceed
 
     @classmethod
-    def from_request(cls, session: Session, argv: Request, proceed: Proceed) -> Arrival | None:
+    def from_request(cls, session: Session, argv: Request, proceed: Proceed) -> IncomingRequest | None:
         """Wrap a request. Return None for handshakes, topology queries and resharding commands."""
         entry = session.server.table.find(argv)
         if entry is None or not entry.takes(len(argv)) or entry.command.name in _OF_RESHARDING:

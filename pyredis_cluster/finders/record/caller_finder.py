@@ -8,8 +8,8 @@ from pyredis_cluster.finders.callers import Caller, Locate, common_caller
 from pyredis_cluster.finders.senders import find_sender_stacks
 
 if TYPE_CHECKING:
-    from pyredis_cluster.finders.record.arrival import Arrival
-    from pyredis_cluster.finders.record.runs import Sent
+    from pyredis_cluster.finders.record.arrival import IncomingRequest
+    from pyredis_cluster.finders.record.runs import SentRequest
     from pyredis_cluster.finders.record.tracer import Tracer
 
 _MAX_LOCATED: Final = 5000
@@ -23,14 +23,16 @@ class CallerFinder:
         self._locate = locate
         self._finds_lines = finds_callers
 
-    def should_find(self, arrival: Arrival, sent: Sent) -> bool:
+    def should_find(self, arrival: IncomingRequest, sent: SentRequest) -> bool:
         """Return whether to look up the caller of a request that gets no fault."""
         if not self._finds_lines or sent.number > _MAX_LOCATED:
             return False
         # A client does not wait for the reply to SUBSCRIBE, so its line would vary.
         return not arrival.channels
 
-    def find(self, arrival: Arrival, sent: Sent, previous: Sent | None, tracer: Tracer | None) -> Caller:
+    def find(
+        self, arrival: IncomingRequest, sent: SentRequest, previous: SentRequest | None, tracer: Tracer | None
+    ) -> Caller:
         """Return the caller of a request, and tell the tracer which of its frames has sent the request."""
         if previous is not None and _continues_transaction(arrival, previous):
             if tracer is not None and previous.number in tracer.senders:
@@ -45,6 +47,6 @@ class CallerFinder:
         return caller
 
 
-def _continues_transaction(arrival: Arrival, previous: Sent) -> bool:
+def _continues_transaction(arrival: IncomingRequest, previous: SentRequest) -> bool:
     """Return whether a request joins the transaction of the previous request, whose caller is known."""
     return arrival.is_queued and previous.connection == arrival.connection and bool(previous.caller.source)

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
-from pyredis_cluster.finders.record.runs import Sent
+from pyredis_cluster.finders.record.runs import SentRequest
 
 
 class History:
@@ -15,13 +15,13 @@ class History:
     Go through the requests in order: ask about each, and then pass it to `advance`.
     """
 
-    def __init__(self, requests: Sequence[Sent]) -> None:
+    def __init__(self, requests: Sequence[SentRequest]) -> None:
         self._requests = requests
-        self._last_writes: dict[bytes, Sent] = {}
-        self._last_of_connection: dict[object, Sent] = {}
-        self._by_keys: dict[tuple[bytes, ...], list[Sent]] = defaultdict(list)
+        self._last_writes: dict[bytes, SentRequest] = {}
+        self._last_of_connection: dict[object, SentRequest] = {}
+        self._by_keys: dict[tuple[bytes, ...], list[SentRequest]] = defaultdict(list)
 
-    def advance(self, sent: Sent) -> None:
+    def advance(self, sent: SentRequest) -> None:
         """Mark a request as past, so that it counts as an earlier one in the following queries."""
         self._last_of_connection[sent.connection] = sent
         self._by_keys[tuple(sent.keys)].append(sent)
@@ -29,20 +29,20 @@ class History:
             for key in sent.keys:
                 self._last_writes[key] = sent
 
-    def previous_on_connection(self, sent: Sent) -> Sent | None:
+    def previous_on_connection(self, sent: SentRequest) -> SentRequest | None:
         """Return the request that the same connection has sent before this one."""
         return self._last_of_connection.get(sent.connection)
 
-    def last_write_before(self, sent: Sent) -> Sent | None:
+    def last_write_before(self, sent: SentRequest) -> SentRequest | None:
         """Return the latest earlier request that has written one of this request's keys."""
         writes = [self._last_writes[key] for key in sent.keys if key in self._last_writes]
         return max(writes, key=lambda write: write.number, default=None)
 
-    def earlier_with_same_keys(self, sent: Sent) -> Iterator[Sent]:
+    def earlier_with_same_keys(self, sent: SentRequest) -> Iterator[SentRequest]:
         """Return the earlier requests with exactly the keys of this one, latest first."""
         return reversed(self._by_keys[tuple(sent.keys)])
 
-    def has_later_conflict(self, sent: Sent) -> bool:
+    def has_later_conflict(self, sent: SentRequest) -> bool:
         """Return whether another connection later uses one of these keys, and either request writes."""
         return sent.number in self._numbers_with_conflict
 

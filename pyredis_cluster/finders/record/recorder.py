@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pyredis_cluster.execution.declarations.command import WRITE
 from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.points import Moment
+from pyredis_cluster.finders.points import RequestPosition
 from pyredis_cluster.finders.record.key_states import KeyState, copy_key_states
-from pyredis_cluster.finders.record.runs import Effect, Sent
+from pyredis_cluster.finders.record.runs import Effect, SentRequest
 from pyredis_cluster.finders.values import MAX_BYTES, Digest, ErrorReply, Value
 from pyredis_cluster.protocol.request import hiredis
 
 if TYPE_CHECKING:
-    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.record.arrival import IncomingRequest
     from pyredis_cluster.keyspace.database import Database
 
 _KEPT: Final = 64
@@ -42,18 +42,18 @@ class Recorder:
 
     def __init__(self, *, is_detailed: bool) -> None:
         self.is_detailed = is_detailed
-        self.requests: list[Sent] = []
+        self.requests: list[SentRequest] = []
         self._occurrences: Counter[str] = Counter()
-        self._queued: dict[object, list[tuple[int, Arrival]]] = {}
+        self._queued: dict[object, list[tuple[int, IncomingRequest]]] = {}
         """The numbers and requests in the open transaction of each connection."""
         self._running: _Running | None = None
         """The request whose `after` is still missing. A script may go on after its handler has returned."""
 
-    def add(self, arrival: Arrival, faults: Iterable[Fault] = ()) -> Sent:
+    def add(self, arrival: IncomingRequest, faults: Iterable[Fault] = ()) -> SentRequest:
         """Number and record a request that has not run yet. `faults` are those that are possible at it."""
         command = arrival.entry.command.name.lower().replace("|", "-")
         requests = arrival.requests
-        sent = Sent(
+        sent = SentRequest(
             number=len(self.requests) + 1,
             moment=self._next_moment(command),
             words=tuple(map(_truncate_request, requests[:_KEPT])),
@@ -68,12 +68,12 @@ class Recorder:
         self.requests.append(sent)
         return sent
 
-    def _next_moment(self, name: str) -> Moment:
+    def _next_moment(self, name: str) -> RequestPosition:
         """Count one more request with this name, and return its moment, such as `incr:2`."""
         self._occurrences[name] += 1
-        return Moment(name, self._occurrences[name])
+        return RequestPosition(name, self._occurrences[name])
 
-    def request_before(self, sent: Sent) -> Sent | None:
+    def request_before(self, sent: SentRequest) -> SentRequest | None:
         """Return the request with the previous number, or None for the first of the run."""
         if sent.number == 1:
             return None
@@ -83,7 +83,7 @@ class Recorder:
         """Replace the record of a request by a copy with these fields."""
         self.requests[number - 1] = replace(self.requests[number - 1], **fields)
 
-    def execute(self, arrival: Arrival, number: int, *, is_exact: bool) -> None:
+    def execute(self, arrival: IncomingRequest, number: int, *, is_exact: bool) -> None:
         """Run a request that `add` has recorded, and record what it does.
 
         With `is_exact`, the keys of a write are copied in full, even if they are large.
@@ -108,7 +108,7 @@ class Recorder:
         if session.blocked is None or session.blocked.places:
             self.finish()
 
-    def _note_reply(self, number: int, arrival: Arrival, reply: Value, has_written: bool) -> None:
+    def _note_reply(self, number: int, arrival: IncomingRequest, reply: Value, has_written: bool) -> None:
         """Record the reply and effect of a request, and after EXEC those of its queued requests."""
         running = self._running
         if running is not None and reply in _REFUSALS:
@@ -142,7 +142,7 @@ class Recorder:
         self.update(running.number, before=running.before, after=after)
 
 
-def _classify_effect(arrival: Arrival, reply: Value, has_written: bool) -> Effect:
+def _classify_effect(arrival: IncomingRequest, reply: Value, has_written: bool) -> Effect:
     """Return whether a request has read data, changed it, tried to change it, or none of these.
 
     For a request in a transaction, `has_written` refers to the whole transaction.

@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.finders.record.expiries import ExpiryWatch
 from pyredis_cluster.finders.record.own_faults import OwnFaultWatch
 from pyredis_cluster.finders.record.recorder import Recorder
-from pyredis_cluster.finders.record.runs import Break, Call, Run, Sent
+from pyredis_cluster.finders.record.runs import Call, ConnectionFailure, Run, SentRequest
 from pyredis_cluster.finders.record.secrets import PasswordCollector
 from pyredis_cluster.server import real_time
 
 if TYPE_CHECKING:
-    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.record.arrival import IncomingRequest
     from pyredis_cluster.finders.record.caller_finder import CallerFinder
     from pyredis_cluster.finders.record.tracer import Tracer
 
@@ -31,7 +31,7 @@ class Recording:
         self._began_s = real_time.monotonic()
         self._run: Run | None = None
 
-    def note_context(self, arrival: Arrival, sent: Sent, *, is_hit: bool) -> None:
+    def note_context(self, arrival: IncomingRequest, sent: SentRequest, *, is_hit: bool) -> None:
         """Note the caller and database of a new request, and the passwords of its server.
 
         `is_hit` tells that the request is to get the fault, so that a report will show it.
@@ -49,13 +49,15 @@ class Recording:
         self.recorder.finish()
         self.expiries.watch_all()
 
-    def execute(self, arrival: Arrival, sent: Sent, hit: Sent | None) -> None:
-        """Execute a request and record its effect. `hit` is the request that has got the fault, if any."""
-        if sent is not hit:
+    def execute(
+        self, arrival: IncomingRequest, sent: SentRequest, faulted_request: SentRequest | None
+    ) -> None:
+        """Execute a request and record its effect. `faulted_request` got the fault, if any."""
+        if sent is not faulted_request:
             self.expiries.collect_expired(arrival.session.server.keyspace.now_ms)
-        is_hit_or_retry = hit is not None and hit.digest == sent.digest
+        is_hit_or_retry = faulted_request is not None and faulted_request.digest == sent.digest
         self.recorder.execute(arrival, sent.number, is_exact=is_hit_or_retry)
-        if sent is hit:  # The request may have set a TTL, and the fault may come after it.
+        if sent is faulted_request:  # The request may have set a TTL, and the fault may come after it.
             self.expiries.watch(sent.keys)
 
     def finish(self) -> Run:
@@ -67,7 +69,7 @@ class Recording:
         self.own_faults.stop()
         requests = tuple(self.recorder.requests)
         calls: tuple[Call, ...] = ()
-        breaks: tuple[Break, ...] = ()
+        breaks: tuple[ConnectionFailure, ...] = ()
         if self.tracer is not None:
             calls, breaks = self.tracer.calls(requests)
         self._run = Run(

@@ -13,7 +13,7 @@ from pyredis_cluster.deployment.events.request_texts import shape_of
 from pyredis_cluster.finders.callers import UNKNOWN, Caller
 from pyredis_cluster.finders.command_sets import SUBSCRIBES
 from pyredis_cluster.finders.faults import Fault, Trait, When
-from pyredis_cluster.finders.points import Moment, Obstacle, Point
+from pyredis_cluster.finders.points import Obstacle, Point, RequestPosition
 from pyredis_cluster.finders.project import Role, SourceLocation
 from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, TookTooLong, Verdict
 from pyredis_cluster.finders.record.key_states import States
@@ -36,11 +36,11 @@ class Effect(Enum):
 
 
 @dataclass(frozen=True, eq=False, slots=True)
-class Sent:
+class SentRequest:
     """The record of one request of the application. `number` is its position in the run, from 1."""
 
     number: int
-    moment: Moment
+    moment: RequestPosition
     words: tuple[Words, ...]
     """The beginning of the request, or for EXEC of each request in its transaction."""
     digest: int
@@ -54,7 +54,7 @@ class Sent:
     caller: Caller = UNKNOWN
     ending: When | None = None
     """`WAITING` if the client waits afterwards, `AFTER` if it has its reply, and None within MULTI."""
-    exact: Moment | None = None
+    exact: RequestPosition | None = None
     is_claim: bool = False
     """Whether it sets a key only if that is missing, which is how locks are taken."""
     is_pipelined: bool = False
@@ -103,27 +103,27 @@ class Sent:
         return is_named and (point.fault in self.faults or point.fault.has(Trait.OF_CALL))
 
 
-def keys_of(requests: Iterable[Sent]) -> set[bytes]:
+def keys_of(requests: Iterable[SentRequest]) -> set[bytes]:
     """Return the keys that these requests name."""
     return {key for sent in requests for key in sent.keys}
 
 
-def keys_written_by(requests: Iterable[Sent]) -> set[bytes]:
+def keys_written_by(requests: Iterable[SentRequest]) -> set[bytes]:
     """Return the keys of the requests that have changed data, including the undeclared keys of scripts."""
     return {key for sent in requests if sent.has_written for key in sent.after}
 
 
-def filter_reads(requests: Iterable[Sent]) -> list[Sent]:
+def filter_reads(requests: Iterable[SentRequest]) -> list[SentRequest]:
     """Return the commands that have only read data."""
     return [sent for sent in requests if sent.effect is Effect.READ]
 
 
-def filter_changes(requests: Iterable[Sent]) -> list[Sent]:
+def filter_changes(requests: Iterable[SentRequest]) -> list[SentRequest]:
     """Return the commands that have changed data."""
     return [sent for sent in requests if sent.effect is Effect.CHANGE]
 
 
-def filter_writes_to(keys: set[bytes], requests: Iterable[Sent]) -> list[Sent]:
+def filter_writes_to(keys: set[bytes], requests: Iterable[SentRequest]) -> list[SentRequest]:
     """Return the commands that have changed one of these keys, or have tried to."""
     return [sent for sent in requests if sent.is_write and keys.intersection(sent.keys)]
 
@@ -137,7 +137,7 @@ class Call:
     the test, each count as a separate call.
     """
 
-    requests: tuple[Sent, ...] = ()
+    requests: tuple[SentRequest, ...] = ()
     operations: tuple[Call, ...] = ()
     result: Value = None
     """What the caller has got; for a generator, all that it has yielded."""
@@ -199,7 +199,7 @@ class Call:
         return isinstance(self.result, Response) and self.result.is_error
 
 
-class Break(NamedTuple):
+class ConnectionFailure(NamedTuple):
     """The record of a connection error that the Redis client has raised during `call`.
 
     It also says where the application caught the error.
@@ -245,11 +245,11 @@ class Listener(NamedTuple):
 class Injection(NamedTuple):
     """The record of how the fault at `point` was injected.
 
-    `hit` is the request that got the fault. If there was none, `obstacle` may say why.
+    `faulted_request` is the request that got the fault. If there was none, `obstacle` may say why.
     """
 
     point: Point | None = None
-    hit: Sent | None = None
+    faulted_request: SentRequest | None = None
     obstacle: Obstacle | None = None
     is_void: bool = False
     """Whether a failed attempt to inject the fault has disturbed the run, so that a failure is ignored."""
@@ -270,7 +270,7 @@ class SecondCall(NamedTuple):
     keeps_connections: bool = False
 
 
-class Overlap(NamedTuple):
+class PairEvidence(NamedTuple):
     """The runs of two calls that are needed to decide whether they race.
 
     In each of `runs`, the call number `paused` stops once while the other call runs. `serial[n]` has the runs
@@ -293,9 +293,9 @@ class Overlap(NamedTuple):
 class Run:
     """One run of a test, or of a pair of its calls. Only a traced run has `calls` and `breaks`."""
 
-    requests: tuple[Sent, ...] = ()
+    requests: tuple[SentRequest, ...] = ()
     calls: tuple[Call, ...] = ()
-    breaks: tuple[Break, ...] = ()
+    breaks: tuple[ConnectionFailure, ...] = ()
     injection: Injection = Injection()  # noqa: RUF009 - a tuple
     failure: Failure | None = None
     is_allowed: bool = False
@@ -305,12 +305,12 @@ class Run:
     has_own_faults: bool = False
     """In a normal run, whether the test itself has injected a fault, caused a failover or moved a slot."""
     second_call: SecondCall = SecondCall()  # noqa: RUF009
-    overlaps: tuple[Overlap, ...] = ()
+    overlaps: tuple[PairEvidence, ...] = ()
 
     @property
-    def hit(self) -> Sent | None:
+    def faulted_request(self) -> SentRequest | None:
         """The request that has got the fault."""
-        return self.injection.hit
+        return self.injection.faulted_request
 
     @cached_property
     def whole(self) -> Call:
@@ -329,27 +329,27 @@ class Run:
             state and state.size >= 1_000_000 for sent in self.requests for state in sent.after.values()
         )
 
-    def request_at(self, point: Point) -> Sent | None:
+    def request_at(self, point: Point) -> SentRequest | None:
         """Return the request that a point names."""
         return next((sent for sent in self.requests if sent.is_at(point)), None)
 
-    def call_of(self, sent: Sent | None) -> Call | None:
+    def call_of(self, sent: SentRequest | None) -> Call | None:
         """Return the call that has sent a request, if that is known."""
         return self._call_by_request.get(sent)
 
-    def operation_of(self, sent: Sent) -> Call | None:
+    def operation_of(self, sent: SentRequest) -> Call | None:
         """Return the operation that has sent a request, if that is known."""
         return self._operation_by_request.get(sent)
 
     @cached_property
-    def _call_by_request(self) -> dict[Sent | None, Call]:
+    def _call_by_request(self) -> dict[SentRequest | None, Call]:
         return {sent: call for call, _, sent in self._sent_requests()}
 
     @cached_property
-    def _operation_by_request(self) -> dict[Sent, Call]:
+    def _operation_by_request(self) -> dict[SentRequest, Call]:
         return {sent: operation for _, operation, sent in self._sent_requests()}
 
-    def _sent_requests(self) -> Iterator[tuple[Call, Call, Sent]]:
+    def _sent_requests(self) -> Iterator[tuple[Call, Call, SentRequest]]:
         """Yield (call, operation, request) for all requests.
 
         Each request is first yielded with the call in place of its operation, which serves as the default if

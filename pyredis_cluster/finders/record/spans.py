@@ -11,7 +11,7 @@ from typing import Any, Final
 from pyredis_cluster.finders.project import Role, SourceLocation
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.handlers import find_handlers
-from pyredis_cluster.finders.record.runs import Break, Call, Sent
+from pyredis_cluster.finders.record.runs import Call, ConnectionFailure, SentRequest
 
 _AT_ONCE_S: Final = 0.1
 
@@ -95,10 +95,10 @@ class Span:
 
 
 def assemble_calls(
-    senders: Mapping[Sent, Span], errors: Sequence[tuple[Span, BaseException]]
-) -> tuple[tuple[Call, ...], tuple[Break, ...]]:
+    senders: Mapping[SentRequest, Span], errors: Sequence[tuple[Span, BaseException]]
+) -> tuple[tuple[Call, ...], tuple[ConnectionFailure, ...]]:
     """Build the calls and the connection errors of a run from its traced spans."""
-    requests: dict[Span, list[Sent]] = defaultdict(list)
+    requests: dict[Span, list[SentRequest]] = defaultdict(list)
     operations: dict[Span, list[Span]] = defaultdict(list)
     for sent, span in senders.items():
         operation = span.operation()
@@ -131,7 +131,7 @@ def assemble_calls(
     return tuple(calls.values()), breaks
 
 
-def _build_call(span: Span, requests: Sequence[Sent]) -> Call:
+def _build_call(span: Span, requests: Sequence[SentRequest]) -> Call:
     """Return the record of a call or operation, without any inner operations."""
     is_detached = span.is_root and span.parent is not None and span.parent.role >= span.role
     return Call(
@@ -145,10 +145,10 @@ def _build_call(span: Span, requests: Sequence[Sent]) -> Call:
     )
 
 
-def _build_break(operation: Span, error: BaseException, call: Call) -> Break:
+def _build_break(operation: Span, error: BaseException, call: Call) -> ConnectionFailure:
     """Return the record of a connection error that an operation of `call` has raised."""
     handler, missed_handler = find_handlers(error, call.role)
-    return Break(
+    return ConnectionFailure(
         call,
         Failure.from_exception(error),
         handler=handler,

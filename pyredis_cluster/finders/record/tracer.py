@@ -24,7 +24,7 @@ from pyredis_cluster.finders import frameworks
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 from pyredis_cluster.finders.record.failures import Failure, is_connection_error
 from pyredis_cluster.finders.record.gates import install_gates
-from pyredis_cluster.finders.record.runs import Break, Call, Sent
+from pyredis_cluster.finders.record.runs import Call, ConnectionFailure, SentRequest
 from pyredis_cluster.finders.record.spans import Span, assemble_calls
 from pyredis_cluster.finders.senders import Stack, frames_from
 from pyredis_cluster.finders.values import freeze_value
@@ -115,7 +115,9 @@ class Tracer:
                 return watch.span
         return None
 
-    def calls(self, requests: Sequence[Sent]) -> tuple[tuple[Call, ...], tuple[Break, ...]]:
+    def calls(
+        self, requests: Sequence[SentRequest]
+    ) -> tuple[tuple[Call, ...], tuple[ConnectionFailure, ...]]:
         """Return the calls and connection errors of the run. Call this once, after `trace`."""
         errors = self.errors
         self.errors = []  # Their tracebacks would keep the test's objects alive.

@@ -19,7 +19,7 @@ _LABEL_WIDTH: Final = 11
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Style:
+class TextOptions:
     """The options that control the report's text. `for_run` is true under `run`, and false under pytest."""
 
     for_run: bool
@@ -48,7 +48,7 @@ def format_heading(finding: SearchFinding) -> str:
     return f"{heading} at {example.site}"
 
 
-def format_one_line(finding: SearchFinding, style: Style) -> str:
+def format_one_line(finding: SearchFinding, style: TextOptions) -> str:
     """Format a finding in one line: its heading, its first location, and the error if a test has failed."""
     first_site, *other_sites = finding.sites
     line = f"{format_heading(finding)}, at {first_site}"
@@ -78,7 +78,7 @@ def _failure_headline(finding: SearchFinding) -> str:
     return ""
 
 
-def format_in_full(finding: SearchFinding, style: Style, replay: Replay) -> str:
+def format_in_full(finding: SearchFinding, style: TextOptions, replay: Replay) -> str:
     """Return the heading of a finding, and a labelled row for each of its details."""
     rows = _general_rows(finding, style) if finding.rule.is_general else _site_rows(finding, style)
     rows["fix"] = finding.example.advice
@@ -87,7 +87,7 @@ def format_in_full(finding: SearchFinding, style: Style, replay: Replay) -> str:
     return "\n".join([format_heading(finding), *lines])
 
 
-def _general_rows(finding: SearchFinding, style: Style) -> dict[str, str]:
+def _general_rows(finding: SearchFinding, style: TextOptions) -> dict[str, str]:
     """Return the report's rows, by label, for a finding that concerns no particular line of code."""
     example = finding.example
     rows = {
@@ -105,7 +105,7 @@ def _general_rows(finding: SearchFinding, style: Style) -> dict[str, str]:
     return rows
 
 
-def _site_rows(finding: SearchFinding, style: Style) -> dict[str, str]:
+def _site_rows(finding: SearchFinding, style: TextOptions) -> dict[str, str]:
     """Return the report's rows, by label, for a finding at a particular line of code."""
     example = finding.example
     failure_label = "output" if style.for_run else "test"

@@ -10,7 +10,7 @@ from pyredis_cluster.deployment.events.request_texts import counted, request_tex
 from pyredis_cluster.finders.faults import When
 from pyredis_cluster.finders.judge.races import Race
 from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.record.runs import Call, Effect, Run, Sent
+from pyredis_cluster.finders.record.runs import Call, Effect, Run, SentRequest
 from pyredis_cluster.finders.report.texts import reply_text, result_text
 from pyredis_cluster.finders.values import Value
 
@@ -46,9 +46,9 @@ def format_race(race: Race) -> str:
     return "\n".join(lines)
 
 
-def _select_rows(race: Race, keys: set[bytes]) -> Sequence[Sent]:
+def _select_rows(race: Race, keys: set[bytes]) -> Sequence[SentRequest]:
     """Return the requests to show. For a long run, keep only those with `keys` near the pause."""
-    rows: Sequence[Sent] = race.overlap.runs[0].requests
+    rows: Sequence[SentRequest] = race.overlap.runs[0].requests
     if len(rows) > _MAX_ROWS:
         rows = [sent for sent in rows if sent.command != "exec" and not keys.isdisjoint(sent.keys)]
     before = [sent for sent in rows if sent.number < race.first.number]
@@ -81,7 +81,7 @@ def _hash_items_after(run: Run, keys: Sequence[bytes]) -> set[tuple[Value, Value
 def _call_name(call: Call, keys: Collection[bytes]) -> str:
     """Return the outermost function of the project that uses these keys, such as a view."""
 
-    def relevance(sent: Sent) -> tuple[bool, bool]:
+    def relevance(sent: SentRequest) -> tuple[bool, bool]:
         has_call_site = bool(sent.caller.source)
         uses_keys = any(key in keys for key in sent.keys)
         return has_call_site, uses_keys
@@ -97,14 +97,14 @@ def _call_name(call: Call, keys: Collection[bytes]) -> str:
 
 
 def format_columns(
-    run: Run, order: Sequence[int], names: Sequence[str], rows: Sequence[Sent]
+    run: Run, order: Sequence[int], names: Sequence[str], rows: Sequence[SentRequest]
 ) -> Iterator[str]:
     """Yield a header, and a line for each request in `rows`, indented to the column of its call.
 
     `order` has the index of the call in each column, and `names` the name for each such index.
     """
     headers = []
-    column_of: dict[Sent, int] = {}
+    column_of: dict[SentRequest, int] = {}
     for column, call_index in enumerate(order):
         headers.append(f"{_letter(column)}: {names[call_index]}")
         for sent in run.calls[call_index].requests:
@@ -122,7 +122,7 @@ def format_columns(
         yield f"(and {counted(hidden, 'other request')})"
 
 
-def _format_cell(sent: Sent) -> str:
+def _format_cell(sent: SentRequest) -> str:
     """Return the call site, the request and its reply, such as `shop.py:31 GET n -> 4`."""
     request = request_text(list(sent.words[0]))
     reply = reply_text(sent.reply)

@@ -58,7 +58,7 @@ def _was_findable(rule: Rule, evidence: Evidence) -> bool:
     If not, its absence from such a baseline does not mean that the problem is new.
     """
     fault = evidence.fault
-    if fault.has(Trait.SLOW) or fault.has(Trait.OF_SEARCH) or evidence.hit.number > _MAX_REQUESTS:
+    if fault.has(Trait.SLOW) or fault.has(Trait.OF_SEARCH) or evidence.faulted_request.number > _MAX_REQUESTS:
         return False  # It tried few or none of these.
     if rule in (ttls.lost_ttl, ttls.stuck_lock):
         return _leaves_keys_until_end(evidence)
@@ -82,7 +82,7 @@ def _leaves_keys_until_end(evidence: Evidence) -> bool:
     Keys that only a script uses, without any request naming them, give False.
     """
     run = evidence.run
-    if any(sent.command in FLUSHES for sent in run.requests[evidence.hit.number :]):
+    if any(sent.command in FLUSHES for sent in run.requests[evidence.faulted_request.number :]):
         return False
     final_keys = {key for key in keys_of(run.requests) if run.whole.after.get(key)}
     return all(key in final_keys for key, state in evidence.call.after.items() if state)

@@ -13,7 +13,7 @@ from pyredis_cluster.finders.judge.rules.rule import Level, Match, Rule
 from pyredis_cluster.finders.plan.steps import Step
 from pyredis_cluster.finders.project import SourceLocation
 from pyredis_cluster.finders.record.failures import Failure, Verdict
-from pyredis_cluster.finders.record.runs import Listener, Sent
+from pyredis_cluster.finders.record.runs import Listener, SentRequest
 from pyredis_cluster.finders.report import known
 from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
 from pyredis_cluster.finders.report.interleavings import format_race
@@ -36,7 +36,7 @@ class _RankedMatch(NamedTuple):
         return self.is_ignored, self.is_listed, self.rule.level_of(self.match) is not Level.ERROR
 
 
-class Describer:
+class MatchedRunBuilder:
     """Builds the `MatchedRun` of each run, applying the baseline and the ignore comments."""
 
     def __init__(self, baseline: Baseline, comments: IgnoreComments, *, fails_on_warnings: bool) -> None:
@@ -122,7 +122,7 @@ def _exception_headline(failure: Failure | None) -> str:
 
 def _describe_condition(evidence: Evidence, location: SourceLocation) -> str:
     """Describe the fault. Name the request's line only if it differs from the blamed `location`."""
-    condition = describe_fault(evidence.run, with_line=location.line != evidence.hit.caller.line)
+    condition = describe_fault(evidence.run, with_line=location.line != evidence.faulted_request.caller.line)
     if evidence.client_repeats:
         return condition + RESENT
     return condition
@@ -139,7 +139,7 @@ def _fact_text(fact: object) -> str:
     match fact:
         case Race():
             return format_race(fact)
-        case Sent():
+        case SentRequest():
             return f"`{sent_text(fact)}`"
         case Listener():
             return f"`{request_text(list(fact.request))}`"

@@ -73,7 +73,7 @@ class MissedFault(NamedTuple):
 
 
 @dataclass
-class Tally:
+class PointCounts:
     """How many points were tried, and why the others were not."""
 
     tried: int = 0
@@ -103,7 +103,7 @@ class Tally:
 
 
 @dataclass
-class Results(Tally):
+class Results(PointCounts):
     """Everything that a search has counted and found.
 
     `breaks` is the number of runs with a lost request, and `retries` the number in which the client sent it

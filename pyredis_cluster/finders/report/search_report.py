@@ -9,7 +9,12 @@ from typing import Final
 
 from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.finders.judge.rules.rule import Level
-from pyredis_cluster.finders.report.finding_text import Style, format_heading, format_in_full, format_one_line
+from pyredis_cluster.finders.report.finding_text import (
+    TextOptions,
+    format_heading,
+    format_in_full,
+    format_one_line,
+)
 from pyredis_cluster.finders.report.findings import Replay, SearchFindings
 from pyredis_cluster.finders.report.ignore_comments import COMMENT
 from pyredis_cluster.finders.report.results import MatchedRun, Results
@@ -38,7 +43,7 @@ class SearchReport:
     ) -> None:
         self._results = results
         self._replay = replay
-        self._style = Style(for_run=for_run, is_verbose=is_verbose)
+        self._style = TextOptions(for_run=for_run, is_verbose=is_verbose)
         self._strict_option = strict_option
         self._findings = SearchFindings(results.matched_runs)
         self._routine = [finding for finding in self._findings.new if finding.rule.is_routine]

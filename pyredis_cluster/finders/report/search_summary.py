@@ -9,7 +9,7 @@ from typing import Final
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.points import DIFFERING
-from pyredis_cluster.finders.report.finding_text import Style
+from pyredis_cluster.finders.report.finding_text import TextOptions
 from pyredis_cluster.finders.report.findings import SearchFindings
 from pyredis_cluster.finders.report.results import Results
 from pyredis_cluster.finders.report.texts import CACHED_RESULTS, NO_REQUESTS, untried_kinds_notes
@@ -28,7 +28,7 @@ _REQUEST_DEPENDENT_KINDS: Final = {fault.kind for fault in Fault if fault.need a
 """The kinds of faults that need a certain request, which no option can provide."""
 
 
-def search_notes(results: Results, findings: SearchFindings, style: Style) -> Iterator[str]:
+def search_notes(results: Results, findings: SearchFindings, style: TextOptions) -> Iterator[str]:
     """Yield the report's notes on what the search has left out.
 
     They also say whether the client retries, and how many failures were expected results of their fault.
@@ -53,7 +53,7 @@ def search_notes(results: Results, findings: SearchFindings, style: Style) -> It
         yield _dismissed_note(findings, style)
 
 
-def _nothing_tried_note(results: Results, style: Style) -> str:
+def _nothing_tried_note(results: Results, style: TextOptions) -> str:
     """Return a sentence that explains why no fault was tried."""
     if is_out_of_time(results):
         return "No fault was tried, because the time ran out."
@@ -75,7 +75,7 @@ def _retries_note(results: Results) -> str:
     )
 
 
-def _impossible_kinds_notes(results: Results, style: Style) -> list[str]:
+def _impossible_kinds_notes(results: Results, style: TextOptions) -> list[str]:
     """Return lines on the chosen kinds of faults that applied to no request."""
     kinds = results.chosen
     if results.points:
@@ -84,7 +84,7 @@ def _impossible_kinds_notes(results: Results, style: Style) -> list[str]:
     return untried_kinds_notes(kinds, results.possible, for_run=style.for_run)
 
 
-def _dismissed_note(findings: SearchFindings, style: Style) -> str:
+def _dismissed_note(findings: SearchFindings, style: TextOptions) -> str:
     """Return a line that counts, by rule, the test failures that were expected results of their fault."""
     counts = Counter(matched.rule for matched in findings.dismissed_runs)
     listing = ", ".join(f"{count} {rule}" for rule, count in counts.most_common())
@@ -110,7 +110,7 @@ def ineffective_declarations(results: Results) -> list[str]:
     return messages
 
 
-def summary_line(results: Results, findings: SearchFindings, style: Style) -> str:
+def summary_line(results: Results, findings: SearchFindings, style: TextOptions) -> str:
     """Return the report's last line: the counts of findings, points and functions, and the status."""
     sentences = [_findings_text(findings), _points_text(results, style)]
     if results.functions:
@@ -134,7 +134,7 @@ def _findings_text(findings: SearchFindings) -> str:
     return text
 
 
-def _points_text(results: Results, style: Style) -> str:
+def _points_text(results: Results, style: TextOptions) -> str:
     """Return how many points were tried or not reached, and the main reasons for leaving out others."""
     text = f"{results.tried} of {counted(results.points, 'point')} tried"
     if not style.for_run:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.points import WAITS_FOR_REPLICA, Point
 from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Run
-from pyredis_cluster.finders.report.results import ReportedRun, Tally
+from pyredis_cluster.finders.report.results import PointCounts, ReportedRun
 
 
 @dataclass(kw_only=True)
@@ -21,10 +21,10 @@ class FailedRun(ReportedRun):
 
 
 @dataclass(kw_only=True)
-class StrictResults(Tally):
+class StrictResults(PointCounts):
     """The results of one test's strict runs. `planned_count` of its `point_count` points were planned."""
 
-    choice: Choice
+    choice: FaultChoice
     normal_run: Run
     point_count: int
     planned_count: int

@@ -7,8 +7,8 @@ from typing import Final
 
 from pyredis_cluster.deployment.events.request_texts import request_text, word_text
 from pyredis_cluster.execution.faults.replies import NO_TRUE_BLACK_HOLE
-from pyredis_cluster.finders.faults import Fault, Need, Trait, kinds_with
-from pyredis_cluster.finders.record.runs import Listener, Run, Sent
+from pyredis_cluster.finders.faults import Fault, Requirement, Trait, kinds_with
+from pyredis_cluster.finders.record.runs import Listener, Run, SentRequest
 from pyredis_cluster.finders.record.secrets import sanitize
 from pyredis_cluster.finders.values import Composite, Digest, ErrorReply, Response, Value
 from pyredis_cluster.server.faults.packets import CAN_DROP
@@ -30,7 +30,7 @@ def sanitize_for_report(run: Run, text: str) -> str:
     return sanitize(text, run.passwords)
 
 
-def sent_text(sent: Sent) -> str:
+def sent_text(sent: SentRequest) -> str:
     """Format a request in one line. For EXEC, format its whole transaction."""
     return request_text(*map(list, sent.words))
 
@@ -82,12 +82,12 @@ def result_text(value: Value) -> str:
 def describe_fault(run: Run, *, with_line: bool = True) -> str:
     """Describe a run's fault, as in "when the reply to request 4, `INCR n`, is lost"."""
     point = run.injection.point
-    hit = run.hit
-    if point is None or hit is None:
+    faulted_request = run.faulted_request
+    if point is None or faulted_request is None:
         return f"although the fault {point} has not happened"
-    request = f"request {hit.number}, `{sent_text(hit)}`"
-    if with_line and hit.caller.line:
-        request += f" ({hit.caller.line})"
+    request = f"request {faulted_request.number}, `{sent_text(faulted_request)}`"
+    if with_line and faulted_request.caller.line:
+        request += f" ({faulted_request.caller.line})"
     clause = point.fault.text.format(f"{request},", when=run.injection.when.value)
     return "when " + clause.removesuffix(",")  # The request may end the clause.
 
@@ -106,15 +106,15 @@ def untried_kinds_notes(chosen: Collection[str], possible: Collection[str], *, f
     return lines
 
 
-def _unmet_needs(chosen: Collection[str], possible: Collection[str]) -> dict[Need, list[str]]:
+def _unmet_needs(chosen: Collection[str], possible: Collection[str]) -> dict[Requirement, list[str]]:
     """Return the chosen kinds of faults that applied to no request, grouped by what they would need."""
-    unmet: dict[Need, list[str]] = {}
+    unmet: dict[Requirement, list[str]] = {}
     for fault in Fault:
         need = fault.need
         if need is None or fault.kind not in chosen or fault.kind in possible:
             continue
         if fault is Fault.LOST_WRITE and Fault.DEAD.kind in possible:  # The servers can fail over.
-            need = Need("a request that changes data")
+            need = Requirement("a request that changes data")
         kinds = unmet.setdefault(need, [])
         if fault.kind not in kinds:
             kinds.append(fault.kind)

@@ -20,7 +20,7 @@ _QUEUE_GET: Final = getattr(queue.Queue.get, "__code__", None)  # gevent's is co
 
 
 @dataclass(slots=True, frozen=True)
-class Leftover:
+class UnfinishedWork:
     """Work that a thread or task was still doing when the test named `test` ended."""
 
     test: str
@@ -38,16 +38,16 @@ class Leftover:
         return worker not in threading.enumerate() or not self.includes(innermost_frame(worker))
 
 
-def find_leftover(frame: FrameType | None, test: str) -> Leftover | None:
+def find_leftover(frame: FrameType | None, test: str) -> UnfinishedWork | None:
     """Return the unfinished work of the thread that is executing `frame`; None if it is idle."""
     callee = None
     for caller in _walk_stack(frame):
         if _waits_for_job(caller):
             return None
         if _is_pool_without_backlog(caller):
-            return None if callee is None else Leftover(test, callee)
+            return None if callee is None else UnfinishedWork(test, callee)
         callee = caller
-    return Leftover(test)
+    return UnfinishedWork(test)
 
 
 def innermost_frame(thread: threading.Thread) -> FrameType | None:

@@ -20,7 +20,7 @@ from typing import Any
 from pyredis_cluster.server.net.inheritance import not_inherited
 from pyredis_cluster.server.net.originals import Socket
 from pyredis_cluster.server.real_time import monotonic
-from pyredis_cluster.testing.direct.loop import OpenLoop
+from pyredis_cluster.testing.direct.loop import BorrowableLoop
 from pyredis_cluster.testing.direct.pipe import Address, PipeEnd
 from pyredis_cluster.testing.direct.transport import PipeTransport
 
@@ -31,7 +31,7 @@ class PipeSocket:
     It has the timeouts and errors of a TCP socket. `loop` is the server's event loop.
     """
 
-    def __init__(self, loop: OpenLoop, end: PipeEnd) -> None:
+    def __init__(self, loop: BorrowableLoop, end: PipeEnd) -> None:
         self._loop = loop
         self._end = end
         self._timeout_s: float | None = None
@@ -187,7 +187,7 @@ def _system_error(number: int) -> OSError:
     return OSError(number, os.strerror(number))
 
 
-def _relay(loop: OpenLoop, sock: socket.socket, end: PipeEnd) -> None:
+def _relay(loop: BorrowableLoop, sock: socket.socket, end: PipeEnd) -> None:
     """Start forwarding data in both directions between a real socket and a pipe end, until either closes."""
     from_socket, from_pipe = _Forwarder(), _Forwarder()
     from_pipe.target = loop.open_transport(sock, from_socket)

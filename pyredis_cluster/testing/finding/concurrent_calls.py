@@ -26,14 +26,14 @@ from pyredis_cluster.finders.inject.invocations import (
     shared_state,
     snapshot_arguments,
 )
-from pyredis_cluster.finders.inject.stage import Stage
+from pyredis_cluster.finders.inject.stage import CallScheduler
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.races import Race
 from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role
 from pyredis_cluster.finders.race_search import NOT_SERIAL, find_races
 from pyredis_cluster.finders.record.gates import GATE, install_gates
-from pyredis_cluster.finders.record.runs import Call, Overlap
+from pyredis_cluster.finders.record.runs import Call, PairEvidence
 from pyredis_cluster.finders.record.spans import Span
 from pyredis_cluster.finders.record.tracer import Tracer
 from pyredis_cluster.finders.senders import frames_from
@@ -98,7 +98,7 @@ class PairTracer(Tracer):
         """With `keeps_stack`, a race, and an exception from where its paused call was about to go on."""
 
     @property
-    def overlaps(self) -> tuple[Overlap, ...]:
+    def overlaps(self) -> tuple[PairEvidence, ...]:
         """The records of the races that were found."""
         return tuple(race.overlap._replace(shares_state=self._shares_state) for race in self._races.values())
 
@@ -246,7 +246,7 @@ class PairTracer(Tracer):
 
     async def _search(self, *, in_tasks: bool) -> None:
         """Search for races while side effects are blocked, and then restore the data and the arguments."""
-        stage = Stage(
+        stage = CallScheduler(
             [partial(self._repeat_call, call) for call in self._pair],
             _TIMEOUT_S,
             is_async=in_tasks,
@@ -265,7 +265,7 @@ class PairTracer(Tracer):
             except Exception as error:
                 self.own_error = error
 
-    async def _search_from_each_start(self, stage: Stage) -> Obstacle | None:
+    async def _search_from_each_start(self, stage: CallScheduler) -> Obstacle | None:
         """Search for races twice: with the data from before the later call, and from before the earlier one.
 
         A call that is paired with itself is searched once. Returns why a search was incomplete, or None.
@@ -289,7 +289,7 @@ class PairTracer(Tracer):
                 await self._keep_stack_of_worst_race(stage)
         return obstacle
 
-    async def _keep_stack_of_worst_race(self, stage: Stage) -> None:
+    async def _keep_stack_of_worst_race(self, stage: CallScheduler) -> None:
         """Replay the worst race for `--pdb`, and store it in `stopped` with the paused call's stack."""
         worst = max(self._races.values(), key=lambda race: race.is_harmful)
         stop = await _replay_until_resume(stage, worst.overlap)
@@ -303,7 +303,7 @@ def _sending_packages(calls: Sequence[Call]) -> set[str]:
     return {re.split(r"[/.]", function)[0] for function in functions}
 
 
-async def _replay_until_resume(stage: Stage, overlap: Overlap) -> BaseException | None:
+async def _replay_until_resume(stage: CallScheduler, overlap: PairEvidence) -> BaseException | None:
     """Repeat a race, abort the paused call when it is about to resume, and return its exception."""
     paused = overlap.paused
     other = 1 - paused
@@ -314,7 +314,7 @@ async def _replay_until_resume(stage: Stage, overlap: Overlap) -> BaseException 
         return scheduled.actors[paused].error
 
 
-def _order_of_turns(overlap: Overlap) -> list[int]:
+def _order_of_turns(overlap: PairEvidence) -> list[int]:
     """Return the index of the call that made each operation of a race, in order."""
     racing_run = overlap.runs[0]
     turns = []

@@ -12,11 +12,11 @@ from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, resolve_strict_kinds
 from pyredis_cluster.finders.inject.injector import Injector
-from pyredis_cluster.finders.plan.choice import BUDGET, Choice
+from pyredis_cluster.finders.plan.choice import BUDGET, FaultChoice
 from pyredis_cluster.finders.points import Point, parse_point
 from pyredis_cluster.finders.record.failures import AllowedErrors, TookTooLong
 from pyredis_cluster.finders.record.runs import Run
-from pyredis_cluster.finders.strict import Campaign
+from pyredis_cluster.finders.strict import StrictRunner
 from pyredis_cluster.testing.finding.time_limit import raise_after
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
@@ -24,21 +24,21 @@ from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 @contextlib.contextmanager
 def inject_fault(
-    point: Point | None, limit_s: float | None, choice: Choice | None = None
+    point: Point | None, limit_s: float | None, choice: FaultChoice | None = None
 ) -> Iterator[Injector]:
     """Inject the fault at `point` during the block. With None, only record the requests.
 
     After `limit_s` seconds, the main thread gets the exception TookTooLong.
     """
     if choice is None:
-        choice = Choice()
+        choice = FaultChoice()
     with install_injector(point, choice) as injector, limit_run_time(injector, limit_s):
         yield injector
 
 
 @contextlib.contextmanager
 def install_injector(
-    point: Point | None, choice: Choice, *, finds_callers: bool = False, **options: Any
+    point: Point | None, choice: FaultChoice, *, finds_callers: bool = False, **options: Any
 ) -> Iterator[Injector]:
     """Route the requests of all servers in this process through a new injector, and yield it."""
     if point is None and choice.has_slow_kinds:
@@ -109,12 +109,12 @@ def try_faults(
     """
     if inspect.iscoroutinefunction(test):
         raise ValueError("the test is asynchronous: pass `lambda: asyncio.run(test())`")
-    choice = Choice(kinds, budget=budget, seed=seed, timeout_s=timeout_s, outage_s=outage_s)
+    choice = FaultChoice(kinds, budget=budget, seed=seed, timeout_s=timeout_s, outage_s=outage_s)
     if at:
         return _replay(test, at, choice)
     with inject_fault(None, limit_s=None, choice=choice) as normal:
         test()
-    campaign = Campaign(choice, normal.record())
+    campaign = StrictRunner(choice, normal.record())
 
     async def execute(spec: RunSpec) -> Run:
         errors = []
@@ -141,13 +141,13 @@ def try_faults(
     return "\n".join([*notes, campaign.summary()])
 
 
-def _replay(test: Callable[[], object], point_name: str, choice: Choice) -> str:
+def _replay(test: Callable[[], object], point_name: str, choice: FaultChoice) -> str:
     """Call the test once with one fault, and say whether it was reached. Raises ValueError."""
     point = parse_point(point_name)
     resolve_strict_kinds([point.fault.kind])  # This refuses the kinds that only the bug search has.
     with inject_fault(point, limit_s=None, choice=choice) as injector:
         test()
-    if injector.record().hit is None:
+    if injector.record().faulted_request is None:
         return f"{point_name} was not reached"
     return f"{point_name} was replayed"
 

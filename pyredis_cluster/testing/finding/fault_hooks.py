@@ -14,7 +14,7 @@ from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.faults import Trait
 from pyredis_cluster.finders.from_options import build_choice, choice_overrides
 from pyredis_cluster.finders.options import FAULT_AT
-from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.failures import AllowedErrors
 from pyredis_cluster.finders.record.runs import Run
@@ -24,7 +24,7 @@ from pyredis_cluster.finders.report.texts import (
     listener_text,
     untried_kinds_notes,
 )
-from pyredis_cluster.finders.strict import Campaign
+from pyredis_cluster.finders.strict import StrictRunner
 from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.choices import fakeredis_hint, import_allowed_errors, read_option_values
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
@@ -128,7 +128,7 @@ class FaultHooks:
         """
         setup, call, teardown = first.reports
         choice = first.choice
-        campaign = Campaign(choice, first.run)
+        campaign = StrictRunner(choice, first.run)
         cancel_pytest_timeout(item)
 
         async def execute(spec: RunSpec) -> Run:
@@ -153,7 +153,7 @@ class FaultHooks:
         vars(teardown)[MARKER] = _summarize_campaign(campaign, choice)._asdict()
         return [setup, call, teardown]
 
-    def _read_marker(self, marker: pytest.Mark | None) -> tuple[Choice, AllowedErrors]:
+    def _read_marker(self, marker: pytest.Mark | None) -> tuple[FaultChoice, AllowedErrors]:
         """Return the faults and allowed errors that a marker and the options select. Raises ValueError."""
         options = dict(marker.kwargs) if marker is not None else {}
         for name in options:
@@ -205,7 +205,7 @@ def _read_summary(report: pytest.TestReport) -> _TestSummary:
     return _TestSummary(**getattr(report, MARKER))
 
 
-def _summarize_campaign(campaign: Campaign, choice: Choice) -> _TestSummary:
+def _summarize_campaign(campaign: StrictRunner, choice: FaultChoice) -> _TestSummary:
     return _TestSummary(
         tried_count=campaign.tally.tried,
         point_count=campaign.point_count,
@@ -221,7 +221,7 @@ def _summarize_replay(active: ActiveRun) -> _TestSummary:
     outcome = "passes" if active.error is None else "fails"
     listeners = map(listener_text, run.injection.listeners)
     return _TestSummary(
-        tried_count=0 if run.hit is None else 1,
+        tried_count=0 if run.faulted_request is None else 1,
         point_count=1,
         text="; ".join([f"{outcome} {describe_fault(run)}", *listeners]),
         is_notable=True,

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from pyredis_cluster.deployment.data.shelf import Shelf
+from pyredis_cluster.deployment.data.shelf import SpillFile
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
@@ -43,7 +43,7 @@ class FirstRunData:
         """The test that is past those fixtures."""
         self._is_repeated = False
         self._will_undo = False
-        self._shelf = Shelf()
+        self._shelf = SpillFile()
         config.add_cleanup(self._shelf.close)
         EVERYWHERE.on_start.append(self._record_new_servers)
         config.add_cleanup(partial(EVERYWHERE.on_start.remove, self._record_new_servers))

@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.inject.stage import ScheduledRun, Stage
-from pyredis_cluster.finders.plan.interleavings import Exploration
+from pyredis_cluster.finders.inject.stage import CallScheduler, ScheduledRun
+from pyredis_cluster.finders.plan.interleavings import OrderGenerator
 from pyredis_cluster.finders.points import NotReachedError
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.gates import install_gates
@@ -137,10 +137,10 @@ async def _explore(
         raise ValueError("check must be a function with one parameter, the list of results")
     if bound < 0 or timeout_s <= 0:
         raise ValueError("interruptions must be at least 0, and timeout_s above 0")
-    exploration = Exploration(bound)
+    exploration = OrderGenerator(bound)
     count = 0
     failures: list[_FailingOrder] = []
-    stage = Stage(calls, timeout_s, is_async=is_async)
+    stage = CallScheduler(calls, timeout_s, is_async=is_async)
     with save_data() as stage.reset, install_gates(stage), EVERYWHERE.intercept_with(stage):
         try:
             for plan in exploration:

@@ -13,7 +13,7 @@ import pytest
 
 from pyredis_cluster.finders.cluster_check.checker import Checker
 from pyredis_cluster.finders.inject.injector import Injector
-from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.testing.finding import pytest_internals
@@ -41,7 +41,7 @@ class ActiveRun:
 
     point: Point | None
     limit_s: float | None
-    choice: Choice
+    choice: FaultChoice
     watch: Watch = lambda injector, error_of: contextlib.nullcontext()
     watch_teardown: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext
     options: dict[str, bool] = field(default_factory=dict)

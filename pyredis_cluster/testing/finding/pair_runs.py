@@ -12,11 +12,11 @@ from typing import Final, NamedTuple
 import pytest
 
 from pyredis_cluster.finders.engine import RunSpec
-from pyredis_cluster.finders.guard.boundary import Boundary, Rehearsed
+from pyredis_cluster.finders.guard.boundary import RehearsalResult, SideEffectPolicy
 from pyredis_cluster.finders.guard.guard import Guard
 from pyredis_cluster.finders.guard.rehearsal import CallId, Rehearsal
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.plan.steps import Test
 from pyredis_cluster.finders.points import DIFFERING, Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role
@@ -44,7 +44,7 @@ class _Permissions(NamedTuple):
 
     obstacles: dict[CallId, Obstacle | None]
     allows_sql_writes: bool
-    rehearsed: Rehearsed
+    rehearsed: RehearsalResult
 
 
 class PairRuns:
@@ -85,7 +85,7 @@ class PairRuns:
                 return Run(injection=Injection(spec.point, obstacle=obstacle))
 
         refusals: list[Obstacle] = []
-        boundary = Boundary(
+        boundary = SideEffectPolicy(
             refusals.append, pytest_internals.base_temp_directory(item.config), permissions.rehearsed
         )
         guard = Guard(
@@ -100,13 +100,13 @@ class PairRuns:
             return Run(injection=Injection(spec.point, obstacle=_reword_as_refusal(refusals[0])))
         was_searched = pair.obstacle is None or bool(pair.overlaps)
         later_call = spec.calls[0]
-        hit = later_call.requests[0] if was_searched else None
-        return Run(injection=Injection(spec.point, hit, pair.obstacle), overlaps=pair.overlaps)
+        faulted_request = later_call.requests[0] if was_searched else None
+        return Run(injection=Injection(spec.point, faulted_request, pair.obstacle), overlaps=pair.overlaps)
 
     def _rehearse(self, item: pytest.Item, spec: RunSpec) -> _Permissions:
         """Run the test as it is, record its side effects, and return which calls are safe to repeat."""
         rehearsal = Rehearsal()
-        boundary = Boundary(rehearsal.note_effect, pytest_internals.base_temp_directory(item.config))
+        boundary = SideEffectPolicy(rehearsal.note_effect, pytest_internals.base_temp_directory(item.config))
         guard = Guard(boundary, is_flushed=flushes_database(item), harmless_packages=self._harmless_packages)
 
         @contextlib.contextmanager
@@ -154,7 +154,11 @@ def _reword_as_refusal(effect: Obstacle) -> Obstacle:
 def _build_guarded_run(spec: RunSpec, watch: Watch, guard: Guard) -> ActiveRun:
     """Return the settings for a run without a fault, whose teardown `guard` watches for side effects."""
     return ActiveRun(
-        point=None, limit_s=spec.limit_s, choice=Choice(), watch=watch, watch_teardown=guard.watch_teardown
+        point=None,
+        limit_s=spec.limit_s,
+        choice=FaultChoice(),
+        watch=watch,
+        watch_teardown=guard.watch_teardown,
     )
 
 

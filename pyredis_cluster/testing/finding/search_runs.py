@@ -197,11 +197,11 @@ def _fault_and_function(spec: RunSpec, run: Run) -> tuple[Fault, object] | None:
 
     If the function is unknown, the command and key pattern of the request take its place.
     """
-    if spec.point is None or run.hit is None:
+    if spec.point is None or run.faulted_request is None:
         return None
-    if run.hit.caller.function:
-        return spec.point.fault, run.hit.caller.function
-    return spec.point.fault, run.hit.shape
+    if run.faulted_request.caller.function:
+        return spec.point.fault, run.faulted_request.caller.function
+    return spec.point.fault, run.faulted_request.shape
 
 
 def _build_failed_setup_run(spec: RunSpec, error: BaseException) -> Run:
@@ -243,7 +243,7 @@ def _needs_second_call(spec: RunSpec, run: Run) -> bool:
     if spec.is_follow_up:
         # A control run shows whether the test can pass twice at all.
         return spec.point is None and run.failure is None
-    if run.hit is None or run.failure is None or run.failure.is_timeout:
+    if run.faulted_request is None or run.failure is None or run.failure.is_timeout:
         return False
     return bool(run.breaks) or run.failure.is_connection_error
 

@@ -11,7 +11,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Generic, TypeVar
 
-from pyredis_cluster.deployment.control.operations import Operations
+from pyredis_cluster.deployment.control.operations import FaultOperations
 from pyredis_cluster.deployment.control.requests import ControlRequests
 from pyredis_cluster.deployment.endpoint import Endpoint, parse_endpoint_option
 from pyredis_cluster.deployment.events.timeline import Event
@@ -24,7 +24,7 @@ from pyredis_cluster.server.errors import InitialDataError, StartError
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import is_program_loop, running_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
-from pyredis_cluster.testing.servers.node import Node, Surroundings, build_start_config
+from pyredis_cluster.testing.servers.node import Node, SharedResources, build_start_config
 from pyredis_cluster.testing.settings import refuse_file_as_seed
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ _WARNINGS_SHOWN = 10
 class _TestProcessHost(NodeHost[_NodeT]):
     """The `NodeHost` for nodes that run in the test's own process."""
 
-    def __init__(self, surroundings: Surroundings, new_node: Callable[[], _NodeT]) -> None:
+    def __init__(self, surroundings: SharedResources, new_node: Callable[[], _NodeT]) -> None:
         self.timeline, self.random = surroundings.timeline, surroundings.random
         self.clock, self.movable = surroundings.time, surroundings.movable
         self._log = surroundings.log
@@ -139,7 +139,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         self._down_after_s = down_after_ms / 1000
         self._remove_certificates: Callable[[], object] = lambda: None
         self._reservations: list[PortReservation] = []
-        self._surroundings: Surroundings | None = None
+        self._surroundings: SharedResources | None = None
         self._deployment: Deployment[_NodeT] | None = None
 
     @abstractmethod
@@ -180,7 +180,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         """Start all servers and wait until they are ready. Raises StartError with the reason."""
         tries = _START_ATTEMPTS if self._ports is None else 1
         while True:
-            self._surroundings = Surroundings(running_loop(), seed=self._seed, profile=self._profile)
+            self._surroundings = SharedResources(running_loop(), seed=self._seed, profile=self._profile)
             self._surroundings.checked_profile = EVERYWHERE.checked_profile
             if self._tls:
                 self._surroundings.certificates = self._create_certificates()
@@ -195,7 +195,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
                 if self._old_connections is not None:
                     port = self._reserve_ports(1)[0]
                     deployment.endpoint = Endpoint(node_host, port, self._old_connections, self._down_after_s)
-                perform = Operations(deployment).perform
+                perform = FaultOperations(deployment).perform
                 self._surroundings.control = ControlRequests(perform, lambda: self.nodes, is_local=True)
                 EVERYWHERE.groups.add(self)
                 await self._start_nodes()
@@ -264,7 +264,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
             at_once(self._deployment.heal())
 
     @property
-    def surroundings(self) -> Surroundings:
+    def surroundings(self) -> SharedResources:
         """The event loop, network, clock and log that the servers share.
 
         Raises RuntimeError before the start.

@@ -12,7 +12,7 @@ from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owner
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
-from pyredis_cluster.deployment.shapes.clustered import Clustered
+from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.testing.handles.blocking import BlockingCluster
@@ -148,15 +148,17 @@ class Cluster(ServerGroup[ClusterNode]):
         }
         set_password_of_replicas(self._directives)
 
-    def _deploy(self, node_host: NodeHost[ClusterNode], ports: Sequence[int]) -> Clustered[ClusterNode]:
-        return Clustered(node_host, list(map(self._new_node, ports)), self._primary_count)
+    def _deploy(
+        self, node_host: NodeHost[ClusterNode], ports: Sequence[int]
+    ) -> ClusterDeployment[ClusterNode]:
+        return ClusterDeployment(node_host, list(map(self._new_node, ports)), self._primary_count)
 
     def _new_node(self, port: int) -> ClusterNode:
         return ClusterNode(self.surroundings, port, self._directives)
 
     @property
-    def _cluster(self) -> Clustered[ClusterNode]:
-        return cast("Clustered[ClusterNode]", self.deployment)
+    def _cluster(self) -> ClusterDeployment[ClusterNode]:
+        return cast("ClusterDeployment[ClusterNode]", self.deployment)
 
     def snapshot(self) -> ClusterSnapshot:
         """Copy all keys with their remaining TTL, and the roles and slots of the nodes. O(data).

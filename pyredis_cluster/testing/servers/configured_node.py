@@ -9,7 +9,7 @@ from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.loader import load
 from pyredis_cluster.sentinel.periods import Periods
 from pyredis_cluster.sentinel.state import SentinelState
-from pyredis_cluster.testing.servers.node import Node, Surroundings
+from pyredis_cluster.testing.servers.node import Node, SharedResources
 from pyredis_cluster.testing.settings import DirectiveValue, directive_lines, set_directives
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk
 
@@ -27,7 +27,7 @@ class ConfiguredNode(Node):
     _is_sentinel = False
 
     def __init__(
-        self, surroundings: Surroundings, port: int, directives: Mapping[str, DirectiveValue]
+        self, surroundings: SharedResources, port: int, directives: Mapping[str, DirectiveValue]
     ) -> None:
         super().__init__(surroundings, port, directives)
         set_directives(Config(), self.directives)
@@ -59,7 +59,7 @@ class SentinelNode(ConfiguredNode):
 
     def __init__(
         self,
-        surroundings: Surroundings,
+        surroundings: SharedResources,
         port: int,
         directives: Mapping[str, DirectiveValue],
         lines: Iterable[str],

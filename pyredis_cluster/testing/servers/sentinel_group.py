@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, cast
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
-from pyredis_cluster.deployment.shapes.replicated import Replicated
+from pyredis_cluster.deployment.shapes.replicated import ReplicatedDeployment
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.protocol.words import quote_word
 from pyredis_cluster.sentinel.initial_config import known_lines
@@ -182,7 +182,7 @@ class SentinelGroup(ServerGroup[Node]):
         if "masterauth" in self._directives:
             self._sentinel_options.setdefault("auth-pass", self._directives["masterauth"])
 
-    def _deploy(self, node_host: NodeHost[Node], ports: Sequence[int]) -> Replicated[Node]:
+    def _deploy(self, node_host: NodeHost[Node], ports: Sequence[int]) -> ReplicatedDeployment[Node]:
         surroundings = self.surroundings
         server_ports, sentinel_ports = ports[: 1 + self._replica_count], ports[1 + self._replica_count :]
         primary_port = server_ports[0]
@@ -206,14 +206,14 @@ class SentinelGroup(ServerGroup[Node]):
             )
             sentinel.set_lines(lines + self._option_lines())
             sentinels.append(sentinel)
-        return Replicated(node_host, servers, sentinels)
+        return ReplicatedDeployment(node_host, servers, sentinels)
 
     def _new_node(self, port: int) -> ConfiguredNode:
         return ConfiguredNode(self.surroundings, port, self._directives)
 
     @property
-    def _group(self) -> Replicated[Any]:
-        return cast("Replicated[Any]", self.deployment)
+    def _group(self) -> ReplicatedDeployment[Any]:
+        return cast("ReplicatedDeployment[Any]", self.deployment)
 
     @property
     def servers(self) -> list[ConfiguredNode]:

@@ -132,9 +132,9 @@ class Server(ServerGroup[ServerNode]):
     def _deploy(self, node_host: NodeHost[ServerNode], ports: Sequence[int]) -> Deployment[ServerNode]:
         node = self._new_node(ports[0])
         if self._is_cluster:
-            from pyredis_cluster.deployment.shapes.clustered import Clustered
+            from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
 
-            node.deployment = Clustered(node_host, [node], 1)
+            node.deployment = ClusterDeployment(node_host, [node], 1)
         else:
             node.deployment = Deployment(node_host, [node])
         return node.deployment

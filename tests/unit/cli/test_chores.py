@@ -117,7 +117,7 @@ async def test_a_burst_of_writes_triggers_exactly_one_garbage_collection(monkeyp
     collector.isenabled = lambda: True
     monkeypatch.setattr(garbage_collection, "gc", collector)
     async with serving(hz=500) as server:
-        garbage_collection.ShortCollections(asyncio.get_running_loop(), [server]).attend(server)
+        garbage_collection.ShortCollections(asyncio.get_running_loop(), [server]).watch_server(server)
         server.state.keyspace.dirty += 5000
         await until(lambda: server.cron.runs > 20)
         assert collector.calls == ["collect"]

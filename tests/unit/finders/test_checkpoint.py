@@ -9,7 +9,7 @@ import pytest
 
 from pyredis_cluster import Cluster, Server
 from pyredis_cluster.deployment.data import undo_log
-from pyredis_cluster.deployment.data.shelf import Shelf
+from pyredis_cluster.deployment.data.shelf import SpillFile
 from pyredis_cluster.deployment.local_client import LocalClient
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.finders.inject.restart import Restart
@@ -194,7 +194,7 @@ async def test_checkpoints_moved_to_disk_do_not_keep_their_values_in_memory(serv
     checkpoints = []
     tracemalloc.start()
     request.addfinalizer(tracemalloc.stop)
-    with contextlib.closing(Shelf()) as shelf:
+    with contextlib.closing(SpillFile()) as shelf:
         for number in range(30):
             node.run("FLUSHALL")
             node.run("SET", "blob", bytes([number]) * size, *expiry)

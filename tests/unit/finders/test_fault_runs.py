@@ -15,10 +15,10 @@ import redis
 from pyredis_cluster import Cluster, Server, try_faults, virtual_time
 from pyredis_cluster.finders.faults import ALL_KINDS, KINDS, Fault
 from pyredis_cluster.finders.inject.shard import Shard
-from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.plan.sampling import list_points, sample
-from pyredis_cluster.finders.points import Moment, parse_point
-from pyredis_cluster.finders.record.runs import Sent
+from pyredis_cluster.finders.points import RequestPosition, parse_point
+from pyredis_cluster.finders.record.runs import SentRequest
 from pyredis_cluster.finders.report.timeline import summarize_timeline
 from pyredis_cluster.testing.finding.fault_block import inject_fault
 
@@ -51,11 +51,11 @@ def report_of(servers, test, *kinds, **options):
 @pytest.mark.long
 @pytest.mark.parametrize("point", ["late_reply:subscribe:1", "restart:subscribe:1:waiting"])
 def test_subscribing_to_a_sentinel_succeeds_despite_a_late_reply_or_restart_fault(redis_sentinel, point):
-    with inject_fault(parse_point(point), None, Choice(outage_s=0.1)) as injector:
+    with inject_fault(parse_point(point), None, FaultChoice(outage_s=0.1)) as injector:
         news = redis_sentinel.sentinels[0].client(**NO_RETRY).pubsub()
         news.subscribe("+switch-master")
         assert news.get_message(timeout=10)["type"] == "subscribe"
-    assert injector.record().hit is not None
+    assert injector.record().faulted_request is not None
 
 
 def test_no_faults_are_planned_for_handshakes_and_no_lost_write_for_a_no_op_write(redis_cluster):
@@ -107,7 +107,9 @@ def test_only_faults_that_the_deployment_supports_are_planned(servers, faults):
 
 def test_the_sample_of_injection_points_follows_the_seed_and_includes_rare_requests():
     keys = [b"item:%d" % n for n in range(200)] + [b"total"]
-    sent = [Sent(n, Moment("set", n), (), n, [key], [Fault.KILL]) for n, key in enumerate(keys, 1)]
+    sent = [
+        SentRequest(n, RequestPosition("set", n), (), n, [key], [Fault.KILL]) for n, key in enumerate(keys, 1)
+    ]
     first, again, other = (sample(list(list_points(sent, KINDS)), 5, seed) for seed in (1, 1, 2))
     assert (len(first), str(first[-1])) == (5, "kill:set:201")
     assert first == again != other
@@ -201,9 +203,12 @@ def test_a_half_migrated_slot_keeps_redirecting_a_client_that_does_not_send_aski
 
 
 def test_the_sample_of_injection_points_includes_fault_kinds_that_rarely_apply():
-    sent = [Sent(n, Moment(f"c{n}", 1), (), n, [], [Fault.RESTART, Fault.KILL]) for n in range(1, 200)]
+    sent = [
+        SentRequest(n, RequestPosition(f"c{n}", 1), (), n, [], [Fault.RESTART, Fault.KILL])
+        for n in range(1, 200)
+    ]
     for n in (1, 2):
-        sent.append(Sent(199 + n, Moment("get", n), (), n, [], [Fault.EXPIRY]))
+        sent.append(SentRequest(199 + n, RequestPosition("get", n), (), n, [], [Fault.EXPIRY]))
     for seed in range(5):
         assert list(map(str, sample(list(list_points(sent, ALL_KINDS)), 6, seed)))[4:] == [
             "expiry:get:1",
@@ -222,7 +227,7 @@ def test_stale_read_returns_the_old_value_from_a_replica_unless_the_client_sends
         primary.set("a", 2)
         assert not waits or primary.wait(1, 0) == 1
         assert replica.get("a") == value
-    assert (injector.record().hit is None) == waits
+    assert (injector.record().faulted_request is None) == waits
     assert primary.wait(1, 0) == 1
 
 

@@ -9,7 +9,7 @@ import tempfile
 
 import pytest
 
-from pyredis_cluster.finders.guard.boundary import Boundary, Phase, Refused
+from pyredis_cluster.finders.guard.boundary import Phase, SideEffectPolicy, SideEffectRefused
 from pyredis_cluster.finders.guard.files import FileWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
 from pyredis_cluster.finders.guard.sql import Statement, check_driver_call, is_driver_class
@@ -28,7 +28,7 @@ def boundary(tmp_path, effects, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "scratch").mkdir()
     with PROJECT.use_root(tmp_path):
-        made = Boundary(effects.append, tmp_path / "scratch")
+        made = SideEffectPolicy(effects.append, tmp_path / "scratch")
     made.phase = Phase.TEST
     return made
 
@@ -81,7 +81,7 @@ def test_the_race_search_refuses_writes_to_open_files_and_pipes_unless_they_are_
         for harmless in (temporary, io.StringIO(), object()):
             watch.check_write(harmless)
         for outside in (kept, pipe, os.write.__self__):
-            with pytest.raises(Refused):
+            with pytest.raises(SideEffectRefused):
                 watch.check_write(outside)
 
 
@@ -162,7 +162,7 @@ class TestSqlAlchemy:
         boundary.phase = Phase.EXTRA_CALLS
         with SqlAlchemyWatch(boundary, allows_writes=False).install():
             assert connection.exec_driver_sql("SELECT * FROM orders").all() == []
-            with pytest.raises(Refused):
+            with pytest.raises(SideEffectRefused):
                 connection.exec_driver_sql(sql)
 
     def test_calls_repeated_by_the_race_search_cannot_commit_even_if_writes_are_allowed(
@@ -171,6 +171,6 @@ class TestSqlAlchemy:
         boundary.phase = Phase.EXTRA_CALLS
         with SqlAlchemyWatch(boundary, allows_writes=True).install():
             connection.exec_driver_sql(self.INSERT)
-            with pytest.raises(Refused):
+            with pytest.raises(SideEffectRefused):
                 connection.commit()
         assert connection.connection.execute("SELECT * FROM orders").fetchall() == []

@@ -3,7 +3,7 @@
 import pytest
 
 from pyredis_cluster.finders.faults import Fault, Trait
-from pyredis_cluster.finders.inject.declaration import TaskDeclaration
+from pyredis_cluster.finders.inject.declaration import AsyncFaultKind
 from pyredis_cluster.finders.inject.kinds import DECLARATIONS, Kill, declare
 
 
@@ -22,7 +22,7 @@ def test_released_fault_kinds_keep_their_order():
 
 
 @pytest.mark.parametrize(
-    ("declaration", "error"), [(Kill, "declared twice"), (TaskDeclaration, "does not say what")]
+    ("declaration", "error"), [(Kill, "declared twice"), (AsyncFaultKind, "does not say what")]
 )
 def test_a_duplicate_or_incomplete_fault_declaration_raises_type_error(declaration, error):
     with pytest.raises(TypeError, match=error):

@@ -16,14 +16,14 @@ import redis
 
 from pyredis_cluster import Cluster, SentinelGroup, Server, try_faults
 from pyredis_cluster.finders.faults import ALL_KINDS, KINDS
-from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.plan.sampling import list_points
 from pyredis_cluster.finders.points import parse_point
 from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report import texts
 from pyredis_cluster.finders.report.texts import listener_text
-from pyredis_cluster.finders.strict import Campaign
+from pyredis_cluster.finders.strict import StrictRunner
 from pyredis_cluster.testing.finding.fault_block import inject_fault
 from tests.support.program import wait_until
 from tests.support.wire import ConnectionClosedError, RawClient
@@ -40,11 +40,11 @@ on_linux = pytest.mark.skipif(sys.platform != "linux", reason="needs options of 
 
 
 def at(point, outage_s=60):
-    return inject_fault(parse_point(point), None, Choice(outage_s=outage_s))
+    return inject_fault(parse_point(point), None, FaultChoice(outage_s=outage_s))
 
 
 def recorded(work, *, with_lines=False):
-    with inject_fault(None, None, Choice(["all"] if with_lines else [])) as injector:
+    with inject_fault(None, None, FaultChoice(["all"] if with_lines else [])) as injector:
         work()
     return injector.record()
 
@@ -54,8 +54,8 @@ def points(work, *kinds, **options):
 
 
 def test_default_is_the_first_seven_fault_kinds():
-    assert Choice().kinds == KINDS == ALL_KINDS[:7]
-    assert Choice(["all"]).kinds == ALL_KINDS
+    assert FaultChoice().kinds == KINDS == ALL_KINDS[:7]
+    assert FaultChoice(["all"]).kinds == ALL_KINDS
 
 
 @pytest.mark.parametrize("text", ["restart:get:1:after", "outage:blpop:2:waiting", "race:set:1"])
@@ -199,7 +199,7 @@ def test_servers_are_healthy_again_when_a_test_with_a_long_lasting_fault_ends(se
             closes = kind in ("outage", "dead")
             with pytest.raises(ConnectionClosedError if closes else TimeoutError):
                 client.read(None if closes else 0.1)
-        assert injector.record().hit is not None
+        assert injector.record().faulted_request is not None
         assert time.monotonic() - began_s < 30
         assert all(node.is_up and not node.faults.active for node in running.nodes)
         assert running.client().get("a") == b"1"
@@ -343,7 +343,7 @@ def test_the_report_says_whether_a_blocked_client_reconnected_after_a_restart(
 
 def test_fault_kind_is_skipped_after_three_timeouts(redis_server):
     first = recorded(lambda: [redis_server.client().get("a") for _ in range(5)])
-    runs = Campaign(Choice(["lost_reply", "restart"]), first)
+    runs = StrictRunner(FaultChoice(["lost_reply", "restart"]), first)
 
     async def hang(trial):
         failure = trial.point and Failure(Verdict.NO_END, "")

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from pyredis_cluster.finders.guard.boundary import Boundary, Refused
+from pyredis_cluster.finders.guard.boundary import SideEffectPolicy, SideEffectRefused
 from pyredis_cluster.finders.guard.guard import Guard
 
 pytest_plugins = "pytester"
@@ -21,7 +21,7 @@ library = SimpleNamespace(version=ctypes.pythonapi.Py_IsInitialized)
 
 def rehearse(function, packages=()):
     effects = []
-    guard = Guard(Boundary(effects.append, None), is_flushed=False, harmless_packages=packages)
+    guard = Guard(SideEffectPolicy(effects.append, None), is_flushed=False, harmless_packages=packages)
     with guard.install_for_rehearsal(), guard.observe_test():
         function()
     return "; ".join(effect.reason for effect in effects)
@@ -91,12 +91,12 @@ def test_using_a_package_declared_as_harmless_is_not_a_side_effect():
 
 
 def test_new_side_effects_are_still_refused_after_the_race_search_has_repeated_its_calls():
-    guard = Guard(Boundary([].append, None), is_flushed=False, harmless_packages=())
+    guard = Guard(SideEffectPolicy([].append, None), is_flushed=False, harmless_packages=())
     with guard.install():
         with guard.guard_test():
             with guard.refuse_effects():
                 pass
-            with pytest.raises(Refused):
+            with pytest.raises(SideEffectRefused):
                 sys.audit("shop.charge")
         with guard.watch_teardown(), pytest.raises(PermissionError):
             sys.audit("shop.charge")

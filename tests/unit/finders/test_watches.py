@@ -17,7 +17,7 @@ from types import SimpleNamespace
 import hiredis
 import pytest
 
-from pyredis_cluster.finders.guard.boundary import Boundary, Phase, Refused
+from pyredis_cluster.finders.guard.boundary import Phase, SideEffectPolicy, SideEffectRefused
 from pyredis_cluster.finders.guard.handovers import HandoverWatch
 from pyredis_cluster.finders.guard.loops import LoopWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
@@ -36,7 +36,7 @@ def effects():
 
 @pytest.fixture
 def boundary(effects):
-    boundary = Boundary(lambda effect: effects.append(effect.reason), None)
+    boundary = SideEffectPolicy(lambda effect: effects.append(effect.reason), None)
     boundary.phase = Phase.TEST
     return boundary
 
@@ -155,7 +155,7 @@ def test_a_repeated_call_may_start_background_work_only_where_the_original_call_
     boundary.phase = Phase.EXTRA_CALLS
     hand_over()
     assert effects == []
-    with pytest.raises(Refused, match="background"):
+    with pytest.raises(SideEffectRefused, match="background"):
         watch.check(sys._getframe())
 
 
@@ -196,7 +196,7 @@ def test_after_the_race_search_a_test_may_only_repeat_its_earlier_side_effects(b
         watch.check_audit_event("shop.charge", ())
 
     charge()
-    for boundary.phase, error in ((Phase.REST, Refused), (Phase.LAST_TEARDOWN, PermissionError)):
+    for boundary.phase, error in ((Phase.REST, SideEffectRefused), (Phase.LAST_TEARDOWN, PermissionError)):
         charge()
         with pytest.raises(error):
             watch.check_audit_event("shop.charge", ())
@@ -229,7 +229,7 @@ def test_a_repeated_call_cannot_start_connections_processes_or_timers_through_uv
     boundary, loops, loop, use, reason
 ):
     boundary.phase = Phase.EXTRA_CALLS
-    with loops.install(), pytest.raises(Refused, match=reason):
+    with loops.install(), pytest.raises(SideEffectRefused, match=reason):
         use(loop)
 
 

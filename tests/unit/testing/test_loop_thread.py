@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from pyredis_cluster import Cluster, Server
-from pyredis_cluster.deployment.shapes.clustered import Clustered
+from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
 from pyredis_cluster.testing.fixtures.pool import Pool
 from pyredis_cluster.testing.handles.blocking import BlockingNode
 from pyredis_cluster.testing.loop_thread import SHARED
@@ -55,12 +55,12 @@ def press_ctrl_c() -> None:
 def test_ctrl_c_during_the_start_leaves_no_server_running(monkeypatch: pytest.MonkeyPatch) -> None:
     ports: list[int] = []
 
-    async def interrupted(cluster: Clustered) -> None:
+    async def interrupted(cluster: ClusterDeployment) -> None:
         ports.extend(node.port for node in cluster.nodes)
         press_ctrl_c()
         await asyncio.sleep(60)
 
-    monkeypatch.setattr(Clustered, "_launch", interrupted)
+    monkeypatch.setattr(ClusterDeployment, "_launch", interrupted)
     with pytest.raises(KeyboardInterrupt), Cluster():
         pass
     assert len(ports) == 6

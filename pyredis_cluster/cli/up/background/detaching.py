@@ -18,7 +18,7 @@ from pyredis_cluster.cli.up.background.home import (
     POLL_S,
     ClusterSelector,
     DetachedCluster,
-    Home,
+    StateDirectory,
     list_detached_clusters,
 )
 from pyredis_cluster.cli.up.nodes.launch import start_background_process
@@ -56,7 +56,7 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool, file
     `words` are the arguments of `up` for the background process. `options` is a canonical text of the
     options, by which a running cluster is compared. `files` are those of --load. Raises UpError.
     """
-    home = Home.for_name(name)
+    home = StateDirectory.for_name(name)
     digest = hashlib.sha256(options.encode()).hexdigest()
     with home.exclusive_access():
         if not home.is_occupied():
@@ -83,7 +83,7 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool, file
 
 
 def _start_and_wait(
-    home: Home, words: Sequence[str], files: Sequence[str], *, shows_progress: bool
+    home: StateDirectory, words: Sequence[str], files: Sequence[str], *, shows_progress: bool
 ) -> DetachedCluster:
     """Start the process of the cluster, and wait until that is ready. Raises UpError with its output."""
     home.log.unlink(missing_ok=True)
@@ -200,7 +200,7 @@ def _cluster_title(cluster: DetachedCluster) -> str:
 class _ClusterOutput:
     """The lines that the process of the cluster prints, from the byte `start` of its log on."""
 
-    def __init__(self, home: Home, start: int = 0) -> None:
+    def __init__(self, home: StateDirectory, start: int = 0) -> None:
         self._home = home
         self._start = start
         self._shown = 0
@@ -221,7 +221,7 @@ class _ClusterOutput:
         return _read_log(self._home)[self._start :].decode(errors="replace").split("\n")
 
 
-def _read_log(home: Home) -> bytes:
+def _read_log(home: StateDirectory) -> bytes:
     try:
         return home.log.read_bytes()
     except FileNotFoundError:

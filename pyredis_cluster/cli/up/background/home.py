@@ -70,19 +70,19 @@ class ClusterSelector:
             return f"with --dir {self.directory}"
         return f"named {self.name}" if self.name else "that was started from this directory"
 
-    def home(self) -> Home | None:
+    def home(self) -> StateDirectory | None:
         """Return the state directory of the selected cluster, or None if no cluster uses the given --dir.
 
         Raises UpError and OSError.
         """
         if not self.directory:
-            return Home.for_name(self.name)
+            return StateDirectory.for_name(self.name)
         homes = [home for home in _all_homes() if home.has_directory(self.directory)]
         # A cluster that was killed has left its files, and another may have its directory by now.
-        return max(homes, key=Home.is_occupied, default=None)
+        return max(homes, key=StateDirectory.is_occupied, default=None)
 
 
-class Home:
+class StateDirectory:
     """The directory with the state of one detached cluster: its log, its locks and its `ready.json`.
 
     All methods may raise OSError.
@@ -106,7 +106,7 @@ class Home:
         """In the cluster's own process: the files that `restore` keeps."""
 
     @classmethod
-    def for_name(cls, name: str) -> Home:
+    def for_name(cls, name: str) -> StateDirectory:
         """Return the home of the named cluster, or of the current directory's cluster. Raises UpError."""
         if not name:
             directory = os.path.normcase(os.path.realpath(os.getcwd()))
@@ -249,8 +249,8 @@ def list_detached_clusters() -> list[DetachedCluster]:
     return [found for home in _all_homes() if (found := home.find())]
 
 
-def _all_homes() -> list[Home]:
-    return [Home(path) for path in sorted(_root_directory().glob("*")) if path.is_dir()]
+def _all_homes() -> list[StateDirectory]:
+    return [StateDirectory(path) for path in sorted(_root_directory().glob("*")) if path.is_dir()]
 
 
 def _root_directory() -> Path:

@@ -14,18 +14,18 @@ from pyredis_cluster.diagnosis.gaps import gaps, remarks
 from pyredis_cluster.diagnosis.survey import Survey
 
 
-class Completeness(NamedTuple):
+class ReadinessMessages(NamedTuple):
     """Messages for the user: `problems` keep the nodes from being ready, and `notes` do not."""
 
     problems: list[str]
     notes: list[str]
 
 
-async def check_completeness(nodes: Sequence[Any]) -> Completeness:
+async def check_completeness(nodes: Sequence[Any]) -> ReadinessMessages:
     """Check whether the running nodes form a complete cluster or group. O(nodes²)."""
     states = exclude_removed_nodes(await collect_states(nodes))
     if not states:
-        return Completeness(["No node answers."], [])
+        return ReadinessMessages(["No node answers."], [])
     ports = {state.port for state in states}
     members = [node for node in nodes if node.port in ports]
     problems: list[str] = []
@@ -37,7 +37,7 @@ async def check_completeness(nodes: Sequence[Any]) -> Completeness:
         notes += remarks(survey, heard)
     if not problems and not are_serving(states):
         problems = await _explain_not_serving(members)
-    return Completeness(problems, notes)
+    return ReadinessMessages(problems, notes)
 
 
 def _connected_node_ids(node: UpNode) -> list[str]:

@@ -23,13 +23,13 @@ from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import NodeReport, complain, saving_message
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
-from pyredis_cluster.deployment.control.operations import Operations
+from pyredis_cluster.deployment.control.operations import FaultOperations
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import is_replica
 from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.ports import PortReservation
-from pyredis_cluster.deployment.shapes.clustered import Clustered
-from pyredis_cluster.deployment.shapes.replicated import Replicated
+from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
+from pyredis_cluster.deployment.shapes.replicated import ReplicatedDeployment
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.errors import CommandError
@@ -85,7 +85,7 @@ class Fleet(NodeHost[Any]):
         if (shape := options.shape).endpoint:
             down_after_ms = options.monitoring.down_after_ms or DOWN_AFTER_MS
             self.deployment.endpoint = Endpoint(self, shape.port, shape.endpoint, down_after_ms / 1000)
-        self._operations = Operations(self.deployment)
+        self._operations = FaultOperations(self.deployment)
         self._operations_under_way = 0
 
     @abstractmethod
@@ -102,11 +102,11 @@ class Fleet(NodeHost[Any]):
     def _create_deployment(self, nodes: list[Any]) -> Deployment[Any]:
         shape = self.options.shape
         if shape.is_cluster:
-            return Clustered(self, nodes, shape.primaries)
+            return ClusterDeployment(self, nodes, shape.primaries)
         if len(shape.ports) == 1:
             return Deployment(self, nodes)
         sentinels = [node for node in nodes if node.port in shape.sentinel_ports]
-        return Replicated(self, [node for node in nodes if node not in sentinels], sentinels)
+        return ReplicatedDeployment(self, [node for node in nodes if node not in sentinels], sentinels)
 
     def new_node(self) -> Any:
         self._reserved.close()
@@ -321,7 +321,7 @@ class Fleet(NodeHost[Any]):
         self._end_progress()
         self._directory.close()
         self._reserved.close()
-        if isinstance(deployment, Clustered) and deployment.is_half_founded:
+        if isinstance(deployment, ClusterDeployment) and deployment.is_half_founded:
             for plan in self._plans:  # The next start may use other ports.
                 with contextlib.suppress(OSError):
                     os.truncate(node_config(self.options, plan).path("cluster-config-file"), 0)

@@ -88,7 +88,7 @@ class LocalFleet(Fleet):
             config, network.loop, network=network, log=log, clock=self._server_clock, may_fail=may_fail
         )
         self._servers[:] = [*(each for each in self._servers if not each.stopped.is_set()), server]
-        self._collections.attend(server)
+        self._collections.watch_server(server)
         preload_soon(server)
         server.cron.every(1000, lambda now_ms: follow_installation())
         server.state.set_interceptors(self._interceptors)

@@ -11,7 +11,7 @@ from pyredis_cluster.cli.up.options import READY_S
 from pyredis_cluster.cli.up.shape import UpError
 
 if TYPE_CHECKING:
-    from pyredis_cluster.cli.up.nodes.progress import StartProgress, Work
+    from pyredis_cluster.cli.up.nodes.progress import DataProgress, StartProgress
     from pyredis_cluster.server.server import Server
 
 _POLL_S = 0.1
@@ -33,7 +33,7 @@ class StartStatus(NamedTuple):
     """
 
     is_serving: bool = False
-    work: Work | None = None
+    work: DataProgress | None = None
     obstacle: str = ""
     warnings: Sequence[str] = ()
     is_loading: bool = False
@@ -93,7 +93,7 @@ class StartWatch:
         if self._idle_polls > _POLLS:
             self._progress.show_waiting(len(nodes) - len(late), len(nodes))
 
-    def _record_progress(self, work: Mapping[str, Work]) -> bool:
+    def _record_progress(self, work: Mapping[str, DataProgress]) -> bool:
         """Record how far each node is with its work. Return whether any has come further than before."""
         reached = Counter({(address, each.text): each.done for address, each in work.items()})
         advances = not reached <= self._furthest

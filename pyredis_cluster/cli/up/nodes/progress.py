@@ -27,7 +27,7 @@ _JOBS: Final = {
 }
 
 
-class Work(NamedTuple):
+class DataProgress(NamedTuple):
     """A node's progress with its data. `done` and `total` count bytes or keys. An unknown total is 0."""
 
     text: str
@@ -38,19 +38,19 @@ class Work(NamedTuple):
         return f"{self.text} ({100 * self.done // self.total} %)" if self.total else self.text
 
 
-def current_work(server: Server) -> Work | None:
+def current_work(server: Server) -> DataProgress | None:
     """Return the server's progress in loading, writing or receiving data, or None if it is idle."""
     if loading := server.loading.fields():
         # A replica may load twice, and the second count begins at 0 again.
         is_syncing = server.replication_roles.link_state == "sync"
         text = "is loading its primary's data" if is_syncing else _LOADING
-        return Work(text, int(loading["loading_loaded_bytes"]), int(loading["loading_total_bytes"]))
+        return DataProgress(text, int(loading["loading_loaded_bytes"]), int(loading["loading_total_bytes"]))
     jobs = server.background
     if jobs.kind is not None:
-        return Work(_JOBS[jobs.kind], jobs.keys_done, jobs.keys_total)
+        return DataProgress(_JOBS[jobs.kind], jobs.keys_done, jobs.keys_total)
     received = dict(server.replication_roles.info()).get("master_sync_read_bytes")
     if isinstance(received, int):
-        return Work("is receiving its primary's data", received, 0)
+        return DataProgress("is receiving its primary's data", received, 0)
     return None
 
 
@@ -64,7 +64,7 @@ class StartProgress:
         self._last_line = ""
         self._has_advised = False
 
-    def show_work(self, work: Mapping[str, Work]) -> None:
+    def show_work(self, work: Mapping[str, DataProgress]) -> None:
         """Show the work of the busy nodes, which is given by their addresses."""
         parts = [f"{address} {each}" for address, each in work.items()]
         if len(parts) > _NODES_SHOWN:

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class Settled:
+class FinalOptions:
     """The final options of `up` or `run`, with the directory and the configuration that follow from them."""
 
     options: UpOptions
@@ -53,7 +53,7 @@ class Settled:
 
 
 @contextlib.contextmanager
-def settle_options(request: UpRequest) -> Iterator[Settled]:
+def settle_options(request: UpRequest) -> Iterator[FinalOptions]:
     """Merge the command line with the last start in --dir and the --config file, and yield the result.
 
     The nodes' directory exists during the block. Raises UpError and OSError.
@@ -77,7 +77,7 @@ def settle_options(request: UpRequest) -> Iterator[Settled]:
         require_workable_config(options, config)
         if last is not None:
             require_same_data(last, options, config)
-        yield Settled(
+        yield FinalOptions(
             options, directory, config, last, options_to_remember(chosen, options.host, config), unloaded
         )
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pyredis_cluster.finders.command_sets import LIST_POPS, PUSHES
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.judge.lost_data import Crash
+from pyredis_cluster.finders.judge.lost_data import CrashAnalysis
 from pyredis_cluster.finders.judge.race_advice import choose_race_advice
 from pyredis_cluster.finders.judge.races import find_race
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
@@ -38,7 +38,7 @@ def lost_data(evidence: Evidence) -> Iterator[Match]:
     """A call removes data with one request, and stores it with a later one. Caches do not count."""
     if evidence.fault is not Fault.APP_CRASH:
         return
-    for remover, storer, key, element in Crash(evidence).losses():
+    for remover, storer, key, element in CrashAnalysis(evidence).losses():
         subject = "{1}" if element is None else "{0} of {1}"
         is_move = remover.command in LIST_POPS and storer.command in PUSHES
         match = Match(

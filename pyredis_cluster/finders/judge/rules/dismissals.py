@@ -9,7 +9,7 @@ from pyredis_cluster.finders.judge.lasting_writes import lasting_writes
 from pyredis_cluster.finders.judge.rules.rule import Level, rule
 from pyredis_cluster.finders.project import Role
 from pyredis_cluster.finders.record.failures import Verdict
-from pyredis_cluster.finders.record.runs import Sent
+from pyredis_cluster.finders.record.runs import SentRequest
 
 
 @rule(Level.DISMISSED, "an option allows the error")
@@ -41,8 +41,10 @@ def degraded(evidence: Evidence) -> bool:
         return False
     if evidence.has_unanswered_write and not evidence.is_resent:
         return True  # The call has stored everything without knowing it.
-    twins = [twin for twin in map(evidence.twin_of, calls) if twin is not None]
-    return not any(lasting_writes(call, evidence.caches) for call in calls + twins)
+    counterparts = [
+        counterpart for counterpart in map(evidence.find_counterpart, calls) if counterpart is not None
+    ]
+    return not any(lasting_writes(call, evidence.caches) for call in calls + counterparts)
 
 
 @rule(Level.DISMISSED, "a key that the test needs has expired")
@@ -62,7 +64,7 @@ def key_expired(evidence: Evidence) -> bool:
     return any(_would_see(sent, key) for key in evidence.run.injection.expired for sent in evidence.later)
 
 
-def _would_see(sent: Sent, key: bytes) -> bool:
+def _would_see(sent: SentRequest, key: bytes) -> bool:
     """Return whether a request uses a key, or lists or counts all keys."""
     return key in sent.before or sent.command in ("keys", "scan", "dbsize")
 

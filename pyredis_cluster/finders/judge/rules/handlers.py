@@ -12,7 +12,7 @@ from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.lasting_writes import lasting_writes
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.failures import Verdict
-from pyredis_cluster.finders.record.runs import Break, Call, Sent
+from pyredis_cluster.finders.record.runs import Call, ConnectionFailure, SentRequest
 
 
 @rule(
@@ -68,24 +68,26 @@ def swallowed_error(evidence: Evidence) -> Match | None:
     return None
 
 
-def _match_lost_work(evidence: Evidence, broken: Break) -> Match | None:
+def _match_lost_work(evidence: Evidence, broken: ConnectionFailure) -> Match | None:
     """Return a match if a call hid a connection error, and lost a popped element or skipped a write."""
     call = broken.call
-    normal_call = evidence.twin_of(call)
+    normal_call = evidence.find_counterpart(call)
     if normal_call is None:
         return None
     if not call.has_ended and not evidence.ends_with(Verdict.NO_END):
         return None  # The test has not waited for the call, which may still do its work.
     is_silent = not evidence.has_unusual_result(call) and not broken.may_yet_be_raised
     if call is evidence.call and evidence.has_lost_element:
-        return Match("the element of {} is lost", (evidence.hit,), advice=POPPED, is_proven=is_silent)
+        return Match(
+            "the element of {} is lost", (evidence.faulted_request,), advice=POPPED, is_proven=is_silent
+        )
     if write := _find_missing_write(evidence, call, normal_call):
         is_proven = is_silent and _queues_work(write, normal_call)
         return Match("no error reached the caller, but {} did not run", (write,), is_proven=is_proven)
     return None
 
 
-def _find_missing_write(evidence: Evidence, call: Call, normal_call: Call) -> Sent | None:
+def _find_missing_write(evidence: Evidence, call: Call, normal_call: Call) -> SentRequest | None:
     """Return the first write that `normal_call` makes, but the faulted `call` does not.
 
     Writes to caches do not count. Writes are compared only by command, because their keys and values may be
@@ -101,14 +103,14 @@ def _find_missing_write(evidence: Evidence, call: Call, normal_call: Call) -> Se
     return None
 
 
-def _has_taken_effect(evidence: Evidence, sent: Sent) -> bool:
+def _has_taken_effect(evidence: Evidence, sent: SentRequest) -> bool:
     """Return whether a request has changed data or published a message."""
     if sent.command not in PUBLISHES:
         return sent.has_written
-    return sent is not evidence.hit or evidence.fault.has(Trait.UNANSWERED)
+    return sent is not evidence.faulted_request or evidence.fault.has(Trait.UNANSWERED)
 
 
-def _queues_work(write: Sent, call: Call) -> bool:
+def _queues_work(write: SentRequest, call: Call) -> bool:
     """Return whether a write adds a job to a queue, that is, to a list or stream without a TTL.
 
     With a TTL, the key is more likely a log.

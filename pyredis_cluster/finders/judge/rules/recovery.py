@@ -10,7 +10,7 @@ from pyredis_cluster.finders.judge.connection_errors import has_error_reached_te
 from pyredis_cluster.finders.judge.evidence import Evidence, find_absent_listeners
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level, Match, rule
 from pyredis_cluster.finders.record.failures import Failure, Verdict
-from pyredis_cluster.finders.record.runs import Break, Run, Sent, keys_written_by
+from pyredis_cluster.finders.record.runs import ConnectionFailure, Run, SentRequest, keys_written_by
 from pyredis_cluster.protocol.glob import glob_match
 
 
@@ -79,9 +79,9 @@ def _may_be_failure_of_listener(evidence: Evidence) -> bool:
 
 def _has_missed_anything(run: Run) -> bool:
     """Return whether a message or an element was sent to an absent listener after the fault."""
-    if run.hit is None:
+    if run.faulted_request is None:
         return False
-    later = run.requests[run.hit.number :]
+    later = run.requests[run.faulted_request.number :]
     for listener in find_absent_listeners(run):
         targets = _published_channels(later) if listener.is_subscriber else keys_written_by(later)
         for awaited in listener.request[1:]:
@@ -90,7 +90,7 @@ def _has_missed_anything(run: Run) -> bool:
     return False
 
 
-def _published_channels(requests: Sequence[Sent]) -> set[bytes]:
+def _published_channels(requests: Sequence[SentRequest]) -> set[bytes]:
     return {sent.arguments[0] for sent in requests if sent.command in PUBLISHES}
 
 
@@ -99,7 +99,7 @@ def _is_partly_traced(run: Run) -> bool:
     return bool(run.calls) and any(run.call_of(sent) is None for sent in run.requests if sent.keys)
 
 
-def _has_given_up(broken: Break) -> bool:
+def _has_given_up(broken: ConnectionFailure) -> bool:
     """Return whether a listener will neither reconnect after this error nor report it."""
     if broken.is_fatal:
         return True

@@ -9,7 +9,7 @@ from pyredis_cluster.finders.faults import Fault, Trait
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.project import SourceLocation
-from pyredis_cluster.finders.record.runs import Run, Sent
+from pyredis_cluster.finders.record.runs import Run, SentRequest
 from pyredis_cluster.finders.values import ErrorReply
 
 _NOSCRIPT: Final = ErrorReply("NOSCRIPT")
@@ -48,16 +48,16 @@ def lost_script(evidence: Evidence) -> Match | None:
     )
 
 
-def _find_refused_script(evidence: Evidence) -> Sent | None:
+def _find_refused_script(evidence: Evidence) -> SentRequest | None:
     """Return the first request that has got NOSCRIPT because of the fault, outside a transaction."""
     if evidence.fault.has(Trait.OF_CALL):
         return None  # Nothing has happened to the server.
-    if evidence.twin is not None and evidence.twin.reply == _NOSCRIPT:
+    if evidence.counterpart is not None and evidence.counterpart.reply == _NOSCRIPT:
         return None
     return next((sent for sent in evidence.later if sent.reply == _NOSCRIPT and sent.ending), None)
 
 
-def _is_loaded_nearby(refused: Sent, run: Run) -> bool:
+def _is_loaded_nearby(refused: SentRequest, run: Run) -> bool:
     """Return whether the code that got NOSCRIPT also sends SCRIPT LOAD or SCRIPT EXISTS for that script.
 
     It then handles missing scripts, and the fault only came between the load and the call.
@@ -71,7 +71,7 @@ def _is_loaded_nearby(refused: Sent, run: Run) -> bool:
     return any(sent.command in SCRIPT_LOADING and sha in (sent.reply, *sent.arguments) for sent in nearby)
 
 
-def _innermost_location(sent: Sent) -> SourceLocation | None:
+def _innermost_location(sent: SentRequest) -> SourceLocation | None:
     """Return the last line before the Redis client, which may be in an installed package."""
     if sent.caller.in_packages:
         return SourceLocation(*sent.caller.in_packages[-1])
@@ -101,7 +101,7 @@ def demoted_primary(evidence: Evidence) -> Match | None:
     return Match(template, (len(refused), refused[-1]), cause="the client")
 
 
-def _is_accepted_later(refused: Sent, run: Run) -> bool:
+def _is_accepted_later(refused: SentRequest, run: Run) -> bool:
     """Return whether the client has repeated a refused request, and has got another reply."""
     later = run.requests[refused.number :]
     return any(sent.digest == refused.digest and sent.reply != refused.reply for sent in later)

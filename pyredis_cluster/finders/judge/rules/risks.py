@@ -13,7 +13,7 @@ from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level, Match, rule
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.last_error import mentions_connection_error
-from pyredis_cluster.finders.record.runs import Sent
+from pyredis_cluster.finders.record.runs import SentRequest
 
 
 @rule(
@@ -31,7 +31,7 @@ def no_timeout(evidence: Evidence) -> Match | None:
         return None  # The client has raised an error, so it has noticed.
     if not evidence.failure.is_timeout and not evidence.absent_listeners:
         return None
-    caller = evidence.hit.caller
+    caller = evidence.faulted_request.caller
     if caller.timeout_s:
         return Match(
             advice=f"socket_timeout is {caller.timeout_s:g} s, which did not end this wait in time."
@@ -56,17 +56,17 @@ def script_reload(evidence: Evidence) -> bool:
     if evidence.failure is None:
         return False
     run = evidence.run
-    hit_and_previous = run.requests[: evidence.hit.number][-2:]
+    hit_and_previous = run.requests[: evidence.faulted_request.number][-2:]
     if evidence.fault is Fault.SCRIPT_FLUSH and hit_and_previous[0].command in SCRIPT_LOADING:
         return True
     senders = [*map(run.operation_of, evidence.later), *map(run.call_of, evidence.later)]
     if calls := {call for call in senders if call is not None}:
         return any(_is_failed_reload(call.requests, call.error) for call in calls)
-    around_fault = run.requests[: evidence.hit.number + 1][-4:]
+    around_fault = run.requests[: evidence.faulted_request.number + 1][-4:]
     return _is_failed_reload(around_fault, evidence.failure)
 
 
-def _is_failed_reload(requests: Sequence[Sent], error: Failure | None) -> bool:
+def _is_failed_reload(requests: Sequence[SentRequest], error: Failure | None) -> bool:
     """Return whether these requests load or check a script, and still end with NOSCRIPT."""
     if error is None or "NoScriptError" not in error.classes:
         return False
@@ -100,24 +100,28 @@ def client_retry(evidence: Evidence) -> Match | bool:
 
 def _has_locked_itself_out(evidence: Evidence) -> bool:
     """Return whether the client retried the request that took a lock, and never released the lock."""
-    hit = evidence.hit
-    if not (hit.is_claim and hit.has_written and evidence.client_repeats):
+    faulted_request = evidence.faulted_request
+    if not (faulted_request.is_claim and faulted_request.has_written and evidence.client_repeats):
         return False
-    (lock,) = hit.keys
-    is_usually_released = evidence.normal_call.after.get(evidence.twin_key(lock)) is None
+    (lock,) = faulted_request.keys
+    is_usually_released = evidence.normal_call.after.get(evidence.counterpart_key(lock)) is None
     return is_usually_released and evidence.call.after.get(lock) is not None
 
 
-def _resent_by_client(evidence: Evidence) -> list[Sent]:
+def _resent_by_client(evidence: Evidence) -> list[SentRequest]:
     """Return the requests of the broken connection that the client resent, such as a pipeline."""
-    hit = evidence.hit
+    faulted_request = evidence.faulted_request
     if evidence.operation is None:
-        return [hit] if evidence.client_repeats else []
+        return [faulted_request] if evidence.client_repeats else []
     requests = evidence.operation.requests
     resent = {
-        sent.digest for sent in requests if sent.connection != hit.connection and sent.number > hit.number
+        sent.digest
+        for sent in requests
+        if sent.connection != faulted_request.connection and sent.number > faulted_request.number
     }
-    return [sent for sent in requests if sent.connection == hit.connection and sent.digest in resent]
+    return [
+        sent for sent in requests if sent.connection == faulted_request.connection and sent.digest in resent
+    ]
 
 
 def _request_scan_without_duplicate(evidence: Evidence) -> FollowUp | None:
@@ -148,7 +152,9 @@ def scan_duplicate(evidence: Evidence) -> bool:
 def _is_failed_scan(evidence: Evidence) -> bool:
     """Return whether the test has failed after the fault `reordered` changed the pages of a scan."""
     return (
-        evidence.fault is Fault.REORDERED and evidence.hit.command in SCANS and evidence.failure is not None
+        evidence.fault is Fault.REORDERED
+        and evidence.faulted_request.command in SCANS
+        and evidence.failure is not None
     )
 
 
@@ -163,10 +169,10 @@ def reply_order(evidence: Evidence) -> bool:
     """A call returns the usual elements of a hash, a set or the keyspace, but in another order."""
     if evidence.fault is not Fault.REORDERED or evidence.failure is None:
         return False
-    if evidence.hit.command == "zscan":
+    if evidence.faulted_request.command == "zscan":
         return False  # A sorted set has an order, on which callers may rely.
     run_without_duplicate = evidence.follow_up or evidence.run
-    call = run_without_duplicate.call_of(run_without_duplicate.hit)
+    call = run_without_duplicate.call_of(run_without_duplicate.faulted_request)
     usual_result = evidence.normal_call.result
     if call is None or call.result == usual_result:
         return False

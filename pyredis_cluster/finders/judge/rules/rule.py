@@ -13,7 +13,7 @@ from pyredis_cluster.finders.judge.blame import common_call_site, line_to_change
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.project import SourceLocation
 from pyredis_cluster.finders.record.failures import Failure
-from pyredis_cluster.finders.record.runs import Sent
+from pyredis_cluster.finders.record.runs import SentRequest
 
 
 class Level(Enum):
@@ -49,7 +49,7 @@ class Match(NamedTuple):
     is_proven: bool = True
     """False if the code may be meant to behave so. An error is then only a warning."""
 
-    def blame_requests(self, first: Sent, second: Sent) -> Match:
+    def blame_requests(self, first: SentRequest, second: SentRequest) -> Match:
         """Return a copy of this match that points to the code which should have made both requests atomic."""
         location = line_to_change(first.caller, second.caller)
         cause = ""

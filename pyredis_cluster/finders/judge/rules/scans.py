@@ -7,7 +7,7 @@ from pyredis_cluster.finders.judge.comparison import iter_leaves
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.failures import Verdict
-from pyredis_cluster.finders.record.runs import Call, Sent
+from pyredis_cluster.finders.record.runs import Call, SentRequest
 from pyredis_cluster.finders.values import Composite, Response
 
 
@@ -28,17 +28,17 @@ def dropped_cursor(evidence: Evidence) -> Match | None:
     """
     if evidence.fault is not Fault.REORDERED or not evidence.ends_with(Verdict.WRONG_RESULT):
         return None
-    cursor = _next_cursor(evidence.hit)
+    cursor = _next_cursor(evidence.faulted_request)
     if cursor is None:
         return None
     if _is_sent_later(evidence, cursor) or int(cursor) in iter_leaves(evidence.call.result):
         return None
     is_proven = evidence.knows_calls and not _may_hide_cursor(evidence.call, evidence.normal_call)
     template = "{} returned a cursor other than 0, but the scan was not continued"
-    return Match(template, (evidence.hit,), is_proven=is_proven)
+    return Match(template, (evidence.faulted_request,), is_proven=is_proven)
 
 
-def _next_cursor(sent: Sent) -> bytes | None:
+def _next_cursor(sent: SentRequest) -> bytes | None:
     """Return the cursor that continues a scan, or None if the scan is complete or there is none."""
     match sent.reply:
         case (bytes(cursor), tuple()) if cursor != b"0":

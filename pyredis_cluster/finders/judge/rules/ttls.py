@@ -11,7 +11,7 @@ from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.record.runs import Effect, Sent, filter_reads, filter_writes_to, keys_of
+from pyredis_cluster.finders.record.runs import Effect, SentRequest, filter_reads, filter_writes_to, keys_of
 
 _RECREATED: Final = "after {}, {} is created again without a TTL"
 _NEAR: Final = 3
@@ -38,19 +38,19 @@ def lost_ttl(evidence: Evidence) -> Iterator[Match]:
     for key, state in evidence.call.after.items():
         if not _is_permanent(state):
             continue
-        if requests := late_ttls.get(evidence.twin_key(key)):
+        if requests := late_ttls.get(evidence.counterpart_key(key)):
             write, expire = requests
             is_proven = _has_round_trip_between(evidence, write, expire)
             yield Match("{} is left without a TTL", (key,), is_proven=is_proven).blame_requests(write, expire)
 
 
-def _find_late_ttls(evidence: Evidence) -> dict[bytes, tuple[Sent, Sent]]:
+def _find_late_ttls(evidence: Evidence) -> dict[bytes, tuple[SentRequest, SentRequest]]:
     """Find the keys that the normal run first writes without a TTL, and gives a TTL in a later request.
 
     Map each such key to those two requests.
     """
     call = evidence.normal_call
-    writes: dict[bytes, Sent] = {}
+    writes: dict[bytes, SentRequest] = {}
     late_ttls = {}
     for sent in _normal_requests_near_fault(evidence):
         for key, state in sent.after.items():
@@ -65,7 +65,7 @@ def _find_late_ttls(evidence: Evidence) -> dict[bytes, tuple[Sent, Sent]]:
     return late_ttls
 
 
-def _normal_requests_near_fault(evidence: Evidence) -> Sequence[Sent]:
+def _normal_requests_near_fault(evidence: Evidence) -> Sequence[SentRequest]:
     """Return the normal run's requests from the call that gets the fault.
 
     If that call is unknown, return the few requests before and after the point of the fault.
@@ -73,12 +73,12 @@ def _normal_requests_near_fault(evidence: Evidence) -> Sequence[Sent]:
     requests = evidence.normal_call.requests
     if evidence.knows_calls:
         return requests
-    if evidence.twin is None:
+    if evidence.counterpart is None:
         return []
-    return [sent for sent in requests if abs(sent.number - evidence.twin.number) <= _NEAR]
+    return [sent for sent in requests if abs(sent.number - evidence.counterpart.number) <= _NEAR]
 
 
-def _completes_write(evidence: Evidence, write: Sent, expire: Sent, key: bytes) -> bool:
+def _completes_write(evidence: Evidence, write: SentRequest, expire: SentRequest, key: bytes) -> bool:
     """Return whether `write` and the later request `expire` are two steps of storing one value with a TTL.
 
     They are not if, for example, a test writes the key, and a worker later gives it a TTL.
@@ -91,14 +91,14 @@ def _completes_write(evidence: Evidence, write: Sent, expire: Sent, key: bytes) 
     return not (has_other_origin and _changes_value(expire, key))
 
 
-def _changes_value(sent: Sent, key: bytes) -> bool:
+def _changes_value(sent: SentRequest, key: bytes) -> bool:
     """Return whether a request that has set the TTL of a key has also changed its value."""
     state = sent.after[key]
     assert state is not None
     return state._replace(has_ttl=False) != sent.before[key]
 
 
-def _has_round_trip_between(evidence: Evidence, write: Sent, expire: Sent) -> bool:
+def _has_round_trip_between(evidence: Evidence, write: SentRequest, expire: SentRequest) -> bool:
     """Return whether one call sends both requests, and waits for a reply in between."""
     if not evidence.knows_calls and not evidence.is_of_command:
         return False
@@ -120,7 +120,7 @@ def removed_ttl(evidence: Evidence) -> Match | None:
     """
     if evidence.fault is not Fault.NO_FAULT:
         return None
-    for key in evidence.hit.before:
+    for key in evidence.faulted_request.before:
         if _removes_ttl_permanently(evidence, key):
             is_proven = _is_read_modify_write(evidence, key) and not _is_ttl_checked(evidence, key)
             return Match("{} no longer has a TTL", (key,), is_proven=is_proven)
@@ -139,12 +139,14 @@ def _removes_ttl_permanently(evidence: Evidence, key: bytes) -> bool:
         return False  # The call replaces its own placeholder.
     if not _is_permanent(evidence.call.after[key]):
         return False
-    return _has_ttl(evidence.hit.before[key]) and _is_permanent(evidence.hit.after[key])
+    return _has_ttl(evidence.faulted_request.before[key]) and _is_permanent(
+        evidence.faulted_request.after[key]
+    )
 
 
 def _is_read_modify_write(evidence: Evidence, key: bytes) -> bool:
     """Return whether the call has read a key before overwriting it, directly and not through a package."""
-    if not evidence.knows_calls or evidence.hit.caller.in_packages:
+    if not evidence.knows_calls or evidence.faulted_request.caller.in_packages:
         return False
     return key in keys_of(filter_reads(_requests_before_fault(evidence)))
 
@@ -171,7 +173,7 @@ def expiry_race(evidence: Evidence) -> Match | None:
         return None
     if evidence.call.crash and not evidence.normal_call.crash:
         match = Match("after {}, the call raised {}", (check, evidence.call.crash))
-        return match.blame_requests(check, evidence.hit)
+        return match.blame_requests(check, evidence.faulted_request)
     return _match_write_after_outdated_check(evidence, check)
 
 
@@ -188,27 +190,29 @@ def _match_write_after_missed_renewal(evidence: Evidence) -> Match | None:
     return None
 
 
-def _commands_of_hit(evidence: Evidence) -> list[Sent]:
+def _commands_of_hit(evidence: Evidence) -> list[SentRequest]:
     """Return the request with the fault, or for EXEC all requests of its transaction."""
-    hit = evidence.hit
-    if hit.command != "exec":
-        return [hit]
-    earlier = [sent for sent in _requests_before_fault(evidence) if sent.connection == hit.connection]
+    faulted_request = evidence.faulted_request
+    if faulted_request.command != "exec":
+        return [faulted_request]
+    earlier = [
+        sent for sent in _requests_before_fault(evidence) if sent.connection == faulted_request.connection
+    ]
     return list(takewhile(lambda sent: sent.command != "multi", reversed(earlier)))
 
 
 def _usually_updates_with_ttl(evidence: Evidence, key: bytes) -> bool:
     """Return whether the normal call also writes this key, and leaves it with a TTL."""
-    twin_key = evidence.twin_key(key)
+    counterpart_key = evidence.counterpart_key(key)
     updates = [
         sent
-        for sent in filter_writes_to({twin_key}, evidence.normal_call.requests)
+        for sent in filter_writes_to({counterpart_key}, evidence.normal_call.requests)
         if sent.command not in EXPIRES
     ]
-    return bool(updates) and _has_ttl(evidence.normal_call.after.get(twin_key))
+    return bool(updates) and _has_ttl(evidence.normal_call.after.get(counterpart_key))
 
 
-def _find_preceding_read(evidence: Evidence) -> Sent | None:
+def _find_preceding_read(evidence: Evidence) -> SentRequest | None:
     """Return the read of a key with a TTL that the faulted request relies on, or None.
 
     That is the call's last request for one of the same keys, or else its last request for any key.
@@ -216,21 +220,21 @@ def _find_preceding_read(evidence: Evidence) -> Sent | None:
     earlier = [sent for sent in _requests_before_fault(evidence) if sent.before]
     if not earlier:
         return None
-    for_same_key = [sent for sent in earlier if sent.before.keys() & evidence.hit.keys]
+    for_same_key = [sent for sent in earlier if sent.before.keys() & evidence.faulted_request.keys]
     check = for_same_key[-1] if for_same_key else earlier[-1]
     if check.effect is Effect.READ and any(map(_has_ttl, check.before.values())):
         return check
     return None
 
 
-def _match_write_after_outdated_check(evidence: Evidence, check: Sent) -> Match | None:
+def _match_write_after_outdated_check(evidence: Evidence, check: SentRequest) -> Match | None:
     """Return a match if a key expired after the read `check`, and was then recreated without a TTL."""
-    hit = evidence.hit
+    faulted_request = evidence.faulted_request
     for key in check.before:
-        if _is_permanent(hit.after.get(key)) and _has_lost_usual_ttl(evidence, key):
+        if _is_permanent(faulted_request.after.get(key)) and _has_lost_usual_ttl(evidence, key):
             is_proven = evidence.knows_calls and _is_partial_write(evidence, check, key)
             match = Match(_RECREATED, (check, key), is_proven=is_proven)
-            return match.blame_requests(check, hit)
+            return match.blame_requests(check, faulted_request)
     return None
 
 
@@ -241,12 +245,12 @@ def _has_lost_usual_ttl(evidence: Evidence, key: bytes) -> bool:
 
 def _usual_state(evidence: Evidence, key: bytes) -> KeyState | None:
     """Return a key's state in the normal run, after the request that gets the fault in this run."""
-    if evidence.twin is None:
+    if evidence.counterpart is None:
         return None
-    return evidence.twin.after.get(evidence.twin_key(key))
+    return evidence.counterpart.after.get(evidence.counterpart_key(key))
 
 
-def _is_partial_write(evidence: Evidence, check: Sent, key: bytes) -> bool:
+def _is_partial_write(evidence: Evidence, check: SentRequest, key: bytes) -> bool:
     """Return whether the faulted request only updates part of a key, as INCR or HSET of one field does.
 
     Such a write relies on the key still existing, unlike one that stores the whole value.
@@ -277,18 +281,18 @@ def stuck_lock(evidence: Evidence) -> Match | None:
         return None
     usually_released = {key for key, state in evidence.normal_call.after.items() if state is None}
     for claim in evidence.call.requests:
-        if claim.number > evidence.hit.number:
+        if claim.number > evidence.faulted_request.number:
             break
         if not (claim.is_claim and claim.has_written):
             continue
         for key in claim.after:
-            if _is_permanent(evidence.call.after[key]) and evidence.twin_key(key) in usually_released:
+            if _is_permanent(evidence.call.after[key]) and evidence.counterpart_key(key) in usually_released:
                 return Match("{} stays taken forever", (key,)).blame_requests(claim, claim)
     return None
 
 
-def _requests_before_fault(evidence: Evidence) -> list[Sent]:
-    return [sent for sent in evidence.call.requests if sent.number < evidence.hit.number]
+def _requests_before_fault(evidence: Evidence) -> list[SentRequest]:
+    return [sent for sent in evidence.call.requests if sent.number < evidence.faulted_request.number]
 
 
 def _is_permanent(state: KeyState | None) -> bool:

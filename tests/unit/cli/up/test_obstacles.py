@@ -3,7 +3,7 @@
 import pytest
 
 from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
-from pyredis_cluster.cli.up.nodes.progress import StartProgress, Work
+from pyredis_cluster.cli.up.nodes.progress import DataProgress, StartProgress
 
 
 def lines_of(statuses):
@@ -17,18 +17,20 @@ def lines_of(statuses):
 
 
 def test_quick_start_prints_no_progress():
-    assert lines_of(StartStatus(work=Work("is busy", done, 10)) for done in range(10)) == []
+    assert lines_of(StartStatus(work=DataProgress("is busy", done, 10)) for done in range(10)) == []
 
 
 def test_start_does_not_time_out_while_it_makes_progress():
-    lines = lines_of(StartStatus(work=Work("is busy", done, 2000), obstacle="waits") for done in range(2000))
+    lines = lines_of(
+        StartStatus(work=DataProgress("is busy", done, 2000), obstacle="waits") for done in range(2000)
+    )
     assert lines[:2] == ["Starting: a:1 is busy (0 %).", "Starting: a:1 is busy (1 %)."]
     assert len(lines) == 100
 
 
 def test_start_times_out_if_its_work_keeps_restarting():
     with pytest.raises(NotReadyError, match="did not become ready in time: a:1"):
-        lines_of(StartStatus(work=Work("is busy", poll % 5, 10)) for poll in range(700))
+        lines_of(StartStatus(work=DataProgress("is busy", poll % 5, 10)) for poll in range(700))
 
 
 def test_up_fails_early_if_a_node_keeps_reporting_the_same_startup_problem():

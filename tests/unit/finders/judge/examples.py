@@ -28,7 +28,7 @@ from pyredis_cluster.finders.judge.rules import find_follow_up, judge
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.project import Role, SourceLocation
 from pyredis_cluster.finders.record.failures import Failure, Verdict
-from pyredis_cluster.finders.record.runs import Break, Call, Injection, Listener, Run
+from pyredis_cluster.finders.record.runs import Call, ConnectionFailure, Injection, Listener, Run
 from pyredis_cluster.finders.values import ErrorReply
 from tests.unit.finders.judge.recording import Recording
 
@@ -69,7 +69,7 @@ class _Script(NamedTuple):
 
 
 def call(script, *, client=REDIS_PY, raised=CLOSED, **fields):
-    """A script with fields for its `Call` and its `Break`. `raised` is the exception of @error."""
+    """A script with fields for its `Call` and its `ConnectionFailure`. @error raises `raised`."""
     return _Script(script, client, raised, {"location": WORK, "handler": HANDLER, **fields})
 
 
@@ -111,7 +111,7 @@ def _record(scripts, data, caller):
 
 
 def _trace(script, tagged):
-    """The `Call` of a script, and its `Break`s."""
+    """The `Call` of a script, and its `ConnectionFailure`s."""
     requests = tuple(sent for sent in tagged if "untraced" not in tagged[sent])
     operations = []
     for sent in requests:
@@ -124,7 +124,7 @@ def _trace(script, tagged):
     if traced.role is Role.CLIENT:
         traced = replace(traced, operations=())
     errors = [each.error for each in operations if each.error and each.error.is_connection_error]
-    return traced, [Break(traced, raised, **of_break) for raised in errors]
+    return traced, [ConnectionFailure(traced, raised, **of_break) for raised in errors]
 
 
 def run_of(scripts, fault="no_fault", *, data="", is_traced=True, caller=None, **fields):
@@ -133,8 +133,12 @@ def run_of(scripts, fault="no_fault", *, data="", is_traced=True, caller=None, *
     scripts = [call(each) if isinstance(each, str) else each for each in scripts]
     recorded = _record(scripts, data, caller or (CALLER if is_traced else UNKNOWN))
     tags = {sent: tags for tagged in recorded for sent, tags in tagged.items()}
-    hit = max(tags, key=lambda sent: ("fault" in tags[sent], bool(tags[sent] & _FAULT_TAGS)))
-    injection = Injection(Point(Fault[fault.upper()], hit.moment), hit, **_take(Injection._fields, fields))
+    faulted_request = max(tags, key=lambda sent: ("fault" in tags[sent], bool(tags[sent] & _FAULT_TAGS)))
+    injection = Injection(
+        Point(Fault[fault.upper()], faulted_request.moment),
+        faulted_request,
+        **_take(Injection._fields, fields),
+    )
     traces = list(map(_trace, scripts, recorded)) if is_traced else []
     calls = tuple(traced for traced, _ in traces)
     breaks = tuple(broken for _, breaks in traces for broken in breaks)

@@ -9,7 +9,7 @@ from pyredis_cluster.finders.callers import Caller
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.races import find_race
 from pyredis_cluster.finders.project import SourceLocation
-from pyredis_cluster.finders.record.runs import Call, Overlap, Run
+from pyredis_cluster.finders.record.runs import Call, PairEvidence, Run
 from pyredis_cluster.finders.values import Response, freeze_value
 from tests.unit.finders.judge.examples import CRASH, error
 from tests.unit.finders.judge.recording import Recording
@@ -78,7 +78,7 @@ def overlap_of(function, other=None, *, pause=1, data=""):
         for first in (0, 1):
             serial[first].append(_Play(functions, data).run(first))
         runs.append(_Play(functions, data).run(0, pause))
-    return Overlap(0, runs, serial)
+    return PairEvidence(0, runs, serial)
 
 
 def race_of(*functions, caches=(), **options):

@@ -3,7 +3,7 @@
 from functools import cache
 
 from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.record.arrival import Arrival
+from pyredis_cluster.finders.record.arrival import IncomingRequest
 from pyredis_cluster.finders.record.recorder import Recorder
 from tests.support.inprocess import Harness
 
@@ -21,11 +21,11 @@ class Recording:
             self.server.run(request)
 
     def send(self, request, connection, *, is_executed=True, **fields):
-        """Record a request, set these fields of its `Sent`, and return that."""
+        """Record a request, set these fields of its `SentRequest`, and return that."""
         if connection not in self._clients:
             self._clients[connection] = self.server.connect()
         client = self._clients[connection]
-        arrival = Arrival.from_request(
+        arrival = IncomingRequest.from_request(
             client.session, request.encode().split(), lambda _, argv: client.send(*argv)
         )
         number = self._recorder.add(arrival, Fault).number

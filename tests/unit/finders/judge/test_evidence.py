@@ -37,8 +37,8 @@ def test_client_retries_are_told_apart_from_application_retries():
 def test_a_call_in_a_fault_run_is_matched_to_the_nearest_call_of_its_function_in_the_normal_run():
     background = call("EXISTS b", location=ELSEWHERE)
     evidence = faulted("restart", [background, "GET a @fault", "GET c; GET d @untraced", background])
-    assert evidence.twin_of(evidence.call) is evidence.normal.calls[1]
-    assert evidence.twin_of(evidence.run.calls[-1]) is evidence.normal.calls[-1]
+    assert evidence.find_counterpart(evidence.call) is evidence.normal.calls[1]
+    assert evidence.find_counterpart(evidence.run.calls[-1]) is evidence.normal.calls[-1]
 
 
 def test_calls_are_compared_only_if_both_the_normal_run_and_the_fault_run_traced_them():
@@ -48,7 +48,9 @@ def test_calls_are_compared_only_if_both_the_normal_run_and_the_fault_run_traced
 
 
 @pytest.mark.parametrize(
-    ("normal", "twin"), [("GET a; GET y", b"y"), ("GET x; GET a", b"x"), ("GET a; EXISTS y", b"x")]
+    ("normal", "counterpart"), [("GET a; GET y", b"y"), ("GET x; GET a", b"x"), ("GET a; EXISTS y", b"x")]
 )
-def test_a_randomly_named_key_is_matched_to_the_normal_run_by_request_position_and_command(normal, twin):
-    assert faulted("restart", normal, "GET a; GET x").twin_key(b"x") == twin
+def test_a_randomly_named_key_is_matched_to_the_normal_run_by_request_position_and_command(
+    normal, counterpart
+):
+    assert faulted("restart", normal, "GET a; GET x").counterpart_key(b"x") == counterpart

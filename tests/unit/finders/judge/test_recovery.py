@@ -68,7 +68,7 @@ class TestDeadListener:
 
     def test_a_failure_stays_a_warning_if_the_fault_does_not_occur_when_the_run_is_repeated(self):
         untraced = listening("GET a; PUBLISH news a", failure=EXIT, is_traced=False)
-        follow_up = replace(untraced.run, injection=untraced.run.injection._replace(hit=None))
+        follow_up = replace(untraced.run, injection=untraced.run.injection._replace(faulted_request=None))
         assert verdict(replace(untraced, follow_up=follow_up)) == "warning command_failed"
 
     def test_a_finding_of_another_rule_does_not_show_the_failure_of_the_listener_rerun(self):
