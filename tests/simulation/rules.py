@@ -57,11 +57,19 @@ class OnePrimaryPerEpoch:
 
 @dataclass(slots=True)
 class EpochsNeverGoBack:
-    """The epochs of a node never decrease, except that a restart may lower its current epoch."""
+    """The epochs of a node never decrease, with two exceptions that real servers have, too.
+
+    A restart may lower the current epoch. And a node adopts the config epoch in the message with which its
+    former primary steps down, even if it has assigned itself a higher one in the meantime.
+    """
 
     _current: dict[tuple[str, int], int] = field(default_factory=dict)
     _voted: dict[str, int] = field(default_factory=dict)
     _config: dict[str, int] = field(default_factory=dict)
+
+    def adopted(self, address: str, config: int) -> None:
+        """Record that a node has taken this config epoch from its former primary's message."""
+        self._config[address] = config
 
     def saw(self, address: str, process: int, current: int, voted: int, config: int | None) -> None:
         """Check that the epochs of a node are not lower than in earlier calls.

@@ -8,8 +8,6 @@ saves anything else. That search takes up to two minutes.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pytest
 
 from pyredis_cluster.cluster import failure, receive, voting
@@ -28,15 +26,14 @@ In other runs, messages can have any delay, so it cannot be checked whether fail
 """
 
 
-def _violations(seeds: range) -> Iterator[str]:
-    """Yield the broken rule of each run that fails. Some runs break a rule without the added bug, too."""
+def _first_violation(seeds: range) -> str:
+    """Return the broken rule of the first run that fails, or an empty string."""
     for seed in seeds:
         try:
             live(seed)
         except AssertionError as error:
-            found = str(error).splitlines()[0]
-            print(found)
-            yield found
+            return str(error).splitlines()[0]
+    return ""
 
 
 def test_a_vote_that_is_not_saved_before_it_leaves(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -46,9 +43,9 @@ def test_a_vote_that_is_not_saved_before_it_leaves(monkeypatch: pytest.MonkeyPat
         state.out.save, state.out.fsync = saved
 
     monkeypatch.setattr(receive, "handle_auth_request", forgetful)
-    assert any("voted" in found for found in _violations(_SEEDS))
+    assert "voted" in _first_violation(_SEEDS)
 
 
 def test_failure_reports_that_do_not_expire(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(failure, "_expire_reports", lambda state, node: None)
-    assert any("suspected by" in found for found in _violations(_SEEDS_WITHOUT_LOST_LINKS))
+    assert "suspected by" in _first_violation(_SEEDS_WITHOUT_LOST_LINKS)

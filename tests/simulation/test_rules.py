@@ -73,6 +73,15 @@ def test_the_config_epoch_of_a_primary_rises() -> None:
         rule.saw("x", 2, 5, 0, 2)
 
 
+def test_a_config_epoch_may_fall_only_as_far_as_the_former_primary_says() -> None:
+    rule = EpochsNeverGoBack()
+    rule.saw("x", 1, 5, 0, 5)
+    rule.adopted("x", 3)
+    rule.saw("x", 1, 5, 0, 3)
+    with pytest.raises(ViolationError, match="x served under config epoch 3, now under 2"):
+        rule.saw("x", 1, 5, 0, 2)
+
+
 def test_a_node_votes_once_in_an_epoch() -> None:
     rule = OneVotePerEpoch()
     rule.voted("x", 1, "a")

@@ -32,6 +32,7 @@ _REPORTED = re.compile(r"Node (\w+) .*reported node (\w+) .*as not reachable")
 _VOTE = re.compile(r"Failover auth granted to (\w+) .*for epoch (\d+)")
 _WON = re.compile(r"configEpoch set to (\d+) after successful failover")
 _GIVEN = re.compile(r"New configEpoch set to (\d+)|configEpoch collision with node .* set to (\d+)")
+_HANDED_OVER = re.compile(r"A failover occurred in shard .* to node (\w+) .* with a config epoch of (\d+)")
 
 _LATENCY_S = 0.05
 _SUSPECTED = PFAIL | FAIL
@@ -147,6 +148,8 @@ class Watch:
                 self._owners.won(self._id_of(address), int(won[1]))
             elif given := _GIVEN.search(what):
                 self._owners.gave_itself(self._id_of(address), int(given[1] or given[2]))
+            elif (handed_over := _HANDED_OVER.search(what)) and handed_over[1] == self._id_of(address):
+                self._epochs.adopted(address, int(handed_over[2]))
             elif self._agreement is not None and (marked := _MARKED.search(what)):
                 self._check_marked(self._agreement, time_s, address, marked[1])
             elif self._agreement is not None and (reported := _REPORTED.search(what)):

@@ -112,6 +112,15 @@ def test_a_demotion_names_an_old_epoch_of_the_successor(version, is_newer):
     assert bench.state.nodes[D].config_epoch == (6 if is_newer else 4)
 
 
+@changes_between("8.6", "valkey-9.1")
+def test_a_late_demotion_lowers_the_successors_own_epoch_in_older_versions(version, is_newer):
+    bench = node(A, version)
+    bench.state.myself.config_epoch = 6
+    claims(bench, D, 2)
+    claims(bench, D, 4, primary=A)
+    assert bench.state.myself.config_epoch == (6 if is_newer else 4)
+
+
 @pytest.mark.parametrize(
     ("version", "owner", "source"),
     [("7.0", "", A), ("7.2", D, A), ("valkey-8.1", A, A), ("valkey-9.0", D, D)],
