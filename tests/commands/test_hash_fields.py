@@ -1,6 +1,6 @@
 """Hash fields that expire, as in Redis 7.4: expiry, propagation and events.
 
-Replies are compared with a real server's in `tests/conformance/transcripts/newer/hash_fields.txt`.
+Replies are compared with a real server's in `tests/conformance/transcripts/after_7_2/hash_fields.txt`.
 """
 
 from __future__ import annotations

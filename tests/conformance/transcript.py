@@ -235,5 +235,5 @@ def all_groups() -> list[str]:
 
 
 def newer_groups() -> list[str]:
-    """The names of the transcripts for versions after 7.2, such as `newer/strings`."""
-    return sorted(f"newer/{path.stem}" for path in TRANSCRIPTS.glob("newer/*.txt"))
+    """The names of the transcripts for versions after 7.2, such as `after_7_2/strings`."""
+    return sorted(f"after_7_2/{path.stem}" for path in TRANSCRIPTS.glob("after_7_2/*.txt"))

@@ -11,10 +11,10 @@ import pytest
 from tests.support.checkers import check_aof
 from tests.support.dataset import fill
 from tests.support.digests import assert_same_data
-from tests.support.newer_peers import WIDER_PAIRS
 from tests.support.nodes import Node, program, reading, started
 from tests.support.replicating import info, wait_until
 from tests.support.servers import OURS, REDIS_6_2, REDIS_7_0, VALKEY_9_1
+from tests.support.version_pairs import WIDER_PAIRS
 from tests.support.wire import RawClient
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_server]

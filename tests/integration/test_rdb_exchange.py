@@ -11,9 +11,9 @@ import pytest
 from tests.support.checkers import check_rdb
 from tests.support.dataset import fill
 from tests.support.digests import assert_same_data, key_digests
-from tests.support.newer_peers import NEWER_PAIRS
 from tests.support.nodes import Node, program, reading, started
 from tests.support.servers import OURS, REDIS_6_2, REDIS_7_0, REDIS_7_2, REDIS_7_4, VALKEY_9_1
+from tests.support.version_pairs import NEWER_PAIRS
 from tests.support.wire import RawClient
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_server]

@@ -13,7 +13,6 @@ import pytest
 
 from tests.support.dataset import fill
 from tests.support.digests import assert_same_data, key_digests, wait_for_same_data
-from tests.support.newer_peers import WIDER_PAIRS
 from tests.support.nodes import Node
 from tests.support.nodes import started as started_with
 from tests.support.proxy import ThreadedProxy, proxied
@@ -28,6 +27,7 @@ from tests.support.replicating import (
 )
 from tests.support.servers import OURS, REDIS_7_0, VALKEY_9_1
 from tests.support.traffic import Traffic
+from tests.support.version_pairs import WIDER_PAIRS
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_server]
 

@@ -15,7 +15,7 @@ _IN_LEVEL_1 = (
 )
 """Level 1 collects only these files, because each worker has to import them."""
 _DETAILS = (
-    *("unit/server/*/*", "unit/server/test_atomic_migration.py", "unit/server/test_cluster_newer.py"),
+    *("unit/server/*/*", "unit/server/test_atomic_migration.py", "unit/server/test_cluster_versions.py"),
     *("unit/execution/test_pipelines.py", "commands/test_sandbox.py", "deployment/test_profiles.py"),
     *("unit/finders/test_lasting_faults.py", "modules/test_shortlist.py"),
 )

@@ -10,7 +10,7 @@ from pyredis_cluster.cluster.messages import Extensions, Failing, Gossip
 from pyredis_cluster.cluster.ready import FollowPrimary, SlotsLost, SlotsReleased
 from pyredis_cluster.cluster.wire import MessageType
 from tests.unit.cluster.bench import A, B, C, D, types
-from tests.unit.cluster.test_newer import bench_of
+from tests.unit.cluster.test_versions import bench_of
 
 E = "e" * 40
 OF_A = range(10)

@@ -9,11 +9,11 @@ import pytest
 
 from tests.support.dataset import fill
 from tests.support.digests import assert_same_data
-from tests.support.newer_peers import NEWER_PAIRS, TWINS
 from tests.support.nodes import reading, started
 from tests.support.replicating import follow, info, syncs, wait_for_replicas, wait_until
 from tests.support.servers import OURS, REDIS_8_6, VALKEY_9_1
 from tests.support.stream_load import stream_commands
+from tests.support.version_pairs import NEWER_PAIRS, TWINS
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_server]
 

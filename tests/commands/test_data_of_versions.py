@@ -1,6 +1,6 @@
 """Newer data commands: what depends on the clock, and bugs of the real servers that ours must not have.
 
-The transcripts in `tests/conformance/transcripts/newer/` compare everything else with real servers.
+The transcripts in `tests/conformance/transcripts/after_7_2/` compare everything else with real servers.
 """
 
 from __future__ import annotations
