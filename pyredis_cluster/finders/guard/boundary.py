@@ -21,7 +21,10 @@ from pyredis_cluster.finders.record import tracer
 from pyredis_cluster.finders.senders import frames_from
 
 MOCK_IT: Final = "Replace that with a mock in the test, or check them with try_interleavings."
-_RUNNERS: Final = frozenset({"pyredis_cluster", "_pytest", "pluggy", "xdist", "execnet", "pytest_timeout"})
+"""The usual advice in the report, when a side effect keeps calls from being repeated."""
+_TEST_RUNNER_PACKAGES: Final = frozenset(
+    {"pyredis_cluster", "_pytest", "pluggy", "xdist", "execnet", "pytest_timeout"}
+)
 _is_named_by_tempfile = re.compile(r"tmp[a-z0-9_]{8}").match
 
 
@@ -30,7 +33,7 @@ class Phase(Enum):
 
     UNWATCHED = auto()
     TEST = auto()
-    """The test's body in the rehearsal. Side effects are recorded, and allowed."""
+    """The test's body in the rehearsal, the run without repeated calls. Side effects are only recorded."""
     TEARDOWN = auto()
     """The teardown of the fixtures in the rehearsal. It may also remove files and stop processes."""
     EXTRA_CALLS = auto()
@@ -53,23 +56,27 @@ class SideEffectRefused(CallAborted):
 
 @dataclass
 class RehearsalResult:
-    """What a test did in its rehearsal, the run without repeated calls.
+    """A record of what a test did in its rehearsal, the run without repeated calls.
 
-    Later runs may do the same again: start background work at these lines, use these libraries, and have
-    these side effects.
+    Later runs of the test are allowed to do the same: start background work at `handover_lines`, use the
+    `libraries`, and have the side effects in `effects`.
     """
 
     handover_lines: set[str] = field(default_factory=set)
     libraries: set[str] = field(default_factory=set)
     effects: set[tuple[str, str]] = field(default_factory=set)
-    """The project's line and the advice of each effect. The reason may have a name or port that varies."""
+    """Each side effect, as its line in the project and its `Obstacle.advice`.
+
+    The advice stands for the kind of side effect. `Obstacle.reason` may contain a name or port that varies.
+    """
 
 
 class SideEffectPolicy:
     """Receives the side effects of a test run, and records or blocks them, depending on the `phase`.
 
     It also knows which files are temporary, and so may be changed freely. `on_effect` is called with each
-    reported side effect. `scratch` is the directory that contains pytest's `tmp_path`.
+    reported side effect. `scratch` is the directory that contains pytest's `tmp_path`. `rehearsed` records
+    what the test did in its earlier run without repeated calls.
     """
 
     def __init__(
@@ -82,9 +89,9 @@ class SideEffectPolicy:
         self.is_tearing_down = False
         self.rehearsed = rehearsed or RehearsalResult()
         self._on_effect = on_effect
-        self._project = Path(os.path.realpath(PROJECT.root))
-        self._system_folder = Path(os.path.realpath(tempfile.gettempdir()))
-        self._temporary: list[Path] = []
+        self._project_root = Path(os.path.realpath(PROJECT.root))
+        self._system_temp_folder = Path(os.path.realpath(tempfile.gettempdir()))
+        self._temporary_paths: list[Path] = []
         for path in (scratch, sys.pycache_prefix, os.devnull):
             if path is not None:
                 self.add_temporary(path)
@@ -105,10 +112,11 @@ class SideEffectPolicy:
         return self.phase in (Phase.TEST, Phase.TEARDOWN)
 
     def report_effect(self, effect: Obstacle) -> None:
-        """Handle a side effect that is about to happen.
+        """Handle a side effect that is about to happen: record it, allow it or block it.
 
-        In the rehearsal, pass it to `on_effect` and remember it. In a call that the search repeats, pass it
-        to `on_effect` and raise Refused. In the rest of that test, allow it only if the rehearsal had it too.
+        In the rehearsal (the run without repeated calls), pass it to `on_effect` and remember it. In a call
+        that the search repeats, pass it to `on_effect` and raise SideEffectRefused. In the rest of that test,
+        allow it only if the rehearsal had it too.
         """
         if self.phase in (Phase.REST, Phase.LAST_TEARDOWN):
             self._refuse_if_new(effect)
@@ -120,10 +128,11 @@ class SideEffectPolicy:
             self.rehearsed.effects.add((_current_project_line(), effect.advice))
 
     def _refuse_if_new(self, effect: Obstacle) -> None:
-        """Block a side effect, unless the same line had the same kind of side effect in the rehearsal.
+        """Block a side effect that is new in this run of the test.
 
-        Raises Refused, or PermissionError during teardown. `on_effect` is not called, so that the races found
-        before this point are still reported.
+        It is not new if the same line had the same kind of side effect in the run without repeated calls.
+        Raises SideEffectRefused, or PermissionError during teardown. `on_effect` is not called, so that the
+        races found before this point are still reported.
         """
         if (_current_project_line(), effect.advice) in self.rehearsed.effects:
             return
@@ -132,22 +141,25 @@ class SideEffectPolicy:
         raise SideEffectRefused(effect.reason)
 
     def add_temporary(self, path: str | Path) -> None:
-        """Treat a file or folder as temporary, so that extra calls may change it."""
-        self._temporary.append(Path(os.path.realpath(path)))
+        """Treat a file or folder as temporary, so that changing it does not count as a side effect."""
+        self._temporary_paths.append(Path(os.path.realpath(path)))
 
     def is_temporary(self, name: str) -> bool:
-        """Return whether a file is only for this run of the tests, so that extra calls may change it."""
+        """Return whether a path is temporary, so that changing it does not count as a side effect.
+
+        Examples are files in `tmp_path` or `__pycache__`, and files that `tempfile` has named.
+        """
         path = Path(os.path.realpath(name))
-        if "__pycache__" in path.parts or any(map(path.is_relative_to, self._temporary)):
+        if "__pycache__" in path.parts or any(map(path.is_relative_to, self._temporary_paths)):
             return True
-        if path.is_relative_to(self._project) or self._system_folder not in path.parents:
+        if path.is_relative_to(self._project_root) or self._system_temp_folder not in path.parents:
             return False
-        top_name, *_ = path.relative_to(self._system_folder).parts
+        top_name, *_ = path.relative_to(self._system_temp_folder).parts
         return _is_named_by_tempfile(top_name) is not None
 
     def is_temporary_descriptor(self, fd: int) -> bool:
-        """Return whether an open file has no name, or a temporary one."""
-        for path in self._temporary:
+        """Return whether a file descriptor refers to a temporary file, or to one that has been deleted."""
+        for path in self._temporary_paths:
             with contextlib.suppress(OSError):
                 if os.path.samestat(os.fstat(fd), path.stat()):
                     return True
@@ -158,11 +170,11 @@ class SideEffectPolicy:
 
     def is_in_system_folder(self, name: str) -> bool:
         """Return whether a file is directly in the system's folder for temporary files."""
-        return Path(os.path.realpath(name)).parent == self._system_folder
+        return Path(os.path.realpath(name)).parent == self._system_temp_folder
 
 
 def _current_project_line() -> str:
-    """Return the innermost line of the project on the current stack, or ""."""
+    """Return the innermost source line on the current stack that is in the user's project, or ""."""
     for frame in frames_from(sys._getframe(1)):
         if PROJECT.file_of(frame).is_project_code:
             return PROJECT.line_of(frame)
@@ -170,7 +182,7 @@ def _current_project_line() -> str:
 
 
 def calling_package() -> str:
-    """Return the innermost package on the stack, other than Python and the test runner."""
+    """Return the name of the innermost package on the stack, skipping the stdlib and the test runner."""
     for frame in frames_from(sys._getframe(1)):
         if PROJECT.role_of(frame) is not Role.MACHINERY:
             return package_of(frame)
@@ -183,7 +195,7 @@ def is_called_by_runner(frame: FrameType) -> bool:
         name = str(outer.f_globals.get("__name__"))
         if outer.f_globals is vars(tracer) or name.startswith(f"{__package__}."):
             continue  # These only wrap or watch the functions of others.
-        if package_of(outer) in _RUNNERS:
+        if package_of(outer) in _TEST_RUNNER_PACKAGES:
             return True
         if PROJECT.file_of(outer).role is not Role.MACHINERY:
             return False

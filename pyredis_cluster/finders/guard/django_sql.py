@@ -15,14 +15,14 @@ from pyredis_cluster.finders.guard.sql import NOT_ROLLED_BACK, Statement, is_tem
 class DjangoWatch:
     """Reports the SQL writes of Django that would remain in the database after the test.
 
-    Writes that are never committed are allowed. So are all writes if the database `is_flushed` after the
-    test.
+    Writes that are never committed are allowed. With `is_flushed`, Django empties the database after the
+    test, so all writes are allowed.
     """
 
-    def __init__(self, boundary: SideEffectPolicy, *, is_flushed: bool) -> None:
-        self._boundary = boundary
+    def __init__(self, policy: SideEffectPolicy, *, is_flushed: bool) -> None:
+        self._policy = policy
         self._is_flushed = is_flushed
-        self._written: set[object] = set()
+        self._written_connections: set[object] = set()
         """The connections on which the test has written."""
 
     @contextlib.contextmanager
@@ -31,27 +31,27 @@ class DjangoWatch:
         if "django.db.backends.base.base" not in sys.modules:
             yield
             return
-        connections = sys.modules["django.db.backends.base.base"].BaseDatabaseWrapper
-        cursors = sys.modules["django.db.backends.utils"].CursorWrapper
-        usual_execute = cursors._execute_with_wrappers
-        usual_callproc = cursors.callproc
-        usual_commit = connections.commit
+        connection_class = sys.modules["django.db.backends.base.base"].BaseDatabaseWrapper
+        cursor_class = sys.modules["django.db.backends.utils"].CursorWrapper
+        original_execute = cursor_class._execute_with_wrappers
+        original_callproc = cursor_class.callproc
+        original_commit = connection_class.commit
 
         def execute(cursor: Any, sql: object, *args: Any, **options: Any) -> Any:
             self._check_statement(cursor.db, Statement.classify(str(sql)))
-            return usual_execute(cursor, sql, *args, **options)
+            return original_execute(cursor, sql, *args, **options)
 
         def callproc(cursor: Any, *args: Any, **options: Any) -> Any:
             self._check_statement(cursor.db, Statement.OTHER)
-            return usual_callproc(cursor, *args, **options)
+            return original_callproc(cursor, *args, **options)
 
         def commit(connection: Any) -> None:
             self._check_commit(connection)
-            usual_commit(connection)
+            original_commit(connection)
 
         with (
-            patch.multiple(cursors, _execute_with_wrappers=execute, callproc=callproc),
-            patch.object(connections, "commit", commit),
+            patch.multiple(cursor_class, _execute_with_wrappers=execute, callproc=callproc),
+            patch.object(connection_class, "commit", commit),
         ):
             yield
 
@@ -60,29 +60,29 @@ class DjangoWatch:
 
         For a write inside a transaction, only remember the connection, in case it commits later.
         """
-        if not self._boundary.is_watched or statement is Statement.HARMLESS:
+        if not self._policy.is_watched or statement is Statement.HARMLESS:
             return
         if self._is_disposable(connection):
             return
         if statement is Statement.WRITE and connection.in_atomic_block:
-            self._written.add(connection)
+            self._written_connections.add(connection)
         else:
-            self._boundary.report_effect(NOT_ROLLED_BACK)
+            self._policy.report_effect(NOT_ROLLED_BACK)
 
     def _check_commit(self, connection: Any) -> None:
         """Report a commit as a side effect if the test has written on this connection.
 
-        Outside the rehearsal, the writes may come from repeated calls, so roll them back first.
+        In a run with repeated calls, the writes may come from those calls, so roll them back first.
         """
-        if not self._boundary.is_watched or connection not in self._written:
+        if not self._policy.is_watched or connection not in self._written_connections:
             return
-        if not self._boundary.is_rehearsal:
+        if not self._policy.is_rehearsal:
             connection.rollback()  # With some drivers, the return to autocommit would commit the writes.
-        self._boundary.report_effect(NOT_ROLLED_BACK)
+        self._policy.report_effect(NOT_ROLLED_BACK)
 
     def _is_disposable(self, connection: Any) -> bool:
-        """Return whether the database is flushed after the test, or is a temporary one of SQLite."""
+        """Return whether writes do no harm: the database is flushed later, or is a temporary SQLite one."""
         if self._is_flushed:
             return True
         name = str(connection.settings_dict["NAME"])
-        return connection.vendor == "sqlite" and is_temporary_sqlite(name, self._boundary)
+        return connection.vendor == "sqlite" and is_temporary_sqlite(name, self._policy)

@@ -27,7 +27,7 @@ from pyredis_cluster.finders.points import Obstacle
 WRITING_METHODS: Final = frozenset({"write", "writelines", "truncate", "writerow", "writerows"})
 
 PROCESSES: Final = Obstacle("their tests start or use other processes", MOCK_IT)
-_MOVE_IT: Final = "Let the test put these files in tmp_path, or check them with try_interleavings."
+_USE_TMP_PATH: Final = "Let the test put these files in tmp_path, or check them with try_interleavings."
 _WRITING_FLAGS: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 _PROCESS_EVENTS: Final = (
     *("subprocess.Popen", "os.system", "os.fork", "os.forkpty", "os.exec", "os.spawn", "os.posix_spawn"),
@@ -42,8 +42,8 @@ _FILE_CLASSES: Final = frozenset({io.TextIOWrapper, io.BufferedWriter, io.Buffer
 class FileWatch:
     """Reports changes to files and uses of processes. `handlers` maps audit events to their checks."""
 
-    def __init__(self, boundary: SideEffectPolicy) -> None:
-        self._boundary = boundary
+    def __init__(self, policy: SideEffectPolicy) -> None:
+        self._policy = policy
         self.handlers: dict[str, Callable[..., None]] = {
             **dict.fromkeys(_PROCESS_EVENTS, self._report_process_use),
             **dict.fromkeys(_PATH_EVENTS, self._check_change),
@@ -60,7 +60,10 @@ class FileWatch:
 
     @contextlib.contextmanager
     def watch_open_files(self) -> Iterator[None]:
-        """Detect writes to open files during the block, even from compiled code. O(objects)."""
+        """Detect writes to files that are already open during the block, even writes from compiled code.
+
+        This scans all objects of the process to find the files.
+        """
         files = [file for file in gc.get_objects() if type(file) in _FILE_CLASSES]
         with contextlib.ExitStack() as patches:
             for file in files:
@@ -68,7 +71,7 @@ class FileWatch:
             yield
 
     def check_write(self, file: object) -> None:
-        """Report a write to an already open file as a side effect, unless the file may be changed.
+        """Report a write to an already open file as a side effect. Temporary files and logs are allowed.
 
         `file` is the object whose method, such as `write`, is called: a stream, a CSV writer or the `os`
         module.
@@ -76,7 +79,8 @@ class FileWatch:
         is_os_module = file is os.write.__self__  # type: ignore[attr-defined]
         if is_os_module:
             self._check_descriptor_write()
-        if isinstance(file, _csv.Writer):  # It only keeps the `write` method of its file.
+        if isinstance(file, _csv.Writer):
+            # A CSV writer does not expose its file, but refers to the file's bound `write` method.
             for method in gc.get_referents(file):
                 self.check_write(getattr(method, "__self__", None))
         if isinstance(file, io.IOBase):
@@ -91,23 +95,27 @@ class FileWatch:
         raw = getattr(buffer, "raw", buffer)
         if not isinstance(raw, io.FileIO) or raw.closed or raw.fileno() <= _LAST_STANDARD_FD:
             return
-        if not stat.S_ISFIFO(os.fstat(raw.fileno()).st_mode):
-            if not ("a" in raw.mode and _is_log(raw.name)):
+        is_pipe = stat.S_ISFIFO(os.fstat(raw.fileno()).st_mode)
+        if not is_pipe:
+            appends_to_log = "a" in raw.mode and _is_log(raw.name)
+            if not appends_to_log:
                 self._check_change(raw.name)
         elif not is_called_by("logging", "_pytest._io", "execnet"):
             self._report_process_use()
 
     def _check_descriptor_write(self) -> None:
         """Report a call of `os.write`, unless our servers or `tempfile` make it."""
-        # The arguments of `os.write` cannot be seen, so its file may be any.
+        # A profile function does not get the arguments of `os.write`, so it could write to any file.
         if not is_called_by("pyredis_cluster.server", "tempfile"):
             reason = f"their tests write to a descriptor with os.write, in {calling_package()}"
-            self._boundary.report_effect(Obstacle(reason, MOCK_IT))
+            self._policy.report_effect(Obstacle(reason, MOCK_IT))
 
     def _check_open(self, path: Any, mode: object, flags: int) -> None:
         """Report the opening of a file for writing as a side effect, unless it is temporary or a log."""
-        if isinstance(path, int) or (flags & os.O_APPEND and _is_log(path)):
-            return  # The writes to a descriptor are checked.
+        if isinstance(path, int):
+            return  # The descriptor is already open. Each write to it is checked later.
+        if flags & os.O_APPEND and _is_log(path):
+            return
         # `tempfile` opens the folder in which it then creates its file.
         if flags & _WRITING_FLAGS and not os.path.isdir(path):
             self._check_change(path)
@@ -115,7 +123,7 @@ class FileWatch:
     def _check_sqlite_open(self, path: Any) -> None:
         """Report the opening of a SQLite database if that would create a file that is not temporary."""
         name = os.fsdecode(path)
-        if not is_temporary_sqlite(name, self._boundary):
+        if not is_temporary_sqlite(name, self._policy):
             self._check_creation(name.removeprefix("file:").partition("?")[0])
 
     def _check_creation(self, path: Any, *_: object) -> None:
@@ -125,8 +133,8 @@ class FileWatch:
 
     def _allow_temporary_path(self, path: Any) -> None:
         """Allow changes to a path that `tempfile` creates in the system's temporary folder."""
-        if self._boundary.is_in_system_folder(os.fsdecode(path)):
-            self._boundary.add_temporary(os.fsdecode(path))
+        if self._policy.is_in_system_folder(os.fsdecode(path)):
+            self._policy.add_temporary(os.fsdecode(path))
 
     def _check_removal(self, path: Any, folder_fd: int) -> None:
         """Report `os.remove` or `os.rmdir` as a side effect, unless it is a step of `shutil.rmtree`.
@@ -138,8 +146,8 @@ class FileWatch:
             self._check_tree_removal(path)
 
     def _check_tree_removal(self, path: Any, *_: object) -> None:
-        """Check the removal of a file or folder. Removals during teardown are allowed."""
-        if not self._boundary.is_tearing_down:
+        """Report the removal of a file or folder that is not temporary. A teardown may remove anything."""
+        if not self._policy.is_tearing_down:
             self._check_change(path)
 
     def _check_source_and_target(self, source: Any, target: Any, *_: object) -> None:
@@ -148,31 +156,35 @@ class FileWatch:
         self._check_change(target)
 
     def _check_change(self, path: Any, *_: object) -> None:
-        """Report a change to a file, unless the file is temporary, a log, or belongs to us or pytest."""
+        """Report a change to a file as a side effect. `path` is a path or a file descriptor.
+
+        Temporary files may be changed. So may the files of `logging` and of our servers, and the descriptors
+        that pytest writes to.
+        """
         if isinstance(path, int):
-            if self._boundary.is_temporary_descriptor(path) or is_called_by_runner(sys._getframe()):
+            if self._policy.is_temporary_descriptor(path) or is_called_by_runner(sys._getframe()):
                 return
             name = f"descriptor {path}"
         else:
             name = os.fsdecode(path)
-            if self._boundary.is_temporary(name):
+            if self._policy.is_temporary(name):
                 return
         if not is_called_by("logging", "pyredis_cluster.server", "pyredis_cluster.deployment.ports"):
             reason = f"their tests change files that are not temporary, such as {os.path.basename(name)}"
-            self._boundary.report_effect(Obstacle(reason, _MOVE_IT))
+            self._policy.report_effect(Obstacle(reason, _USE_TMP_PATH))
 
-    def _check_signal(self, pid: int, number: int) -> None:
-        """Report a signal to another process. Signal 0 only asks whether that exists."""
-        if number != 0 and pid != os.getpid():
+    def _check_signal(self, pid: int, signal_number: int) -> None:
+        """Report a signal to another process. Signal 0 is allowed: it only checks that the process exists."""
+        if signal_number != 0 and pid != os.getpid():
             self._check_group_signal()
 
     def _check_group_signal(self, *_: object) -> None:
         """Report a signal to other processes, unless it is sent during teardown."""
-        if not self._boundary.is_tearing_down:
+        if not self._policy.is_tearing_down:
             self._report_process_use()
 
     def _report_process_use(self, *_: object) -> None:
-        self._boundary.report_effect(PROCESSES)
+        self._policy.report_effect(PROCESSES)
 
 
 def _is_log(path: Any) -> bool:
@@ -181,7 +193,10 @@ def _is_log(path: Any) -> bool:
 
 
 def _make_visible_to_profiler(write: Callable[[Any], int]) -> Callable[[Any], int]:
-    """Wrap `write` in Python code, because a profile function sees only the calls from such code."""
+    """Wrap a file's `write` in a Python function, so that the profile function sees each call.
+
+    Python does not report the calls that compiled code makes directly to a built-in method.
+    """
 
     def write_from_python(data: Any) -> int:
         return write(data)

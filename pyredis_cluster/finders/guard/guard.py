@@ -1,13 +1,14 @@
-"""Watches a run of a test for effects outside its process.
+"""Watches a run of a test for side effects, which are changes outside the test's process.
 
-An extra call may do only what we can see and know to be harmless. The search restores our servers, and
-nothing else. So anything that cannot be seen counts as an outside effect, and four rules apply:
+The race search repeats calls of the application. It can undo the changes of these *extra calls* on our
+servers, but nowhere else. So an extra call may do only what we can observe and know to be harmless. Anything
+that we cannot observe counts as a side effect. Four rules apply:
 
-1. A call is repeated only if a rehearsal of its test had no outside effect from that call on. Later effects
-   count, because the test may send off what the call has left in memory.
+1. The test first runs without extra calls; this is its *rehearsal*. A call is repeated only if no side effect
+   happened during or after it. Later ones count, because they may send data that the call has left in memory.
 2. A call is moved to the position of another only if the same patches apply there (`patch_snapshot.py`).
-3. If an extra call is about to have an outside effect all the same, it is ended with an exception.
-4. After extra calls, the rest of the test and its teardown may only have the effects of the rehearsal.
+3. If an extra call is still about to have a side effect, it is stopped with an exception.
+4. After extra calls, the rest of the test and its teardown may only have the side effects of the rehearsal.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ _WATCHED_NAMES: Final = (
     | {name.rpartition(".")[2] for name in HANDOVERS}
     | {"send", "sendall", "handle", "start_new_thread"}
 )
-"""The profile function sees every call, and so must dismiss all others quickly."""
+"""The names of the functions that need a closer look. They let the profile function skip others quickly."""
 _FREQUENT_EVENTS: Final = frozenset({"builtins.id", "object.__getattr__", "sys._getframe"})
 """Harmless audit events, several of which the profile function itself causes for each call."""
 _WATCHING: Final[list[Guard]] = []
@@ -52,39 +53,46 @@ _WATCHING: Final[list[Guard]] = []
 
 
 class Guard:
-    """Detects the side effects of a test run, and reports them to `boundary`, which may block them.
+    """Detects the side effects of a test run, and reports them to `policy`, which may block them.
 
     It watches files, the network, SQL, threads and compiled code. Python's audit events show new files,
-    connections and processes. A profile function shows the use of open files, SQL drivers and compiled code,
-    and the start of background work.
+    connections and processes. A profile function (see `sys.setprofile`) shows the use of open files, SQL
+    drivers and compiled code, and the start of background work.
+
+    `is_flushed` says that Django empties its database after the test. The compiled code of
+    `harmless_packages` is trusted. `allows_sql_writes` lets the calls that the search repeats write through
+    SQLAlchemy.
     """
 
     def __init__(
         self,
-        boundary: SideEffectPolicy,
+        policy: SideEffectPolicy,
         *,
         is_flushed: bool,
         harmless_packages: Collection[str],
         allows_sql_writes: bool = False,
     ) -> None:
-        self._boundary = boundary
-        self._files = FileWatch(boundary)
-        self._handovers = HandoverWatch(boundary)
-        self._unseen = UnseenWatch(boundary, harmless_packages)
-        self._django = DjangoWatch(boundary, is_flushed=is_flushed)
-        self._network = NetworkWatch(boundary)
-        self._loops = LoopWatch(boundary, self._network, self._handovers)
-        self.sqlalchemy = SqlAlchemyWatch(boundary, allows_writes=allows_sql_writes)
-        self._handlers = self._files.handlers | self._network.handlers
+        self._policy = policy
+        self._files = FileWatch(policy)
+        self._handovers = HandoverWatch(policy)
+        self._unseen = UnseenWatch(policy, harmless_packages)
+        self._django = DjangoWatch(policy, is_flushed=is_flushed)
+        self._network = NetworkWatch(policy)
+        self._loops = LoopWatch(policy, self._network, self._handovers)
+        self.sqlalchemy = SqlAlchemyWatch(policy, allows_writes=allows_sql_writes)
+        self._audit_handlers = self._files.handlers | self._network.handlers
         self._drivers = {name for name in list(sys.modules) if "." not in name and is_driver(name)}
-        self._profile = self._on_profile_event
-        self._our_threads: set[int | None] = set()
-        self._is_on = False
+        self._profile_function = self._on_profile_event
+        self._server_thread_ids: set[int | None] = set()
+        self._is_watching = False
         self._has_made_extra_calls = False
 
     @contextlib.contextmanager
     def install(self) -> Iterator[None]:
-        """Install the watches for a whole run of the test, including its fixtures."""
+        """Add the hooks and patches that detect side effects in sockets, event loops and ORMs.
+
+        The block must cover a whole run of the test, including its fixtures.
+        """
         _add_audit_hook()
         with (
             self._network.install(),
@@ -96,7 +104,10 @@ class Guard:
 
     @contextlib.contextmanager
     def install_for_rehearsal(self) -> Iterator[None]:
-        """Install the watches, and on exit report any background work that outlives the run."""
+        """Like `install`, for the rehearsal, the run that only records side effects.
+
+        On exit, also report the threads and executor jobs that the test has left running.
+        """
         self._handovers.note_existing_workers()
         with self.install():
             yield
@@ -112,7 +123,7 @@ class Guard:
     def guard_test(self) -> contextlib.AbstractContextManager[None]:
         """Return a context manager for the body of a test whose calls the search repeats.
 
-        Watching begins only with `refuse_effects`, and ends when this context exits.
+        Entering it starts nothing: watching begins at `refuse_effects`, and stops when this context exits.
         """
         return self._stop_on_exit(then=Phase.UNWATCHED)
 
@@ -120,7 +131,8 @@ class Guard:
     def refuse_effects(self) -> Iterator[None]:
         """Block and report all side effects during the block, in which the search repeats calls.
 
-        Afterwards, the test may only have the side effects of its rehearsal. Use this inside `guard_test`.
+        Afterwards, the test may only have the side effects that it had in the rehearsal, its earlier run
+        without repeated calls. Use this inside `guard_test`.
         """
         self._has_made_extra_calls = True
         try:
@@ -129,8 +141,8 @@ class Guard:
                 try:
                     yield
                 finally:
-                    if self._is_on:  # The time limit may have ended the test before this task.
-                        self._boundary.phase = Phase.REST
+                    if self._is_watching:  # False if the time limit has already stopped the test.
+                        self._policy.phase = Phase.REST
         finally:
             self.sqlalchemy.release_locks()
 
@@ -138,31 +150,34 @@ class Guard:
     def watch_teardown(self) -> Iterator[None]:
         """Watch the fixtures' teardown for side effects during the block.
 
-        This applies in the rehearsal, and after the search has repeated calls. In other runs, it does
-        nothing.
+        This applies only after `observe_test` or `refuse_effects`. In other runs, nothing is watched.
         """
-        phase = self._boundary.phase
-        if phase is not Phase.TEARDOWN and not self._has_made_extra_calls:
+        phase = self._policy.phase
+        follows_rehearsal = phase is Phase.TEARDOWN
+        if not follows_rehearsal and not self._has_made_extra_calls:
             yield
             return
         with self._stop_on_exit(then=phase):
-            self._boundary.is_tearing_down = True
+            self._policy.is_tearing_down = True
             self._start(Phase.LAST_TEARDOWN if self._has_made_extra_calls else Phase.TEARDOWN)
             yield
 
     def find_unwatched_connection(self) -> Obstacle | None:
-        """Return an obstacle if compiled code has an outside connection that we cannot watch."""
+        """Look for an open connection to the outside that compiled code could use without our noticing.
+
+        If there is one, return it as a reason not to repeat calls. Otherwise, return None.
+        """
         return self._loops.find_unwatched_transport() or self._network.find_unwatched_connection()
 
     def _start(self, phase: Phase) -> None:
-        """Start receiving audit and profile events. Call this inside `_stop_on_exit`."""
-        self._our_threads = {
+        """Switch to `phase`, and start receiving audit and profile events. Use inside `_stop_on_exit`."""
+        self._server_thread_ids = {
             thread.ident for thread in threading.enumerate() if thread.name == "pyredis-cluster"
         }
-        self._boundary.phase = phase
-        self._is_on = True
-        threading.setprofile(self._profile)
-        sys.setprofile(self._profile)
+        self._policy.phase = phase
+        self._is_watching = True
+        threading.setprofile(self._profile_function)
+        sys.setprofile(self._profile_function)
         _WATCHING.append(self)
 
     @contextlib.contextmanager
@@ -173,30 +188,36 @@ class Guard:
         try:
             yield
         finally:
-            self._boundary.phase = then
-            self._boundary.is_tearing_down = False
-            if self._is_on:
+            self._policy.phase = then
+            self._policy.is_tearing_down = False
+            if self._is_watching:
                 _WATCHING.remove(self)
-                self._is_on = False
+                self._is_watching = False
                 # The profiler of cProfile is not callable, and cannot be set again.
                 sys.setprofile(previous_profile if callable(previous_profile) else None)
                 threading.setprofile(previous_thread_profile)
 
     def on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
-        """Pass an audit event of any thread to the watch that handles it."""
-        if threading.get_ident() in self._our_threads or event == "sys.setprofile":
+        """Check one of Python's audit events for a side effect, except in our servers' threads.
+
+        Also install our profile function in the current thread, if it is missing there.
+        """
+        if threading.get_ident() in self._server_thread_ids or event == "sys.setprofile":
             return
         # The thread may be older than this guard. Python also removes a profile function that has raised.
-        if sys.getprofile() is not self._profile:
-            sys.setprofile(self._profile)
-        if handler := self._handlers.get(event):
+        if sys.getprofile() is not self._profile_function:
+            sys.setprofile(self._profile_function)
+        if handler := self._audit_handlers.get(event):
             handler(*arguments)
         else:
             self._unseen.check_audit_event(event, arguments)
 
     def _on_profile_event(self, frame: FrameType, event: str, argument: Any) -> None:
-        """Check each call and return. Other threads may still call this after the guard has stopped."""
-        if not self._is_on:
+        """Check each function call and return value for side effects. This is the `sys.setprofile` hook.
+
+        Other threads may still call it after the guard has stopped.
+        """
+        if not self._is_watching:
             _stop_if_abandoned(frame)
         elif event == "c_call":
             if argument.__name__ in _WATCHED_NAMES:
@@ -210,13 +231,13 @@ class Guard:
             self._unseen.check_return_value(argument, frame)
 
     def _check_compiled_call(self, function: Any, caller: FrameType) -> None:
-        """Check whether a compiled function writes, sends, uses a SQL driver, or hands work over."""
+        """Check a call of a C function that may write, send, run SQL or start background work."""
         name = function.__name__
         receiver = function.__self__
         if name in WRITING_METHODS:
             self._files.check_write(receiver)
         elif name in DRIVER_METHODS and is_driver_class(type(receiver)):
-            check_driver_call(receiver, self._boundary)
+            check_driver_call(receiver, self._policy)
         elif name in ("put", "put_nowait") and isinstance(receiver, queue.SimpleQueue):
             self._handovers.check(caller, receiver)
         elif name in ("send", "sendall") and isinstance(receiver, _socket.socket):
@@ -225,11 +246,11 @@ class Guard:
             self._handovers.check(caller)
 
     def _check_python_call(self, frame: FrameType) -> None:
-        """Check a Python function that starts or resumes for SQL, background work and compiled code.
+        """Check whether a Python function that starts or resumes uses SQL, background work or compiled code.
 
-        Also abort it if it belongs to a repeated call that should have ended by now.
+        Also abort the function if it belongs to a repeated call that is still running after the race search.
         """
-        if self._boundary.phase is not Phase.EXTRA_CALLS and isinstance(GATE.get(), ScheduledCall):
+        if self._policy.phase is not Phase.EXTRA_CALLS and isinstance(GATE.get(), ScheduledCall):
             _stop_if_abandoned(frame)
         code = frame.f_code
         if code.co_name in _WATCHED_NAMES:
@@ -239,10 +260,10 @@ class Guard:
         self._unseen.check_python_call(frame, code)
 
     def _check_watched_function(self, frame: FrameType) -> None:
-        """Check whether a Python function belongs to a SQL driver, or hands work to the background."""
+        """Check a call of a Python function that may run SQL, start background work or send a log record."""
         code = frame.f_code
         if code.co_name in DRIVER_METHODS and frame.f_globals.get("__package__") in self._drivers:
-            check_driver_call(None, self._boundary)
+            check_driver_call(None, self._policy)
         elif code.co_qualname in HANDOVERS and PROJECT.role_of(frame) is Role.MACHINERY:
             self._handovers.check(frame.f_back, frame.f_locals.get("self"))
         elif code.co_qualname == "Handler.handle" and frame.f_globals.get("__name__") == "logging":
@@ -250,10 +271,10 @@ class Guard:
 
 
 def _stop_if_abandoned(frame: FrameType) -> None:
-    """Raise Refused in a repeated call that had hung, and wakes up after the race search has ended.
+    """Abort a repeated call that had hung, and that wakes up after the race search has ended.
 
-    It must not go on, because the test's mocks may be gone by now. In any other thread, only remove the
-    profile function.
+    The call must not go on, because the test's mocks may be gone by now. So raise SideEffectRefused as soon
+    as `frame` is project code. In a thread that runs no repeated call, only remove the profile function.
     """
     if not isinstance(GATE.get(), ScheduledCall):
         sys.setprofile(None)
@@ -263,12 +284,13 @@ def _stop_if_abandoned(frame: FrameType) -> None:
 
 @cache
 def _add_audit_hook() -> None:
+    """Register our audit hook with Python. The cache makes this happen only once."""
     sys.addaudithook(_on_audit_event)
 
 
 def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
     """Pass one of Python's audit events to all active guards."""
-    # Without a profile function, any event is a chance to set one.
+    # In a thread without a profile function, even these events are passed on, so that the guard sets one.
     if event in _FREQUENT_EVENTS and sys.getprofile() is not None:
         return
     for guard in _WATCHING:

@@ -1,8 +1,9 @@
 """Notices when code is about to hand work to a thread, a task or a timer.
 
-Such work may run after the guard has stopped watching. An extra call may therefore hand work over only at the
-lines where the rehearsal has done so, and has shown that work to be harmless. It cannot show that for work
-that goes to a thread, a queue or a log handler which outlives the test.
+Such work may run after the guard has stopped watching. So a call that the search repeats may start it only at
+the lines that also did so in the rehearsal, the test's run without repeated calls. The rehearsal shows
+whether that work is harmless. It cannot show this for a thread, queue or log handler that outlives the test,
+so any work for one of these counts as a side effect.
 """
 
 from __future__ import annotations
@@ -35,35 +36,39 @@ HANDOVERS: Final = frozenset(
     }
 )
 """The qualified names of the standard library's functions that accept work for later."""
-_OUTLIVING: Final = Obstacle(
+_OUTLIVES_TEST: Final = Obstacle(
     "their calls hand work to a thread or queue that outlives the test",
     "Replace it with a mock, or let a fixture start and stop it for each test.",
 )
 _POOLS: Final = ("concurrent.futures", "anyio", "asgiref", "trio", "urllib3", "kombu.resource")
-"""Their threads and queues stay, but are idle between the jobs that they get."""
-_THREAD_END_S: Final = 0.2
+"""Packages with pools. Their threads and queues outlive a test, but are idle between jobs."""
+_JOIN_TIMEOUT_S: Final = 0.2
 
 
 class HandoverWatch:
     """Reports work that is handed to threads, tasks or timers, and may outlast the test."""
 
-    def __init__(self, boundary: SideEffectPolicy) -> None:
-        self._boundary = boundary
+    def __init__(self, policy: SideEffectPolicy) -> None:
+        self._policy = policy
         self._old_queues: dict[int, object] = {}
+        """The queues that existed before the test, by their ids."""
         self._old_workers: dict[int, object] = {}
         """The objects whose methods run in threads that are older than the test, by their ids."""
-        self._started: list[threading.Thread] = []
+        self._started_threads: list[threading.Thread] = []
         self._futures: list[Future[object]] = []
         self.worker_modules: set[str] = set()
-        """The modules of these methods."""
+        """The names of the modules that define the running methods of `_old_workers`."""
 
     def note_existing_workers(self) -> None:
-        """Remember the queues, and the objects running in other threads, that exist before the test.
+        """Remember the queues that exist before the test, and the objects whose methods run in other threads.
 
-        Work that is handed to them may be done after the test has ended. O(objects).
+        Work that is handed to them may be done after the test has ended. This scans all objects of the
+        process.
         """
-        queues = (queue.Queue, queue.SimpleQueue, asyncio.Queue)
-        self._old_queues = {id(each): each for each in gc.get_objects() if issubclass(type(each), queues)}
+        queue_classes = (queue.Queue, queue.SimpleQueue, asyncio.Queue)
+        self._old_queues = {
+            id(value): value for value in gc.get_objects() if issubclass(type(value), queue_classes)
+        }
         for thread_id, innermost in sys._current_frames().items():
             if thread_id == threading.get_ident():
                 continue
@@ -75,53 +80,57 @@ class HandoverWatch:
     def check(self, caller: FrameType | None, receiver: object = None) -> None:
         """Check code that hands work to a thread, task, timer or queue (the `receiver`).
 
-        In the rehearsal, remember the line, and report a queue that is older than the test. In later runs,
-        report any line that did not hand work over in the rehearsal.
+        In the rehearsal (the run without repeated calls), remember the line and any started thread, and
+        report a queue that is older than the test. In later runs, report a side effect if the line did not
+        start background work in the rehearsal.
         """
         line = _responsible_line(caller)
         if line is None:
             return
-        known_lines = self._boundary.rehearsed.handover_lines
-        if not self._boundary.is_rehearsal:
-            if line not in known_lines:
-                self._boundary.report_effect(BACKGROUND)
+        rehearsed_lines = self._policy.rehearsed.handover_lines
+        if not self._policy.is_rehearsal:
+            if line not in rehearsed_lines:
+                self._policy.report_effect(BACKGROUND)
             return
-        known_lines.add(line)
+        rehearsed_lines.add(line)
         if is_called_by(*_POOLS):
             return
         if id(receiver) in self._old_queues:
-            self._boundary.report_effect(_OUTLIVING)
+            self._policy.report_effect(_OUTLIVES_TEST)
         elif isinstance(receiver, threading.Thread):
-            self._started.append(receiver)
+            self._started_threads.append(receiver)
 
     def note_future(self, future: Any, caller: FrameType | None) -> None:
-        """Note the future of a job that an executor has accepted."""
-        if self._boundary.is_rehearsal and future is not None and _responsible_line(caller) is not None:
+        """Remember a job that the project has submitted to an executor, for `check_leftovers`."""
+        if self._policy.is_rehearsal and future is not None and _responsible_line(caller) is not None:
             self._futures.append(future)
 
     def check_worker_call(self, frame: FrameType) -> None:
-        """Report a method call on an object with its own thread, such as a batching exporter."""
-        is_workers = id(frame.f_locals.get("self")) in self._old_workers
-        if is_workers and _responsible_line(frame.f_back) is not None and not is_called_by(*_POOLS):
-            self._boundary.report_effect(_OUTLIVING)
+        """Report a method call on an object whose own thread is older than the test, as a side effect.
+
+        An example is an exporter that collects metrics, and sends them in batches.
+        """
+        is_method_of_worker = id(frame.f_locals.get("self")) in self._old_workers
+        if is_method_of_worker and _responsible_line(frame.f_back) is not None and not is_called_by(*_POOLS):
+            self._policy.report_effect(_OUTLIVES_TEST)
 
     def check_log_handler(self, handler: object) -> None:
         """Report a log handler that may buffer a record, and send it after the test."""
-        names = [f"{kind.__module__}.{kind.__qualname__}" for kind in type(handler).__mro__]
+        names = [f"{base.__module__}.{base.__qualname__}" for base in type(handler).__mro__]
         if harmless.LOG_HANDLERS.isdisjoint(names) and not _discards_records(handler):
             reason = f"their tests log to a {type(handler).__name__}, which may send its records elsewhere"
-            self._boundary.report_effect(Obstacle(reason, "Remove that log handler in the tests."))
+            self._policy.report_effect(Obstacle(reason, "Remove that log handler in the tests."))
 
     def check_leftovers(self) -> None:
-        """After the teardown of a rehearsal, report the threads and jobs of the test that have not ended."""
-        for thread in self._started:
+        """Report the test's threads and executor jobs that are still running after its teardown."""
+        for thread in self._started_threads:
             if thread.is_alive():
-                thread.join(_THREAD_END_S)
+                thread.join(_JOIN_TIMEOUT_S)
             if thread.is_alive():
-                self._boundary.report_effect(_OUTLIVING)
+                self._policy.report_effect(_OUTLIVES_TEST)
                 return
         if not all(future.done() for future in self._futures):
-            self._boundary.report_effect(BACKGROUND)
+            self._policy.report_effect(BACKGROUND)
 
 
 def _discards_records(handler: object) -> bool:
@@ -137,7 +146,7 @@ def _responsible_line(caller: FrameType | None) -> str | None:
     """
     for frame in frames_from(caller):
         if frame.f_globals is vars(tracer) or frame.f_globals.get("__package__") == __package__:
-            # These wrap some of the functions.
+            # Skip the wrappers that the tracer and the guard have added.
             continue
         file = PROJECT.file_of(frame)
         if file.is_project_code:

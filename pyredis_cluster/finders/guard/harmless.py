@@ -1,4 +1,4 @@
-"""Lists the modules, functions and events that are known to have no outside effects."""
+"""Lists the modules, functions and audit events that are known to have no side effects."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ STANDARD_MODULES: Final = _names(
     re select sqlite3 ssl string sys time types typing unicodedata weakref xml zlib zoneinfo
     """
 )
-"""The compiled parts of the standard library that only compute or read, or that have a watch of their own."""
+"""The compiled parts of the standard library that only compute or read, or that are checked elsewhere."""
 
-_OF_OS: Final = _names(
+_OS_FUNCTIONS: Final = _names(
     """
     access chdir chmod chown close confstr cpu_count device_encoding dup fchmod fdatasync fspath fstat fsync
     ftruncate get_blocking get_inheritable get_terminal_size getcwd getcwdb getegid geteuid getgid getloadavg
@@ -42,8 +42,8 @@ _OF_OS: Final = _names(
     """
 )
 STANDARD_FUNCTIONS: Final = {
-    "posix": _OF_OS,
-    "nt": _OF_OS,
+    "posix": _OS_FUNCTIONS,
+    "nt": _OS_FUNCTIONS,
     "_signal": _names(
         "alarm getitimer getsignal pthread_sigmask set_wakeup_fd setitimer siginterrupt signal"
     ),
@@ -52,7 +52,10 @@ STANDARD_FUNCTIONS: Final = {
     "msvcrt": _names("get_osfhandle"),
     "resource": _names("getpagesize getrlimit getrusage"),
 }
-"""The same for single functions of other modules. Those that change something have an audit event."""
+"""The allowed functions of standard modules that also have unsafe ones.
+
+Some of them, such as `remove`, do change something, but raise an audit event that is checked.
+"""
 
 AUDIT_EVENTS: Final = _names(
     """
@@ -63,7 +66,10 @@ AUDIT_EVENTS: Final = _names(
     socket.bind sqlite3.connect/handle
     """
 )
-"""Audit events, or their first words. Those of protocols and `shutil` lead to others, which are checked."""
+"""The harmless audit events, by their full names or by the part before the first dot.
+
+The events of `shutil` and of protocols such as `smtplib` lead to file or socket events, which are checked.
+"""
 
 LOG_HANDLERS: Final = _names(
     """
@@ -71,4 +77,4 @@ LOG_HANDLERS: Final = _names(
     django.utils.log.AdminEmailHandler
     """
 )
-"""The base classes of the log handlers that keep no record to send it later."""
+"""The base classes of the log handlers that do not buffer records to send them later."""

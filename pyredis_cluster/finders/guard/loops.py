@@ -17,17 +17,18 @@ from pyredis_cluster.finders.guard.network import NetworkWatch
 from pyredis_cluster.finders.points import Obstacle
 
 _Checks = dict[str, Callable[..., None]]
-"""For the name of a method, a function that first gets its arguments."""
+"""Maps the name of a method to a check, which is called with the method's arguments before it runs."""
 
 
 class LoopWatch:
     """Detects the connections, subprocesses and tasks of event loops that are written in C.
 
-    Their I/O raises no audit events, so their methods are patched to call the other watches.
+    Their I/O raises no audit events, so their methods are patched to run the checks of `network` and
+    `handovers` first.
     """
 
-    def __init__(self, boundary: SideEffectPolicy, network: NetworkWatch, handovers: HandoverWatch) -> None:
-        self._boundary = boundary
+    def __init__(self, policy: SideEffectPolicy, network: NetworkWatch, handovers: HandoverWatch) -> None:
+        self._policy = policy
         self._network = network
         self._handovers = handovers
 
@@ -42,20 +43,20 @@ class LoopWatch:
             yield
 
     def find_unwatched_transport(self) -> Obstacle | None:
-        """Return an obstacle if uvloop already has an outside connection or a process. O(objects)."""
+        """Look for a running subprocess of uvloop, or an open uvloop connection to the outside.
+
+        We cannot see their use, so return the first as a reason not to repeat calls, or None if there is
+        none. This scans all objects of the process.
+        """
         if "uvloop" not in sys.modules:
             return None
         transport_class = sys.modules["uvloop.loop"].UVBaseTransport
         process_class = sys.modules["uvloop.loop"].UVProcessTransport
         for instance in gc.get_objects():
-            kind = type(instance)
-            if kind is process_class and instance.get_returncode() is None:
+            cls = type(instance)
+            if cls is process_class and instance.get_returncode() is None:
                 return PROCESSES
-            if (
-                issubclass(kind, transport_class)
-                and not instance.is_closing()
-                and self._is_external(instance)
-            ):
+            if issubclass(cls, transport_class) and not instance.is_closing() and self._is_external(instance):
                 return Obstacle(
                     "uvloop has a connection or pipe to the outside, whose use cannot be seen",
                     "Replace it with a mock in the test, or run the test on asyncio's own loop.",
@@ -63,13 +64,13 @@ class LoopWatch:
         return None
 
     def _is_external(self, transport: Any) -> bool:
-        """Return whether a transport of uvloop can write to anything but a socket of this process."""
-        kind = type(transport).__name__
-        if kind == "ReadUnixTransport":
+        """Return whether a uvloop transport can write to something outside this process."""
+        class_name = type(transport).__name__
+        if class_name == "ReadUnixTransport":
             return False
         peer = transport.get_extra_info("peername")
-        if not peer:
-            return kind not in ("UnixTransport", "TCPTransport")
+        if not peer:  # A socket without a peer address is harmless, but a pipe or UDP transport is not.
+            return class_name not in ("UnixTransport", "TCPTransport")
         return not self._network.is_own_address(peer)
 
     def _uvloop_checks(self) -> _Checks:
@@ -103,7 +104,9 @@ class LoopWatch:
         if options.get("sock") is not None:
             self._network.check_socket(options["sock"])
         else:
-            self._network.check_address((host or "", int(port) if str(port).isdigit() else port))
+            if str(port).isdigit():  # The port may be a string, or the name of a service.
+                port = int(port)
+            self._network.check_address((host or "", port))
 
     def _check_unix_connection(self, protocol_factory: object, path: Any = None, **options: Any) -> None:
         """Report a `create_unix_connection` of uvloop if it leads to a server outside this process."""
@@ -113,9 +116,9 @@ class LoopWatch:
             self._network.check_address(str(path))
 
     def _report_datagram_endpoint(self, *_: object, **options: object) -> None:
-        if self._boundary.sees_effects:
+        if self._policy.sees_effects:
             advice = "Replace that with a mock in the test, or run the test on asyncio's own loop."
-            self._boundary.report_effect(Obstacle("their tests send datagrams with uvloop", advice))
+            self._policy.report_effect(Obstacle("their tests send datagrams with uvloop", advice))
 
     def _check_send(self, sock: Any, *_: object, **options: object) -> None:
         """Report data that is sent to a pipe, or to a socket outside this process."""
@@ -128,19 +131,20 @@ class LoopWatch:
         self._network.check_socket(conn, addr)
 
     def _report_process_use(self, *_: object, **options: object) -> None:
-        if self._boundary.sees_effects:
-            self._boundary.report_effect(PROCESSES)
+        if self._policy.sees_effects:
+            self._policy.report_effect(PROCESSES)
 
     def _check_handover(self, *_: object, **options: object) -> None:
         """Check the code that creates a task or timer on uvloop, since that starts background work."""
-        if self._boundary.sees_effects:
-            self._handovers.check(sys._getframe(2))
+        if self._policy.sees_effects:
+            caller = sys._getframe(2)  # Frame 1 is the wrapper from `_wrap_with_check`.
+            self._handovers.check(caller)
 
 
-def _add_checks(kind: type, checks: _Checks, patches: contextlib.ExitStack) -> None:
+def _add_checks(cls: type, checks: _Checks, patches: contextlib.ExitStack) -> None:
     """Patch each named method of a class to call its check first, until `patches` is closed."""
     for name, check in checks.items():
-        patches.enter_context(patch.object(kind, name, _wrap_with_check(getattr(kind, name), check)))
+        patches.enter_context(patch.object(cls, name, _wrap_with_check(getattr(cls, name), check)))
 
 
 def _wrap_with_check(method: Any, check: Callable[..., None]) -> Any:

@@ -19,7 +19,7 @@ from pyredis_cluster.finders.guard.boundary import MOCK_IT, SideEffectPolicy, is
 from pyredis_cluster.finders.guard.sql import ORMS, is_driver_class
 from pyredis_cluster.finders.points import Obstacle
 
-_DESCRIPTORS: Final = "/dev/fd"
+_FD_FOLDER: Final = "/dev/fd"
 _LAST_STANDARD_FD: Final = 2
 
 
@@ -35,7 +35,7 @@ class NetworkWatch:
     """Reports traffic to servers outside this process. `handlers` maps audit events to checks."""
 
     def __init__(self, boundary: SideEffectPolicy) -> None:
-        self._boundary = boundary
+        self._policy = boundary
         self._own_ports_and_paths: set[object] = set()
         """The ports and paths that sockets of this process have had."""
         self.handlers: dict[str, Callable[..., None]] = dict.fromkeys(
@@ -47,10 +47,10 @@ class NetworkWatch:
         """Check sends on already open sockets during the block. These raise no audit event."""
         with contextlib.ExitStack() as patches:
             plain, secure = socket.socket, ssl.SSLSocket
-            for kind, name in ((plain, "send"), (plain, "sendall"), (secure, "send"), (secure, "write")):
-                if hasattr(kind, name):  # A plugin may have replaced the class.
+            for cls, name in ((plain, "send"), (plain, "sendall"), (secure, "send"), (secure, "write")):
+                if hasattr(cls, name):  # A plugin may have replaced the class.
                     patches.enter_context(
-                        patch.object(kind, name, self._wrap_with_peer_check(getattr(kind, name)))
+                        patch.object(cls, name, self._wrap_with_peer_check(getattr(cls, name)))
                     )
             yield
 
@@ -64,44 +64,59 @@ class NetworkWatch:
         return checked
 
     def check_socket(self, sock: _socket.socket, address: Any = None) -> None:
-        """Check the address that a socket connects or sends to, by default its peer."""
+        """Report a side effect if a socket connects or sends to a server outside this process.
+
+        `address` is the destination. By default, it is the socket's peer.
+        """
         if not address:
             address = _get_peer_address(sock)
         self.check_address(address)
 
     def check_address(self, address: Any) -> None:
-        """Report the use of an outside address, unless our servers or an ORM use it."""
-        if not self._boundary.sees_effects or self.is_own_address(address):
+        """Report traffic to an address outside this process, except from our own servers or an ORM."""
+        if not self._policy.sees_effects or self.is_own_address(address):
             return
         if not is_called_by("pyredis_cluster.server", *ORMS):
-            self._boundary.report_effect(
+            self._policy.report_effect(
                 Obstacle(f"their tests use the server at {_format_address(address)}", MOCK_IT)
             )
 
     def is_own_address(self, address: Any) -> bool:
-        """Return whether a socket of this process has that address. The ends of a socket pair have none."""
+        """Return whether an address belongs to a socket of this process.
+
+        An empty address counts as our own, because the two ends of a `socketpair` have no addresses.
+        """
         if not address:
             return True
         if isinstance(address, tuple) and not _is_this_host(address[0]):
             return False
         if _port_or_path(address) not in self._own_ports_and_paths:
-            self._own_ports_and_paths.update(_port_or_path(opened.address) for opened in _open_sockets())
+            self._own_ports_and_paths.update(
+                _port_or_path(open_socket.address) for open_socket in _open_sockets()
+            )
         return _port_or_path(address) in self._own_ports_and_paths
 
     def find_unwatched_connection(self) -> Obstacle | None:
-        """Return an obstacle if compiled code has an outside TCP connection that we cannot watch."""
-        outside = {
-            opened
-            for opened in _open_sockets()
-            if isinstance(opened.peer, tuple) and not self.is_own_address(opened.peer)
+        """Look for a TCP connection to another process that has no Python socket or SQL driver object.
+
+        Compiled code could use it without our noticing. So return it as a reason not to repeat calls, or None
+        if there is no such connection.
+        """
+        external_sockets = {
+            open_socket
+            for open_socket in _open_sockets()
+            if isinstance(open_socket.peer, tuple) and not self.is_own_address(open_socket.peer)
         }
-        if not outside:
+        if not external_sockets:
             return None
-        watched = _watched_descriptors()
-        # List the sockets again. One that a server's thread has closed meanwhile has no Python object either.
-        for opened in _open_sockets():
-            if opened in outside and opened.fd not in watched:
-                return Obstacle(f"compiled code has a connection to {_format_address(opened.peer)}", MOCK_IT)
+        watched_fds = _watched_descriptors()
+        # List the sockets again, to skip any that a server's thread has closed meanwhile.
+        # Those have no Python object either, but are harmless.
+        for open_socket in _open_sockets():
+            if open_socket in external_sockets and open_socket.fd not in watched_fds:
+                return Obstacle(
+                    f"compiled code has a connection to {_format_address(open_socket.peer)}", MOCK_IT
+                )
         return None
 
 
@@ -116,8 +131,8 @@ def _open_sockets() -> Iterator[_OpenSocket]:
 
 def _open_descriptors() -> Iterable[int]:
     """Return all descriptors of this process, or only Python's sockets if there is no /dev/fd."""
-    if os.path.isdir(_DESCRIPTORS):
-        return map(int, os.listdir(_DESCRIPTORS))
+    if os.path.isdir(_FD_FOLDER):
+        return map(int, os.listdir(_FD_FOLDER))
     return _watched_descriptors()
 
 
@@ -131,7 +146,8 @@ def _read_addresses(fd: int) -> _OpenSocket:
     was_blocking = sys.platform != "win32" and os.get_blocking(fd)
     borrowed = _socket.socket(fileno=fd)
     try:
-        if was_blocking and socket.getdefaulttimeout() is not None:  # That has changed the socket's mode.
+        # With a default timeout, creating the socket object has made the descriptor non-blocking.
+        if was_blocking and socket.getdefaulttimeout() is not None:
             borrowed.setblocking(True)
         return _OpenSocket(fd, borrowed.getsockname(), _get_peer_address(borrowed))
     finally:
@@ -139,10 +155,13 @@ def _read_addresses(fd: int) -> _OpenSocket:
 
 
 def _watched_descriptors() -> set[int]:
-    """Return the descriptors of Python's sockets, and of the connections of SQL drivers. O(objects)."""
+    """Return the descriptors whose use we can see: those of Python's sockets and of SQL drivers.
+
+    This scans all objects of the process.
+    """
     objects = gc.get_objects()
     connection_classes = {
-        kind for kind in set(map(type, objects)) if issubclass(kind, _socket.socket) or is_driver_class(kind)
+        cls for cls in set(map(type, objects)) if issubclass(cls, _socket.socket) or is_driver_class(cls)
     }
     descriptors = set()
     for instance in objects:

@@ -1,6 +1,7 @@
-"""Detects whether patches or settings differ between two lines of a test, so that a call cannot be moved.
+"""Detects whether the mocks or settings differ between two lines of a test.
 
-Tests patch in many ways, so this looks at the result: which object each name refers to.
+If they differ, the search must not repeat a call from the first line at the second. Tests patch in many ways,
+so this module compares only the result: which object each name refers to.
 """
 
 from __future__ import annotations
@@ -23,24 +24,24 @@ from pyredis_cluster.finders.values import instance_dict
 _DEPTH: Final = 3
 """How many attributes or items are followed from a name, as in `app.config["MAIL"]["HOST"]`."""
 _MAX_ENTRIES: Final = 2000
-"""A larger dictionary holds data, and not settings."""
-_ONLY_ASSERT: Final = ("raises", "warns", "assert", "subTest")
-"""The beginnings of the names of context managers that do not affect the code within them."""
-_DATA: Final = (type(None), int, float, str, bytes, tuple, list, dict, set, frozenset)
+"""A dictionary with more entries is assumed to hold data, not settings, and is skipped."""
+_ASSERTING_PREFIXES: Final = ("raises", "warns", "assert", "subTest")
+"""Context managers whose names start like this only assert, and do not affect the code in their block."""
+_DATA_TYPES: Final = (type(None), int, float, str, bytes, tuple, list, dict, set, frozenset)
 
-_Matters = Callable[[object, object], bool]
-"""Tells from the old and the new value of a name whether the change matters. A missing value is None."""
+_ChangeFilter = Callable[[object, object], bool]
+"""Gets the old and new value of a name, and returns whether the change counts. A missing value is None."""
 
 
 class _Namespace(NamedTuple):
     """The attributes or items of one object: the `live` mapping, and a `copy` from the time of the snapshot.
 
-    `matters` decides whether a changed value counts as a patch.
+    `counts_as_patch` decides whether a changed value counts as a patch.
     """
 
     live: Mapping[Any, object]
     copy: dict[Any, object]
-    matters: _Matters
+    counts_as_patch: _ChangeFilter
 
 
 class PatchSnapshot:
@@ -54,7 +55,7 @@ class PatchSnapshot:
     def __init__(self, frames: Iterable[FrameType], arguments: Iterable[object]) -> None:
         self._context = _current_context(frames)
         self._namespaces: dict[int, _Namespace] = {}
-        self._variables: dict[ContextVar[Any], object] = {}
+        self._context_variables: dict[ContextVar[Any], object] = {}
         modules = [module for module in list(sys.modules.values()) if type(module) is ModuleType]
         for module in filter(is_project_module, modules):
             self._snapshot_namespace(module, vars(module), _is_reconfigured, _DEPTH)
@@ -70,44 +71,50 @@ class PatchSnapshot:
         """Return whether the test's patches and settings still match the snapshot."""
         if _current_context(frames) != self._context:
             return False
-        if any(variable.get(None) is not value for variable, value in self._variables.items()):
+        if any(variable.get(None) is not value for variable, value in self._context_variables.items()):
             return False
         return not any(map(_has_changed, self._namespaces.values()))
 
     def _snapshot_namespace(
-        self, owner: object, names: Mapping[Any, object], matters: _Matters, depth: int
+        self, owner: object, names: Mapping[Any, object], counts_as_patch: _ChangeFilter, depth: int
     ) -> None:
-        """Copy the namespace of `owner` once, and follow its values for `depth` more levels."""
+        """Save a copy of `names`, the attributes or items of `owner`, if that has not been done yet.
+
+        Also save the content of its values, for `depth` more levels.
+        """
         if id(owner) in self._namespaces:
             return
         copy = _shallow_copy(names)
-        self._namespaces[id(owner)] = _Namespace(names, copy, matters)
+        self._namespaces[id(owner)] = _Namespace(names, copy, counts_as_patch)
         if depth == 0:
             return
         for name, value in copy.items():
-            if not (type(name) is str and name.startswith("__")):
-                self._snapshot_value(value, matters, depth - 1)
+            is_dunder = type(name) is str and name.startswith("__")
+            if not is_dunder:
+                self._snapshot_value(value, counts_as_patch, depth - 1)
 
-    def _snapshot_value(self, value: Any, matters: _Matters, depth: int) -> None:
+    def _snapshot_value(self, value: Any, counts_as_patch: _ChangeFilter, depth: int) -> None:
         """Remember the content of a value that may hold settings. Skip plain data, modules and mocks."""
-        kind = type(value)
-        if kind is ContextVar:
-            self._variables[value] = value.get(None)
-        elif issubclass(kind, (threading.local, SimpleNamespace)):
-            self._snapshot_namespace(value, vars(value), matters, depth)
-        elif issubclass(kind, dict):
+        value_type = type(value)
+        if value_type is ContextVar:
+            self._context_variables[value] = value.get(None)
+        elif issubclass(value_type, (threading.local, SimpleNamespace)):
+            self._snapshot_namespace(value, vars(value), counts_as_patch, depth)
+        elif issubclass(value_type, dict):
             if dict.__len__(value) <= _MAX_ENTRIES:
-                self._snapshot_namespace(value, value, matters, depth)
-        elif issubclass(kind, type):
+                self._snapshot_namespace(value, value, counts_as_patch, depth)
+        elif issubclass(value_type, type):
             if is_project_module(sys.modules.get(str(vars(value).get("__module__")))):
-                self._snapshot_namespace(value, vars(value), matters, depth)
-        elif not (kind in _DATA or issubclass(kind, ModuleType) or _changes_with_use(value)):
-            self._snapshot_namespace(value, instance_dict(value), matters, depth)
+                self._snapshot_namespace(value, vars(value), counts_as_patch, depth)
+        elif not (
+            value_type in _DATA_TYPES or issubclass(value_type, ModuleType) or _changes_with_use(value)
+        ):
+            self._snapshot_namespace(value, instance_dict(value), counts_as_patch, depth)
 
 
 def _changes_with_use(value: object) -> bool:
     """Return whether an object changes with each use: a mock, a Redis client, or a part of the test run."""
-    packages = {str(kind.__module__).partition(".")[0] for kind in type(value).__mro__}
+    packages = {str(base.__module__).partition(".")[0] for base in type(value).__mro__}
     return is_client_object(value) or not packages.isdisjoint(("unittest", "_pytest", "pyredis_cluster"))
 
 
@@ -119,7 +126,7 @@ def _shallow_copy(names: Mapping[Any, object]) -> dict[Any, object]:
 
 
 def _has_changed(namespace: _Namespace) -> bool:
-    """Return whether a name now refers to another object, in a way that matters."""
+    """Return whether any name in the namespace has been patched since the snapshot."""
     before = namespace.copy
     now = _shallow_copy(namespace.live)
     if len(now) == len(before) and all(map(operator.is_, now.values(), before.values())):
@@ -127,7 +134,7 @@ def _has_changed(namespace: _Namespace) -> bool:
     for name in before.keys() | now.keys():
         old = before.get(name)
         new = now.get(name)
-        if old is not new and namespace.matters(old, new):
+        if old is not new and namespace.counts_as_patch(old, new):
             return True
     return False
 
@@ -137,7 +144,7 @@ def _is_patched(old: object, new: object) -> bool:
 
     This is the only kind of change that counts in the modules of libraries.
     """
-    if old is None:  # Libraries often set a missing one on first use.
+    if old is None:  # This is no patch: libraries often set a global on first use.
         return False
     return callable(old) or callable(new) or isinstance(old, property)
 
@@ -149,7 +156,7 @@ def _is_replaced(old: object, new: object) -> bool:
     """
     if _is_patched(old, new) or type(old) is bool:
         return True
-    return type(old) not in _DATA and type(old) is not type(new)
+    return type(old) not in _DATA_TYPES and type(old) is not type(new)
 
 
 def _is_reconfigured(old: object, new: object) -> bool:
@@ -174,7 +181,7 @@ def _current_context(frames: Iterable[FrameType]) -> object:
 
 @lru_cache(maxsize=16)
 def _with_blocks(source: str) -> list[range]:
-    """Return the lines in the body of each `with` statement, except for those that only assert."""
+    """Return the line range of each `with` body, skipping assertions such as `pytest.raises`."""
     try:
         tree = ast.parse(source)
     except SyntaxError:  # The file was edited meanwhile.
@@ -183,7 +190,7 @@ def _with_blocks(source: str) -> list[range]:
     for node in ast.walk(tree):
         if not isinstance(node, ast.With | ast.AsyncWith):
             continue
-        if all(name.startswith(_ONLY_ASSERT) for name in _context_manager_names(node)):
+        if all(name.startswith(_ASSERTING_PREFIXES) for name in _context_manager_names(node)):
             continue
         assert node.end_lineno is not None
         blocks.append(range(node.body[0].lineno, node.end_lineno + 1))

@@ -1,4 +1,4 @@
-"""Finds the objects that a function can reach by its names, without running any of their code."""
+"""Finds the objects that a function can reach through its variables, without running any of their code."""
 
 from __future__ import annotations
 
@@ -16,36 +16,44 @@ _PLAIN: Final = frozenset({type(None), bool, int, float, str, bytes, FunctionTyp
 
 def is_plain(value: object) -> bool:
     """Return whether a value has a simple built-in type, and so cannot lead to compiled code."""
-    kind = type(value)
-    return type(kind) is type and kind in _PLAIN  # Another metaclass may have made its class unhashable.
+    value_type = type(value)
+    # Check the metaclass first, because a custom one may make the class unhashable.
+    return type(value_type) is type and value_type in _PLAIN
 
 
 def reachable_from(frame: FrameType, *, with_items: bool) -> Iterator[object]:
-    """Yield a frame's variables, and the globals and attributes that its code mentions.
+    """Yield the objects that a frame can reach: its variables, and the globals that its code mentions.
 
-    `with_items` adds the content of small containers.
+    Attributes whose names occur in the code are followed, up to `_DEPTH` levels deep. With `with_items`, so
+    are the items of small containers. Plain values such as numbers are skipped.
     """
     names = frame.f_code.co_names
-    level = list(frame.f_locals.values()) if frame.f_locals is not frame.f_globals else []
-    level += [frame.f_globals.get(name, sys.modules.get(name)) for name in names]
-    seen: dict[int, object] = {}
+    candidates = list(frame.f_locals.values()) if frame.f_locals is not frame.f_globals else []
+    candidates += [frame.f_globals.get(name, sys.modules.get(name)) for name in names]
+    visited: dict[int, object] = {}
     for depth in range(_DEPTH + 1):
-        new = {id(value): value for value in level if not is_plain(value) and id(value) not in seen}
-        seen |= new
-        yield from new.values()
+        unvisited = {
+            id(value): value for value in candidates if not is_plain(value) and id(value) not in visited
+        }
+        visited |= unvisited
+        yield from unvisited.values()
         if depth == _DEPTH:
             return
-        level = []
-        for value in new.values():
-            level += _named_attributes(value, names)
+        candidates = []
+        for value in unvisited.values():
+            candidates += _named_attributes(value, names)
             if with_items:
-                level += _small_container_items(value)
+                candidates += _small_container_items(value)
 
 
 def _named_attributes(value: Any, names: tuple[str, ...]) -> Iterator[object]:
-    """Yield the stored attributes with these names, of an object and of its classes."""
-    kind = type(value)
-    for base in (value if issubclass(kind, type) else kind).__mro__[:-1]:
+    """Yield the attributes of an object and its classes that have one of these names.
+
+    The values are read from `__dict__` and slots, so that no property or `__getattr__` runs.
+    """
+    value_type = type(value)
+    cls = value if issubclass(value_type, type) else value_type
+    for base in cls.__mro__[:-1]:  # The last one is `object`.
         members = vars(base)
         for name in members.keys() & names:
             member = members[name]
@@ -56,11 +64,11 @@ def _named_attributes(value: Any, names: tuple[str, ...]) -> Iterator[object]:
                 yield member.__func__
             else:
                 yield member
-        storage: Any = members.get("__dict__")
-        if type(storage) in (GetSetDescriptorType, MemberDescriptorType):
+        dict_descriptor: Any = members.get("__dict__")
+        if type(dict_descriptor) in (GetSetDescriptorType, MemberDescriptorType):
             with contextlib.suppress(Exception):  # The value is the class itself, or an empty proxy.
-                stored = storage.__get__(value)
-                yield from [stored[name] for name in names if name in stored]
+                instance_attributes = dict_descriptor.__get__(value)
+                yield from [instance_attributes[name] for name in names if name in instance_attributes]
 
 
 def _small_container_items(value: Any) -> list[object]:

@@ -18,7 +18,7 @@ from pyredis_cluster.finders.record.tracer import Tracer
 from pyredis_cluster.finders.senders import frames_from
 
 CallId = tuple[SourceLocation | None, int]
-"""The `location` and the `occurrence` of a call, which are the same in each run."""
+"""Identifies a call across runs, by the `location` of its function and the number of its `occurrence`."""
 
 
 class Rehearsal(Tracer):
@@ -33,14 +33,14 @@ class Rehearsal(Tracer):
         self.notes_errors = False
         self._spans: list[Span] = []
         self._effects: list[Obstacle] = []
-        """The first effect since the start of each span. The latest spans may have none yet."""
+        """For each item of `_spans`, the first side effect since it began. The latest may have none yet."""
 
     @contextlib.contextmanager
     def trace(self) -> Iterator[None]:
-        """Trace calls during the block, and count the start of a timer as an effect."""
+        """Trace calls during the block, and count the start of a `threading.Timer` as a side effect."""
 
         def start(timer: threading.Timer) -> None:
-            # A timer that the test cancels runs no code, but those of extra calls would not be cancelled.
+            # The test may cancel its own timer, but it would not cancel the timers of repeated calls.
             self.note_effect(BACKGROUND)
             threading.Thread.start(timer)
 
@@ -48,7 +48,10 @@ class Rehearsal(Tracer):
             yield
 
     def watch(self, span: Span, frame: FrameType) -> Any:
-        """Remember each traced function outside the Redis client, and return its trace function."""
+        """Remember a call that has just begun, and return its trace function.
+
+        Calls into the Redis client are traced, but not remembered.
+        """
         if span.role is not Role.CLIENT:
             self._spans.append(span)
         return super().watch(span, frame)
@@ -56,8 +59,8 @@ class Rehearsal(Tracer):
     def note_effect(self, effect: Obstacle) -> None:
         """Mark all calls that have begun so far as unsafe to repeat, because of this side effect.
 
-        A call keeps its first reason. A side effect that the test function itself causes between calls is
-        ignored.
+        A call that is already marked keeps its earlier side effect as the reason. A side effect that the test
+        function itself causes between calls is ignored.
         """
         if self.is_on and not self.running and _is_in_test_itself():
             return
@@ -66,11 +69,11 @@ class Rehearsal(Tracer):
 
     def obstacles(self) -> dict[CallId, Obstacle | None]:
         """Map each call of the run to the reason why it must not be repeated, or to None."""
-        found: dict[Span, Obstacle] = dict(zip(self._spans, self._effects, strict=False))
+        obstacle_by_span: dict[Span, Obstacle] = dict(zip(self._spans, self._effects, strict=False))
         for span in self._spans:
             for starter in _outlived_ancestors(span):
-                found.setdefault(starter, BACKGROUND)
-        return {(span.location, span.facts["occurrence"]): found.get(span) for span in self._spans}
+                obstacle_by_span.setdefault(starter, BACKGROUND)
+        return {(span.location, span.facts["occurrence"]): obstacle_by_span.get(span) for span in self._spans}
 
 
 def _is_in_test_itself() -> bool:
@@ -86,8 +89,9 @@ def _outlived_ancestors(span: Span) -> Iterator[Span]:
     # A generator does no work by itself. The event loop closes an unfinished one in a task of its own.
     if not span.is_project_code or span.facts["is_generator"]:
         return
-    outer = span.parent
-    while outer is not None:
-        if outer.runner != span.runner and outer.ended < span.ended:
-            yield outer
-        outer = outer.parent
+    ancestor = span.parent
+    while ancestor is not None:
+        is_other_thread_or_task = ancestor.runner != span.runner
+        if is_other_thread_or_task and ancestor.ended < span.ended:
+            yield ancestor
+        ancestor = ancestor.parent

@@ -1,6 +1,7 @@
-"""Recognizes SQL drivers and statements.
+"""Recognizes SQL drivers, and classifies SQL statements.
 
-A driver's statements cannot be seen, so any use of one is an effect. Django and SQLAlchemy show theirs.
+We cannot see the statements that are passed directly to a driver, so any such use counts as a side effect.
+Django and SQLAlchemy have hooks through which we check each statement.
 """
 
 from __future__ import annotations
@@ -23,23 +24,25 @@ NOT_ROLLED_BACK: Final = Obstacle(
     "their SQL writes may outlast the test",
     "Let all threads use one connection that the test rolls back, or check them with try_interleavings.",
 )
-_UNSEEN: Final = Obstacle(
+_DIRECT_DRIVER_USE: Final = Obstacle(
     "their tests use a SQL driver without Django or SQLAlchemy",
     "Let the test use SQLite in memory or in tmp_path, or check them with try_interleavings.",
 )
 _FIRST_WORD: Final = re.compile(r"(?:[\s(]|/\*.*?\*/|--[^\n]*\n)*+(\w*)", re.DOTALL)
+"""Captures the first word after any white space, opening parentheses and comments."""
 _SECOND_STATEMENT: Final = re.compile(r";\s*\w")
 _HIDDEN_WRITE: Final = re.compile(r"\b(INTO|UPDATE|DELETE|FOR SHARE)\b", re.IGNORECASE)
+"""Finds the words with which a SELECT or WITH statement writes or locks rows."""
 
 
 class Statement(Enum):
-    """What a SQL statement can do."""
+    """The kind of a SQL statement, according to whether a rollback can undo it."""
 
     HARMLESS = auto()
     WRITE = auto()
     """It changes or locks rows, which a rollback undoes."""
     OTHER = auto()
-    """It may end the transaction, as COMMIT does, and in some databases any change of the schema."""
+    """It may end the transaction. COMMIT does so, and in some databases so does any schema change."""
 
     @classmethod
     def classify(cls, text: str) -> Statement:
@@ -58,8 +61,8 @@ class Statement(Enum):
 
 def first_keyword(statement: str) -> str:
     """Return the first word of a statement, in upper case."""
-    found = _FIRST_WORD.match(statement)
-    return found[1].upper() if found else ""
+    match = _FIRST_WORD.match(statement)
+    return match[1].upper() if match else ""
 
 
 def is_driver(package: str) -> bool:
@@ -67,31 +70,32 @@ def is_driver(package: str) -> bool:
     return "paramstyle" in getattr(sys.modules.get(package), "__dict__", ())
 
 
-def is_driver_class(kind: type) -> bool:
+def is_driver_class(cls: type) -> bool:
     """Return whether a class, or one of its bases, belongs to a SQL driver."""
-    for base in type.mro(kind):
+    for base in type.mro(cls):
         package, _, _ = str(getattr(base, "__module__", "")).partition(".")
         if is_driver(package):
             return True
     return False
 
 
-def is_temporary_sqlite(name: str, boundary: SideEffectPolicy) -> bool:
+def is_temporary_sqlite(name: str, policy: SideEffectPolicy) -> bool:
     """Return whether the SQLite database with this name is in memory, or in a temporary file."""
-    return not name or ":memory:" in name or "mode=memory" in name or boundary.is_temporary(name)
+    return not name or ":memory:" in name or "mode=memory" in name or policy.is_temporary(name)
 
 
-def check_driver_call(receiver: object, boundary: SideEffectPolicy) -> None:
+def check_driver_call(receiver: object, policy: SideEffectPolicy) -> None:
     """Report the direct use of a SQL driver, such as `cursor.execute`, as a side effect.
 
-    It is allowed for Django, SQLAlchemy and coverage.py, and on a temporary SQLite database.
+    `receiver` is the connection or cursor, or None if it is unknown. Django, SQLAlchemy and coverage.py may
+    use a driver, and any code may use a temporary SQLite database.
     """
-    if is_called_by(*ORMS, "coverage") or _uses_temporary_sqlite(receiver, boundary):
+    if is_called_by(*ORMS, "coverage") or _uses_temporary_sqlite(receiver, policy):
         return
-    boundary.report_effect(_UNSEEN)
+    policy.report_effect(_DIRECT_DRIVER_USE)
 
 
-def _uses_temporary_sqlite(receiver: Any, boundary: SideEffectPolicy) -> bool:
+def _uses_temporary_sqlite(receiver: Any, policy: SideEffectPolicy) -> bool:
     """Return whether this is a connection or cursor of sqlite3 whose databases are all temporary."""
     sqlite3 = sys.modules.get("sqlite3")
     if sqlite3 is None or not isinstance(receiver, (sqlite3.Connection, sqlite3.Cursor)):
@@ -101,4 +105,4 @@ def _uses_temporary_sqlite(receiver: Any, boundary: SideEffectPolicy) -> bool:
         databases = cursor.execute("PRAGMA database_list").fetchall()
     except sqlite3.Error as error:
         return isinstance(error, sqlite3.ProgrammingError)  # It is unusable, so the call will fail, too.
-    return all(is_temporary_sqlite(str(file), boundary) for _, _, file in databases)
+    return all(is_temporary_sqlite(str(file), policy) for _, _, file in databases)

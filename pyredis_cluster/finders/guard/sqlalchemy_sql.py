@@ -21,27 +21,31 @@ class SqlAlchemyWatch:
     """Reports the SQL writes of SQLAlchemy that would remain in the database after the test.
 
     Writes in a transaction that the test rolls back are allowed. Calls that the search repeats may write only
-    with `allows_writes`, which means that such a rollback was seen in the rehearsal.
+    with `allows_writes`. Set that if an earlier run of the test has rolled its writes back, as
+    `has_seen_rollback` shows.
     """
 
-    def __init__(self, boundary: SideEffectPolicy, *, allows_writes: bool) -> None:
-        self._boundary = boundary
+    def __init__(self, policy: SideEffectPolicy, *, allows_writes: bool) -> None:
+        self._policy = policy
         self._allows_writes = allows_writes
         self._test_thread = threading.get_ident()
-        self._uncommitted: WeakSet[Any] = WeakSet()
+        self._with_open_writes: WeakSet[Any] = WeakSet()
         """The connections with writes that are neither committed nor rolled back yet."""
-        self._extra_connections: WeakSet[Any] = WeakSet()
-        """The connections that only extra calls have used, in other threads than the test's."""
+        self._extra_call_connections: WeakSet[Any] = WeakSet()
+        """The connections that only repeated calls have used, in threads other than the test's."""
         self.has_seen_rollback = False
 
     @contextlib.contextmanager
     def install(self) -> Iterator[None]:
-        """Watch all engines during the block, which must include the teardown of the fixtures."""
+        """Watch all engines during the block, which must include the teardown of the fixtures.
+
+        In the run that only records side effects, also report writes that are still uncommitted on exit.
+        """
         if "sqlalchemy.engine" not in sys.modules:
             yield
             return
         events = sys.modules["sqlalchemy.event"]
-        engines = sys.modules["sqlalchemy.engine"].Engine
+        engine_class = sys.modules["sqlalchemy.engine"].Engine
         listeners = {
             "begin": self._note_begin,
             "before_cursor_execute": self._check_statement,
@@ -52,23 +56,27 @@ class SqlAlchemyWatch:
         }
         with contextlib.ExitStack() as listening:
             for name, listener in listeners.items():
-                events.listen(engines, name, listener)
-                listening.callback(events.remove, engines, name, listener)
+                events.listen(engine_class, name, listener)
+                listening.callback(events.remove, engine_class, name, listener)
             yield
-        if self._uncommitted and self._boundary.phase is Phase.TEARDOWN:
-            self._boundary.report_effect(NOT_ROLLED_BACK)  # A wider fixture may commit them.
+        if self._with_open_writes and self._policy.phase is Phase.TEARDOWN:
+            # A fixture with a wider scope may commit these writes later.
+            self._policy.report_effect(NOT_ROLLED_BACK)
 
     def release_locks(self) -> None:
-        """End the transactions that threads of extra calls left open. They would block DROP TABLE."""
-        for connection in list(self._extra_connections):
+        """Roll back the transactions that repeated calls have left open in other threads.
+
+        Their locks would block a later DROP TABLE.
+        """
+        for connection in list(self._extra_call_connections):
             _roll_back_in_driver(connection)
 
     def _note_begin(self, connection: Any) -> None:
-        """Note a transaction that an extra call begins in another thread than the test's."""
-        if self._boundary.phase is not Phase.EXTRA_CALLS or threading.get_ident() == self._test_thread:
+        """Remember the connection if a repeated call begins a transaction outside the test's thread."""
+        if self._policy.phase is not Phase.EXTRA_CALLS or threading.get_ident() == self._test_thread:
             return
         if not self._is_disposable(connection):
-            self._extra_connections.add(connection)
+            self._extra_call_connections.add(connection)
 
     def _check_statement(self, connection: Any, cursor: object, sql: str, *_: object) -> None:
         """Report a SQL statement as a side effect if no rollback will undo it.
@@ -77,23 +85,23 @@ class SqlAlchemyWatch:
         report row locks, which would not work there as they do in production.
         """
         if threading.get_ident() == self._test_thread:
-            self._extra_connections.discard(connection)
-        phase = self._boundary.phase
+            self._extra_call_connections.discard(connection)
+        phase = self._policy.phase
         statement = Statement.classify(sql)
         if phase is Phase.EXTRA_CALLS and _ROW_LOCK.search(sql):
-            self._boundary.report_effect(NO_ROW_LOCKS)
+            self._policy.report_effect(NO_ROW_LOCKS)
         if phase in (Phase.UNWATCHED, Phase.LAST_TEARDOWN):
             return
         if statement is Statement.HARMLESS or self._is_disposable(connection):
             return
-        # A fixture may clean up as it likes. But it may also save objects that a call has left in a session.
+        # A teardown may delete anything. But an INSERT or UPDATE may save objects that a call has created.
         if phase is Phase.TEARDOWN and first_keyword(sql) not in ("INSERT", "UPDATE"):
             return
         if statement is Statement.OTHER or _is_autocommit(connection):
-            self._boundary.report_effect(NOT_ROLLED_BACK)
+            self._policy.report_effect(NOT_ROLLED_BACK)
         if phase is Phase.EXTRA_CALLS and not self._may_extra_calls_write(connection):
-            self._boundary.report_effect(NOT_ROLLED_BACK)
-        self._uncommitted.add(connection)
+            self._policy.report_effect(NOT_ROLLED_BACK)
+        self._with_open_writes.add(connection)
 
     def _may_extra_calls_write(self, connection: Any) -> bool:
         """Return whether a call that the search repeats may write on this connection.
@@ -101,41 +109,43 @@ class SqlAlchemyWatch:
         The connection must be the test's own, which is rolled back, and no other connection of its engine may
         have uncommitted writes. Two transactions could deadlock, and not even Ctrl-C would end that.
         """
-        if not self._allows_writes or connection in self._extra_connections:
+        if not self._allows_writes or connection in self._extra_call_connections:
             return False
-        return all(other is connection for other in self._uncommitted if other.engine is connection.engine)
+        return all(
+            other is connection for other in self._with_open_writes if other.engine is connection.engine
+        )
 
     def _check_commit(self, connection: Any, *_: object) -> None:
         """Report a commit as a side effect if the connection has uncommitted writes.
 
-        Outside the rehearsal, the writes may come from repeated calls, so roll them back first.
+        In a run with repeated calls, the writes may come from those calls, so roll them back first.
         """
-        if connection not in self._uncommitted:
+        if connection not in self._with_open_writes:
             return
-        self._uncommitted.discard(connection)
-        if not self._boundary.is_rehearsal:  # The writes may be those of extra calls.
+        self._with_open_writes.discard(connection)
+        if not self._policy.is_rehearsal:
             _roll_back_in_driver(connection)
-        self._boundary.report_effect(NOT_ROLLED_BACK)
+        self._policy.report_effect(NOT_ROLLED_BACK)
 
     def _note_rollback(self, connection: Any) -> None:
-        """Note that the writes on a connection are undone."""
-        if connection in self._uncommitted:
-            self._uncommitted.discard(connection)
+        """Forget a connection's uncommitted writes, and set `has_seen_rollback` if it had any."""
+        if connection in self._with_open_writes:
+            self._with_open_writes.discard(connection)
             self.has_seen_rollback = True
 
     def _note_savepoint_rollback(self, connection: Any, *_: object) -> None:
-        """Count a rollback to a savepoint as a full one if the teardown of a fixture makes it."""
-        if self._boundary.phase is Phase.TEARDOWN:
+        """Treat a rollback to a savepoint as a full rollback, if it happens in a fixture's teardown."""
+        if self._policy.phase is Phase.TEARDOWN:
             self._note_rollback(connection)
 
     def _is_disposable(self, connection: Any) -> bool:
-        """Return whether the database is a temporary one of SQLite."""
+        """Return whether the connection is to a SQLite database in memory or in a temporary file."""
         name = connection.engine.url.database or ""
-        return connection.dialect.name == "sqlite" and is_temporary_sqlite(name, self._boundary)
+        return connection.dialect.name == "sqlite" and is_temporary_sqlite(name, self._policy)
 
 
 def _is_autocommit(connection: Any) -> bool:
-    """Return whether SQLAlchemy or the driver is in autocommit mode. If that cannot be told, assume so."""
+    """Return whether SQLAlchemy or the driver is in autocommit mode. If that is unknown, return True."""
     is_autocommit = getattr(connection, "_is_autocommit_isolation", None)
     if is_autocommit is None or is_autocommit() or not connection.in_transaction():
         return True

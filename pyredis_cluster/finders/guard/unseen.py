@@ -1,8 +1,9 @@
-"""Detects code whose effects the other watches cannot observe.
+"""Detects code whose side effects the guard cannot observe.
 
-That is compiled code, an unknown audit event, or a library that the rehearsal has not entered. Python reports
-the calls of built-in functions, but not those of classes, Cython, ctypes or cffi. So a function counts as
-using all compiled code that it can reach by its names, or that another function returns to it.
+This means compiled code, an unknown audit event, or a library that the test did not use in its rehearsal (the
+run without repeated calls). Python reports the calls of built-in functions, but not calls into classes,
+Cython, ctypes or cffi. So we assume that a function uses all compiled code that it can reach through its
+variables and attributes, or that another function returns to it.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from pyredis_cluster.finders.senders import frames_from
 _WATCHED_LOOPS: Final = frozenset({"uvloop", "_overlapped"})
 """`loops.py` watches the effects of these modules."""
 _CALLED_BY_PYTHON: Final = ("__del__", "find_spec")
-"""Python runs the finalizers and import hooks of any library, although the call does not use it."""
+"""Python itself runs the finalizers and import hooks of any library, even if the application does not."""
 _ORMS: Final = ("django.db", "sqlalchemy")
 _MOCK_IT: Final = "Replace it with a mock in the test, or check them with try_interleavings."
 
@@ -38,55 +39,62 @@ class UnseenWatch:
     `packages` are exempt, because the user has declared them harmless.
     """
 
-    def __init__(self, boundary: SideEffectPolicy, packages: Collection[str]) -> None:
-        self._boundary = boundary
-        self._declared = frozenset(packages)
-        self._harmless = harmless.PACKAGES | harmless.STANDARD_MODULES | _WATCHED_LOOPS | self._declared
-        self._cleared: dict[int, CodeType] = {}
-        """The functions of libraries that need no second look, by their ids."""
-        self._cleared_built_ins: dict[tuple[int, str], object] = {}
+    def __init__(self, policy: SideEffectPolicy, packages: Collection[str]) -> None:
+        self._policy = policy
+        self._declared_harmless = frozenset(packages)
+        self._harmless_packages = (
+            harmless.PACKAGES | harmless.STANDARD_MODULES | _WATCHED_LOOPS | self._declared_harmless
+        )
+        self._harmless_code: dict[int, CodeType] = {}
+        """The code objects of library functions that need not be checked again, by their ids."""
+        self._harmless_built_ins: dict[tuple[int, str], object] = {}
         """The module or class of each harmless built-in function, by its id and the function's name."""
 
     def check_built_in_call(self, function: Any, caller: FrameType) -> None:
-        """Report the call of a compiled function as a side effect, unless it is known to be harmless."""
+        """Report the call of a compiled function as a side effect if it is not known to be harmless.
+
+        Harmless functions are cached, because this runs for every such call.
+        """
         owner = function.__self__
-        kind = type(owner)
-        module_or_class = owner if kind is ModuleType or issubclass(kind, type) else kind
+        owner_type = type(owner)
+        module_or_class = owner if owner_type is ModuleType or issubclass(owner_type, type) else owner_type
         key = (id(module_or_class), function.__name__)
-        if key in self._cleared_built_ins:
+        if key in self._harmless_built_ins:
             return
-        # Static methods and the functions of pybind11 have an owner that does not tell where they are from.
-        is_cacheable = kind is ModuleType or (owner is not None and not function.__module__)
+        # For static methods and pybind11 functions, `__self__` does not identify the module.
+        is_cacheable = owner_type is ModuleType or (owner is not None and not function.__module__)
         if self._check_built_in(function, caller) and is_cacheable:
-            self._cleared_built_ins[key] = module_or_class
+            self._harmless_built_ins[key] = module_or_class
 
     def _check_built_in(self, function: Any, caller: FrameType) -> bool:
-        """Report the call of a built-in function, unless it is harmless. Returns whether it is."""
-        origin, name = defining_module(function), function.__name__
-        if origin not in harmless.STANDARD_FUNCTIONS:
-            return self._check_module(origin, caller)
+        """Return True if a built-in function is harmless. Otherwise, report its call and return False."""
+        module_name = defining_module(function)
+        name = function.__name__
+        if module_name not in harmless.STANDARD_FUNCTIONS:
+            return self._check_module(module_name, caller)
         is_method = type(function.__self__) is not ModuleType
         is_helper = is_method or name.startswith(("_path_", "_get", "_is", "_find"))
-        if is_helper or name in harmless.STANDARD_FUNCTIONS[origin]:
+        if is_helper or name in harmless.STANDARD_FUNCTIONS[module_name]:
             return True
-        return self._check_module(origin, caller, f"{origin}.{name}")
+        return self._check_module(module_name, caller, f"{module_name}.{name}")
 
     def check_python_call(self, frame: FrameType, code: CodeType) -> None:
-        """Report a starting Python function if it can reach compiled code that may have side effects.
+        """Report a Python function that is starting, if it can reach compiled code with unknown effects.
 
-        A repeated call is also reported if it enters a library that the rehearsal did not use.
+        In a call that the search repeats, also report a library that the test did not use in its earlier run.
         """
-        if id(code) in self._cleared:
+        if id(code) in self._harmless_code:
             return
         file = PROJECT.file_of(frame)
         if file.role in (Role.MACHINERY, Role.CLIENT):
-            self._cleared[id(code)] = code
+            self._harmless_code[id(code)] = code
             return
-        is_known = file.is_project_code or self._check_library(frame)
+        is_from_known_package = file.is_project_code or self._check_library(frame)
+        # Any function can also reach the running event loop, which may be compiled.
         values = [*reachable_from(frame, with_items=file.is_project_code), asyncio._get_running_loop()]
         are_harmless = [self._check_value(value, frame) for value in values]
-        if is_known and not file.is_project_code and all(are_harmless):
-            self._cleared[id(code)] = code
+        if is_from_known_package and not file.is_project_code and all(are_harmless):
+            self._harmless_code[id(code)] = code
 
     def check_return_value(self, value: object, frame: FrameType) -> None:
         """Report a value that is returned to the project's code, if it comes from unknown compiled code."""
@@ -95,33 +103,41 @@ class UnseenWatch:
             self._check_value(value, caller)
 
     def check_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
-        """Report an audit event that no other watch handles, unless it is known to be harmless."""
+        """Report an audit event as a side effect if it is not known to be harmless.
+
+        This gets only the events that are not handled by `FileWatch` or `NetworkWatch`. An `import` event is
+        reported only if it loads a compiled extension with unknown effects.
+        """
         package, _, _ = event.partition(".")
-        if event in harmless.AUDIT_EVENTS or package in harmless.AUDIT_EVENTS or package in self._declared:
+        is_listed = event in harmless.AUDIT_EVENTS or package in harmless.AUDIT_EVENTS
+        if is_listed or package in self._declared_harmless:
             return
         caller = sys._getframe(1)
         if event != "import":
             self._report(
                 package, caller, f"their tests cause the audit event {event}, which may have effects"
             )
-        elif arguments[1] is not None and not _is_standard(arguments[0]):  # An extension is being loaded.
-            self._check_module(arguments[0], caller)
+            return
+        module_name = arguments[0]
+        is_loading_extension = arguments[1] is not None  # Only then does the event have a file name.
+        if is_loading_extension and not _is_standard(module_name):
+            self._check_module(module_name, caller)
 
     def _check_library(self, frame: FrameType) -> bool:
-        """Return whether a frame's library is harmless, or was used in the rehearsal.
+        """Return whether a frame's library is harmless, or was used in the run without repeated calls.
 
-        The rehearsal records each library. If a call that the search repeats enters another one, report that
-        as a side effect, since the test may have no mock for it.
+        In that run, the rehearsal, record the library. If a call that the search repeats enters a new
+        library, report a side effect, since the test may have no mock for it.
         """
         package = package_of(frame)
-        libraries = self._boundary.rehearsed.libraries
-        if self._boundary.is_rehearsal:
+        libraries = self._policy.rehearsed.libraries
+        if self._policy.is_rehearsal:
             libraries.add(package)
-        if package in libraries or package in self._harmless:
+        if package in libraries or package in self._harmless_packages:
             return True
-        is_in_extra_call = self._boundary.phase is Phase.EXTRA_CALLS and isinstance(GATE.get(), ScheduledCall)
+        is_in_extra_call = self._policy.phase is Phase.EXTRA_CALLS and isinstance(GATE.get(), ScheduledCall)
         if is_in_extra_call and not _is_called_by_python(frame) and not _is_needed_by_orm(package):
-            self._boundary.report_effect(
+            self._policy.report_effect(
                 Obstacle(
                     f"an extra call would enter {package}, which their tests do not use",
                     f"Let the test reach that branch, or mock {package}. {_harmless_package_hint(package)}",
@@ -135,21 +151,24 @@ class UnseenWatch:
         Return True if there is no such module.
         """
         is_harmless = True
-        for origin in compiled_modules_behind(value):
-            # `check_built_in_call` sees the use of these, and knows more about them.
-            if origin in harmless.STANDARD_FUNCTIONS or (
-                type(value) is BuiltinFunctionType and _is_standard(origin)
+        for module_name in compiled_modules_behind(value):
+            # `check_built_in_call` checks these when they are called, function by function.
+            if module_name in harmless.STANDARD_FUNCTIONS or (
+                type(value) is BuiltinFunctionType and _is_standard(module_name)
             ):
                 continue
-            is_harmless &= self._check_module(origin, frame)
+            is_harmless &= self._check_module(module_name, frame)
         return is_harmless
 
-    def _check_module(self, origin: str, frame: FrameType, name: str = "") -> bool:
-        """Report the use of a compiled module, unless it is harmless. Returns whether it is."""
-        package, _, _ = origin.partition(".")
-        if package in self._harmless or origin == "os":  # `os` only has the classes of results.
+    def _check_module(self, module_name: str, frame: FrameType, name: str = "") -> bool:
+        """Return True if a compiled module is harmless. Otherwise, report its use and return False.
+
+        `name` replaces the package's name in the report. Use by Django's ORM or SQLAlchemy is not reported.
+        """
+        package, _, _ = module_name.partition(".")
+        if package in self._harmless_packages or module_name == "os":  # as for `os.stat_result`
             return True
-        # An ORM shows the statements that it gives to its driver.
+        # An ORM may use a compiled driver, because we check the ORM's SQL statements instead.
         if not is_called_by(*_ORMS):
             self._report(
                 package, frame, f"their tests use {name or package}, whose compiled code cannot be watched"
@@ -157,11 +176,11 @@ class UnseenWatch:
         return False
 
     def _report(self, package: str, frame: FrameType, reason: str) -> None:
-        """Report an unwatchable effect, unless pytest or pyredis-cluster causes it."""
+        """Report the use of code that we cannot observe, except when pytest or pyredis-cluster uses it."""
         if is_called_by_runner(frame):
             return
         advice = _MOCK_IT if _is_standard(package) else f"{_MOCK_IT} {_harmless_package_hint(package)}"
-        self._boundary.report_effect(Obstacle(reason, advice))
+        self._policy.report_effect(Obstacle(reason, advice))
 
 
 def _is_called_by_python(frame: FrameType) -> bool:
@@ -170,7 +189,10 @@ def _is_called_by_python(frame: FrameType) -> bool:
 
 
 def _is_needed_by_orm(package: str) -> bool:
-    """Return whether an ORM is using this package to connect, as it may in an extra call's thread."""
+    """Return whether an ORM is calling this package to open a database connection.
+
+    A repeated call runs in a new thread, and so may need a connection that the test itself never opened.
+    """
     return (is_driver(package) or package == "asgiref") and is_called_by(*_ORMS)
 
 
