@@ -8,7 +8,10 @@ from pyredis_cluster.finders.frameworks.base import CallOutcome, Framework, http
 
 
 class Aiohttp(Framework):
-    """The adapter for aiohttp, whose `client.post` returns a wrapper around the request's coroutine."""
+    """The adapter for aiohttp's client.
+
+    `client.post` returns a wrapper around the request's coroutine. The tracer skips the wrapper's methods.
+    """
 
     packages = ("aiohttp",)
     result_class = "ClientResponse"

@@ -12,6 +12,7 @@ from pyredis_cluster.finders.values import Response, Value, freeze_value
 CallOutcome = tuple[Value, BaseException | None]
 """The result of a call, and any exception of the application that the framework has caught."""
 ThreadSetUp = Callable[[], contextlib.AbstractContextManager[object]]
+"""Returns a context manager that prepares a new thread to run one of the overlapping calls."""
 NO_ROW_LOCKS: Final = Obstacle(
     "their row locks have no effect in this test",
     "Use Django's TransactionTestCase and a database with select_for_update, or try_interleavings.",
@@ -26,12 +27,15 @@ class Framework:
     """
 
     packages: tuple[str, ...]
+    """The top-level packages that define the framework's classes."""
     result_class = ""
+    """The name of the class whose instances `read_outcome` accepts."""
     client_class = ""
+    """The name of the test client's class, whose instances `copy_client` accepts."""
     transparent: tuple[str, ...] = ()
-    """The functions that only pass a call on, and cannot be repeated."""
+    """The qualified names of wrappers that the tracer skips, because they cannot be called twice."""
     dispatchers: tuple[str, ...] = ()
-    """The functions that call hooks before and after a view, and are not to blame for what these do."""
+    """The qualified names of functions that run a view and its hooks. Findings do not blame them."""
 
     def is_instance(self, instance: object, name: str) -> bool:
         """Return whether an object is an instance of the framework's class with this name."""
@@ -53,7 +57,7 @@ class Framework:
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
         """Return a copy of a test client that can be used at the same time as the original.
 
-        `blocks_loop` tells that the application uses a blocking Redis client inside its event loop.
+        `blocks_loop` says that the application uses a blocking Redis client inside its event loop.
         """
         raise NotImplementedError
 
@@ -71,7 +75,7 @@ class Framework:
 
 
 def http_outcome(status: int, headers: Any, body: object) -> CallOutcome:
-    """Return the outcome of an HTTP response. For a redirect, the target replaces the body."""
+    """Convert an HTTP response to a comparable outcome. For a redirect, the target replaces the body."""
     if 300 <= status < 400:
         body = headers.get("Location", "").encode()
     response = Response(status, freeze_value(body), is_error=status >= 400, is_crash=status == 500)

@@ -25,7 +25,10 @@ class Celery(Framework):
         return freeze_value(value), None
 
     def clean_up(self) -> None:
-        """Reset the stop flags. A worker that stops too late leaves them set, which stops later workers."""
+        """Reset Celery's global stop flags.
+
+        A worker that stops too late leaves them set, and the workers of later tests would then stop at once.
+        """
         if state := sys.modules.get("celery.worker.state"):
             vars(state).update(should_stop=None, should_terminate=None)
 

@@ -28,6 +28,10 @@ class Click(Framework):
 
     @contextlib.contextmanager
     def allow_overlap(self) -> Iterator[ThreadSetUp]:
-        """Restore the standard streams, which overlapping runners may put back in the wrong order."""
+        """Restore `sys.stdin`, `sys.stdout` and `sys.stderr` on exit.
+
+        Each `CliRunner` replaces these streams, and two overlapping runners may restore them in the wrong
+        order.
+        """
         with patch.multiple(sys, stdin=sys.stdin, stdout=sys.stdout, stderr=sys.stderr):
             yield contextlib.nullcontext

@@ -22,7 +22,11 @@ from pyredis_cluster.finders.points import NotReachedError
 
 
 class Django(Framework):
-    """The adapter for Django. Only the test's own database connection sees the rows of its transaction."""
+    """The adapter for Django.
+
+    A test usually runs in a transaction, whose rows only its own database connection can see. So overlapping
+    calls share that connection.
+    """
 
     packages = ("django",)
     result_class = "HttpResponseBase"
@@ -49,10 +53,10 @@ class Django(Framework):
             return
         db = sys.modules["django.db"]
         shared = [connection for connection in db.connections.all() if connection.in_atomic_block]
-        with _share_and_roll_back(db, shared), _record_row_locks(db) as locking:
+        with _share_and_roll_back(db, shared), _record_row_locks(db) as locking_connections:
             yield partial(_use_shared_connections, db, shared)
-        for connection in locking:
-            # Calls that share a connection also share its locks.
+        for connection in locking_connections:
+            # A row lock cannot separate calls that share a connection, or whose database has no such locks.
             if connection in shared or not connection.features.has_select_for_update:
                 raise NotReachedError(NO_ROW_LOCKS)
 
@@ -60,12 +64,12 @@ class Django(Framework):
 @contextlib.contextmanager
 def _share_and_roll_back(db: Any, connections: list[Any]) -> Iterator[None]:
     """Let any thread use these connections, and roll back their new writes on exit."""
-    with contextlib.ExitStack() as undoing:
+    with contextlib.ExitStack() as cleanup:
         for connection in connections:
             connection.inc_thread_sharing()
-            undoing.callback(connection.dec_thread_sharing)
-            undoing.enter_context(db.transaction.atomic(connection.alias))
-            undoing.callback(connection.set_rollback, True)
+            cleanup.callback(connection.dec_thread_sharing)
+            cleanup.enter_context(db.transaction.atomic(connection.alias))
+            cleanup.callback(connection.set_rollback, True)
         yield
 
 
@@ -73,13 +77,13 @@ def _share_and_roll_back(db: Any, connections: list[Any]) -> Iterator[None]:
 def _record_row_locks(db: Any) -> Iterator[list[Any]]:
     """Yield a list that collects the connection of each `select_for_update` in the block."""
     connections: list[Any] = []
-    usual_lock = db.models.QuerySet.select_for_update
+    original_select_for_update = db.models.QuerySet.select_for_update
 
-    def lock(query: Any, *args: Any, **options: Any) -> Any:
+    def select_for_update(query: Any, *args: Any, **options: Any) -> Any:
         connections.append(db.connections[query.db])
-        return usual_lock(query, *args, **options)
+        return original_select_for_update(query, *args, **options)
 
-    with patch.object(db.models.QuerySet, "select_for_update", lock):
+    with patch.object(db.models.QuerySet, "select_for_update", select_for_update):
         yield connections
 
 

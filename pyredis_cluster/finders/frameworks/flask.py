@@ -45,17 +45,17 @@ class Flask(Framework):
             yield contextlib.nullcontext
             return
         client_class = sys.modules["flask.testing"].FlaskClient
-        usual_open = client_class.open
+        original_open = client_class.open
 
-        def open_alone(client: Any, /, *args: Any, **options: Any) -> Any:
+        def open_in_own_context(client: Any, /, *args: Any, **options: Any) -> Any:
             client_copy = copy.copy(client)
             client_copy.preserve_context = False
             client_copy._context_stack = contextlib.ExitStack()
             context = _context_without_flask()
-            request = partial(usual_open, client_copy, *args, **options)
-            return context.run(_request_with_globals, client.application, _copy_globals(client), request)
+            request = partial(original_open, client_copy, *args, **options)
+            return context.run(_request_with_flask_g, client.application, _copy_flask_g(client), request)
 
-        with patch.object(client_class, "open", open_alone):
+        with patch.object(client_class, "open", open_in_own_context):
             yield contextlib.nullcontext
 
 
@@ -68,12 +68,15 @@ def _context_without_flask() -> contextvars.Context:
     return context
 
 
-def _copy_globals(client: Any) -> dict[str, Any]:
-    """Return the content of `flask.g`, if the test has pushed a context of the client's application."""
+def _copy_flask_g(client: Any) -> dict[str, Any]:
+    """Return the values that the test has put into `flask.g`, so that a request can start with them.
+
+    The result is empty if the test has not pushed a context of the client's application.
+    """
     flask = sys.modules["flask"]
     if not flask.has_app_context() or flask.current_app._get_current_object() is not client.application:
         return {}
-    # `with client` keeps the context of the last request, which the next request does not get.
+    # Inside `with client`, this may be the last request's context. A new request would not see its values.
     if client.preserve_context and flask.has_request_context() and not _is_pushed_by_test(flask):
         return {}
     return dict(vars(flask.g._get_current_object()))
@@ -82,13 +85,13 @@ def _copy_globals(client: Any) -> dict[str, Any]:
 def _is_pushed_by_test(flask: Any) -> bool:
     """Return whether the test itself has pushed the current application context.
 
-    It has then been pushed twice: by the test, and by the client that keeps it after a request.
+    Such a context has been pushed twice: by the test, and by the client that keeps it after a request.
     """
     context = vars(flask.globals).get("app_ctx")
     return len(getattr(context, "_cv_tokens", ())) > 1
 
 
-def _request_with_globals(application: Any, values: dict[str, Any], request: Callable[[], Any]) -> Any:
+def _request_with_flask_g(application: Any, values: dict[str, Any], request: Callable[[], Any]) -> Any:
     """Make a request in a new application context, whose `flask.g` begins with these values."""
     if not values:
         return request()

@@ -9,7 +9,7 @@ from pyredis_cluster.finders.frameworks.base import CallOutcome, Framework, http
 
 
 class Httpx(Framework):
-    """The adapter for httpx and requests. Inside `with`, a `TestClient` uses a single event loop."""
+    """The adapter for httpx and requests, and for the `TestClient` of Starlette and FastAPI."""
 
     packages = ("httpx", "httpx2", "requests")
     result_class = "Response"
@@ -21,7 +21,9 @@ class Httpx(Framework):
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
         client_copy = copy.copy(client)
         client_copy.cookies = client.cookies  # The setter makes a copy.
-        if blocks_loop and getattr(client, "portal", None):  # Give each request its own loop, like a worker.
+        # Inside `with`, a `TestClient` runs all requests in one event loop, its `portal`. Blocking requests
+        # cannot overlap there, so give each its own loop, as separate worker processes would.
+        if blocks_loop and getattr(client, "portal", None):
             client_copy.portal = None
             client_copy._transport = copy.copy(client._transport)
             client_copy._transport.portal_factory = client_copy._portal_factory
