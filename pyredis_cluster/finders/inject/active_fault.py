@@ -32,33 +32,36 @@ class FaultSettings(NamedTuple):
 
     outage_s: float
     is_follow_up: bool
-    """Whether the run repeats a point in a milder form, to rule out a harmless cause of a failure."""
+    """Whether this run repeats the fault in a milder form, to rule out a harmless cause of a failure."""
 
 
 class ActiveFault:
     """A fault that is being injected, with the steps that several kinds of faults have in common.
 
-    It begins at the request `arrival`, while `traffic` keeps all requests waiting. It also tracks how long
-    the fault lasts.
+    `incoming` is the request that gets the fault. At first, `traffic` keeps the requests of all clients
+    waiting. This object also tracks how long the fault lasts.
     """
 
     def __init__(
         self,
-        arrival: IncomingRequest,
+        incoming: IncomingRequest,
         shard: Shard,
         *,
         traffic: Traffic,
         listeners: Listeners,
         settings: FaultSettings,
     ) -> None:
-        self.arrival = arrival
-        self.session = arrival.session
+        self.incoming = incoming
+        self.session = incoming.session
         self.shard = shard
         self.traffic = traffic
         self.listeners = listeners
         self.settings = settings
         self.when = When.BEFORE
-        """When the fault has happened. A request that had to wait in one run may get its reply in another."""
+        """Whether the fault came before the request, after its reply, or while it was blocked.
+
+        This can differ from the plan: a request that blocked in one run may get its reply at once in another.
+        """
         self.has_happened = False
         """Whether the fault is fully in place, so that it counts even if it cannot be undone."""
         self.is_permanent = False
@@ -66,24 +69,29 @@ class ActiveFault:
         self.is_over = False
         """Whether `end` was called."""
         self.has_awaited_request = False
-        """Whether the request that `wake_at` describes has come."""
+        """Whether the request that `wake_at` waits for has arrived."""
         self.was_only_slow = False
-        """Whether the client has simply waited for a late reply."""
+        """Whether the client waited for a late reply and got it, without giving up."""
         self.events: list[Event] = []
-        """The events until the test ended, if the fault lasted so long. Later ones only undo it."""
+        """The timeline up to the end of the test, if the fault lasted that long.
+
+        It is saved here to leave out the later events, which only undo the fault.
+        """
         self._loop = asyncio.get_running_loop()
-        self._due_s: float | None = None
+        self._deadline_s: float | None = None
         """The monotonic time at which the current `keep_active` ends, if it has a limit."""
         self._skipped_s: dict[object, float] = {}
-        """The pauses that each thread or task has skipped in this phase."""
-        self._is_hurried = False
-        self._woken = asyncio.Event()
-        self._is_awaited: Callable[[Session, IncomingRequest | None], bool] = lambda session, arrival: False
+        """For each thread or task, the seconds of retry pauses that it has skipped in this `keep_active`."""
+        self._skips_temporary_phases = False
+        """Whether `end_if_temporary` was called, so that a `keep_active` with a limit returns at once."""
+        self._wake_up = asyncio.Event()
+        self._is_awaited: Callable[[Session, IncomingRequest | None], bool] = lambda session, incoming: False
 
     async def run(self, point: Point, cause: Callable[[ActiveFault], Awaitable[None]]) -> None:
         """Inject the fault by awaiting `cause`, before or after the request runs, as `point.when` says.
 
-        Raises NotReachedError, and the errors of `Shard`.
+        Raises NotReachedError if the fault cannot be injected, and TimeoutError or MissingError as described
+        in `Shard`.
         """
         self.shard.deployment.on_end.append(self.end)
         try:
@@ -99,17 +107,20 @@ class ActiveFault:
         """Make `keep_active` return at the first request for which `is_awaited` is true."""
         self._is_awaited = is_awaited
 
-    def note_request(self, session: Session, arrival: IncomingRequest | None) -> None:
-        """Wake the fault if it awaits this request. `arrival` is None for a request that is not recorded."""
-        if self._is_awaited(session, arrival):
+    def note_request(self, session: Session, incoming: IncomingRequest | None) -> None:
+        """Make `keep_active` return if this is the request that `wake_at` waits for.
+
+        `incoming` is None for a request that is not recorded, such as a handshake.
+        """
+        if self._is_awaited(session, incoming):
             self.has_awaited_request = True
-            self._woken.set()
+            self._wake_up.set()
 
     def end_if_temporary(self) -> None:
         """End a temporary fault, such as an outage, now. A permanent fault continues."""
-        self._is_hurried = True
+        self._skips_temporary_phases = True
         if not self.is_permanent:
-            self._woken.set()
+            self._wake_up.set()
 
     def fast_forward(self, seconds: float) -> float:
         """Shorten a temporary fault, because a client skips a pause of `seconds` between its retries.
@@ -117,58 +128,58 @@ class ActiveFault:
         The fault ends when the real time and the skipped pauses of one client add up to its duration. Returns
         the seconds by which it was shortened.
         """
-        due_s = self._due_s  # The servers' thread may reset it.
-        if due_s is None:
+        deadline_s = self._deadline_s  # The servers' thread may reset it.
+        if deadline_s is None:
             return 0
         task = asyncio.current_task() if asyncio._get_running_loop() else None
         client = (task, threading.get_ident())
         skipped_s = self._skipped_s.get(client, 0)
-        left_s = max(due_s - real_time.monotonic() - skipped_s, 0)
+        remaining_s = max(deadline_s - real_time.monotonic() - skipped_s, 0)
         self._skipped_s[client] = skipped_s + seconds
-        if left_s <= seconds:
-            self._due_s = None
-            self._loop.call_soon_threadsafe(self._woken.set)
-        return min(seconds, left_s)
+        if remaining_s <= seconds:
+            self._deadline_s = None
+            self._loop.call_soon_threadsafe(self._wake_up.set)
+        return min(seconds, remaining_s)
 
     def end(self) -> None:
-        """End a lasting fault, because the test or its servers have ended."""
+        """End the fault, even a permanent one, because the test has ended or its servers have stopped."""
         self.is_over = True
-        self._woken.set()
+        self._wake_up.set()
 
-    async def keep_active(self, limit_s: float = math.inf, *, holds_client: bool = False) -> None:
+    async def keep_active(self, limit_s: float = math.inf, *, keeps_client_waiting: bool = False) -> None:
         """Let requests run again, and leave the fault in place for up to `limit_s` real seconds.
 
-        Returns earlier if the fault is ended, or the request given to `wake_at` arrives. With `holds_client`,
-        the requests of the connection that got the fault keep waiting.
+        Returns earlier if the fault is ended, or if the request that `wake_at` waits for arrives. With
+        `keeps_client_waiting`, the requests of the connection that got the fault still do not run.
         """
         self.has_happened = True
         self.is_permanent = limit_s == math.inf
-        if self._is_hurried and not self.is_over:
-            # An earlier `end_if_temporary` skips each passing phase, but must not end a permanent one.
+        if self._skips_temporary_phases and not self.is_over:
+            # After `end_if_temporary`, return at once if there is a limit. A permanent fault must stay.
             if self.is_permanent:
-                self._woken.clear()
+                self._wake_up.clear()
             else:
-                self._woken.set()
-        self.traffic.suspended = self.session if holds_client else None
+                self._wake_up.set()
+        self.traffic.suspended_client = self.session if keeps_client_waiting else None
         self.traffic.resume()
         await self._wait_until_woken(limit_s)
         if not self.is_over:
-            self._woken.clear()  # Another phase may follow.
+            self._wake_up.clear()  # The fault may call `keep_active` again.
         elif not self.events:
             self.events = list(self.shard.deployment.node_host.timeline.events)
 
     async def _wait_until_woken(self, limit_s: float) -> None:
-        """Wait until the fault is woken, or for `limit_s` real seconds, which `fast_forward` can shorten."""
+        """Wait until `_wake_up` is set, or for `limit_s` real seconds, which `fast_forward` can shorten."""
         if limit_s == math.inf:
-            await self._woken.wait()
+            await self._wake_up.wait()
             return
-        self._skipped_s = {}  # Other threads count their pauses as soon as `_due_s` is set.
-        self._due_s = real_time.monotonic() + limit_s
-        timer = real_time.call_later(self._loop, limit_s, self._woken.set)
+        self._skipped_s = {}  # Other threads count their pauses as soon as `_deadline_s` is set.
+        self._deadline_s = real_time.monotonic() + limit_s
+        timer = real_time.call_later(self._loop, limit_s, self._wake_up.set)
         try:
-            await self._woken.wait()
+            await self._wake_up.wait()
         finally:
-            self._due_s = None
+            self._deadline_s = None
             timer.cancel()
 
     async def _reply_before_fault(self) -> None:
@@ -180,11 +191,11 @@ class ActiveFault:
         await self.shard.catch_up()
         with withhold_replies(self.session):
             self.traffic.release(self.session)
-            when = self.arrival.ending
+            when = self.incoming.ending
             if when is None:
                 raise NotReachedError(Obstacle("the request was within a transaction"))
             self.when = when
-            # A slow script has to end, and an acknowledged write must not be lost.
+            # Let a slow script finish, and let the replicas get the write, so that the fault cannot lose it.
             if when is When.AFTER:
                 await self._wait_for_reply()
             await self.shard.catch_up()
@@ -205,7 +216,7 @@ class ActiveFault:
         self.traffic.release(self.session)
         if self.session.blocked is not None:
             # The command may wait for another client.
-            self.traffic.suspended = self.session
+            self.traffic.suspended_client = self.session
             self.traffic.resume()
             await self._wait_for_reply()
             self.traffic.stop()
@@ -216,7 +227,10 @@ class ActiveFault:
             self.session.close(after_flush=False)
 
     def track_listeners(self, nodes: Iterable[LocalNode]) -> None:
-        """Note the application's subscribed or blocked clients on nodes that are about to be killed."""
+        """Remember the application's subscribed or blocked clients on nodes that are about to be killed.
+
+        The run later records whether these clients have reconnected.
+        """
         for node in nodes:
             sessions = filter(is_application, node.server.state.sessions.values())
             self.listeners.add(find_waiters(sessions))

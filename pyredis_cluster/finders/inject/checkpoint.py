@@ -28,19 +28,19 @@ if TYPE_CHECKING:
 class Checkpoint:
     """A restorable copy of the data of all primaries. It does not cover roles, slots or connections.
 
-    Create and use it in the servers' loop. It copies a key only when that is about to change. Checkpoints can
-    be restored any number of times, in any order, and need not be closed.
+    Create and use it in the servers' event loop. It copies a key only when the key is about to change.
+    Checkpoints can be restored any number of times, in any order, and need not be closed.
     """
 
     def __init__(self, deployment: Deployment[Any]) -> None:
         self.deployment = deployment
         states = [node.server.state for node in self._primaries()]
-        self._views = [LazySnapshot(state.keyspace) for state in states]
-        self._timed: Kept = {}
-        """The restored keys that expire. The views have them with later expiry times."""
+        self._snapshots = [LazySnapshot(state.keyspace) for state in states]
+        self._keys_with_ttl: Kept = {}
+        """The original copies of restored keys with a TTL. `restore` moves their expiry in the snapshots."""
         self._scripts = {source for node in self._primaries() for source in get_cached_scripts(node.server)}
         if states:
-            state = states[0]  # Any primary stands for all: its time, functions and indexes are kept.
+            state = states[0]  # The time, functions and indexes of one primary stand for those of all.
             state.update_time()
             self._time_ms = state.keyspace.now_ms
             self._functions = list(state.function_libraries)
@@ -53,40 +53,42 @@ class Checkpoint:
     def restore(self) -> None:
         """Restore the value and remaining TTL of each changed key, on the primary that owns it now.
 
-        O(keys written since the last restore). All keys of a shard are compared if it has another primary or
-        has loaded its files, and are rewritten if its search indexes have changed.
+        This is usually O(keys written since the last restore). After a failover or a reload from disk, all
+        keys of that shard are compared. If its search indexes have changed, all its keys are rewritten.
         """
         servers = [node.server for node in self._primaries()]
-        if not (servers and self._views):
+        if not (servers and self._snapshots):
             return
         for server in servers:
             server.state.update_time()
             self._restore_definitions(server)
         originals = self._original_copies(self.changed())
         if all(_has_owner(servers, key) for _, key in originals):
-            self._views = []  # They are needed only for keys whose primary is down.
+            self._snapshots = []  # The old ones must be kept only if a key's primary is down.
         self.write(originals, is_original=True)
-        if not self._views:
-            self._views = [LazySnapshot(server.state.keyspace) for server in servers]
-            self._timed = {location: copy for location, copy in originals.items() if copy and copy.is_timed}
+        if not self._snapshots:
+            self._snapshots = [LazySnapshot(server.state.keyspace) for server in servers]
+            self._keys_with_ttl = {
+                location: copy for location, copy in originals.items() if copy and copy.is_timed
+            }
 
-    def shelve(self, shelf: SpillFile) -> None:
-        """Save memory by moving the large values of this and older checkpoints to the temporary file `shelf`.
+    def shelve(self, spill_file: SpillFile) -> None:
+        """Save memory by moving the large values of this and older checkpoints to a temporary file.
 
         If the disk is full, they stay in memory.
         """
         with contextlib.suppress(OSError):
-            shelve(self._timed, shelf)
-            for view in self._views:
-                view.shelve(shelf)
+            shelve(self._keys_with_ttl, spill_file)
+            for snapshot in self._snapshots:
+                snapshot.shelve(spill_file)
 
     def changed(self) -> set[Location]:
-        """Return the keys that may differ from the checkpoint."""
-        locations = set(self._timed).union(*(view.changed() for view in self._views))
-        present = {node.server.state.keyspace for node in self._primaries()}
-        watched = {view.keyspace for view in self._views}
+        """Return the database number and name of each key that may differ from the checkpoint."""
+        locations = set(self._keys_with_ttl).union(*(snapshot.changed() for snapshot in self._snapshots))
+        current_keyspaces = {node.server.state.keyspace for node in self._primaries()}
+        snapshot_keyspaces = {snapshot.keyspace for snapshot in self._snapshots}
         # After a failover or a restart, any key of the old or the new primary may differ.
-        for keyspace in present.symmetric_difference(watched):
+        for keyspace in current_keyspaces.symmetric_difference(snapshot_keyspaces):
             locations.update((db.index, key) for db in keyspace.databases for key in db.values)
         return locations
 
@@ -96,9 +98,9 @@ class Checkpoint:
         A deleted key maps to None.
         """
         originals = self._original_copies(self.changed())
-        present = Checkpoint(self.deployment)._original_copies(set(originals))
+        current_copies = Checkpoint(self.deployment)._original_copies(set(originals))
         differences: Copies = {}
-        for location, copy in present.items():
+        for location, copy in current_copies.items():
             if _content_of(copy) != _content_of(originals[location]):
                 differences[location] = copy
         return differences
@@ -107,25 +109,29 @@ class Checkpoint:
         """Return these keys as they were at the checkpoint, sorted. A missing key maps to None."""
         ordered = sorted(locations)
         originals: Copies = dict.fromkeys(ordered)
-        for view in self._views:
-            for location, copy in view.existing(ordered):
+        for snapshot in self._snapshots:
+            for location, copy in snapshot.existing(ordered):
                 if copy.expires_ms is None or copy.expires_ms >= self._time_ms:
                     originals[location] = copy
-        # A restore has moved the expiry times in the views, so `_timed` takes precedence.
-        return {location: unshelve(self._timed.get(location, copy)) for location, copy in originals.items()}
+        # `restore` has moved the expiry times in the snapshots, so `_keys_with_ttl` takes precedence.
+        return {
+            location: unshelve(self._keys_with_ttl.get(location, copy))
+            for location, copy in originals.items()
+        }
 
     def write(self, copies: Copies, *, is_original: bool = False) -> None:
         """Store each of these keys on the primary that owns it, or delete it if its copy is None.
 
-        With `is_original`, the copies date from the checkpoint, and get the TTLs that they had left then.
+        `is_original` says that the copies date from the checkpoint. Each key then gets the TTL that it had
+        left at that time.
         """
         for node in self._primaries():
             server = node.server
-            delay_ms = server.state.keyspace.now_ms - self._time_ms if is_original else 0
+            ttl_shift_ms = server.state.keyspace.now_ms - self._time_ms if is_original else 0
             requests = []
             selected_db = 0
             for location, copy in copies.items():
-                request = _restoring_request(server, location, copy, delay_ms)
+                request = _restoring_request(server, location, copy, ttl_shift_ms)
                 if request is None:
                     continue
                 db_number, _ = location
@@ -152,15 +158,19 @@ class Checkpoint:
 
 
 def _restoring_request(
-    server: Server, location: Location, copy: KeyCopy | None, delay_ms: int
+    server: Server, location: Location, copy: KeyCopy | None, ttl_shift_ms: int
 ) -> list[bytes] | None:
-    """Return the request that restores or deletes a key, or None if the key is unchanged."""
+    """Return the request that makes a key equal to `copy`, or None if the key needs no change.
+
+    The key is deleted if `copy` is None, or if the server does not own its slot. `ttl_shift_ms` is added to
+    its expiry time.
+    """
     db_number, key = location
     db = server.state.keyspace.databases[db_number]
     if copy is None or not _owns(server, key):
         return [b"DEL", key] if key in db.values else None
     if copy.is_timed or copy != copy_key(db, key):
-        return copy.request(key, delay_ms)
+        return copy.request(key, ttl_shift_ms)
     return None
 
 

@@ -1,4 +1,4 @@
-"""Controls what the other end of a connection notices, and when."""
+"""Delays a server's replies, or keeps a dead server's connections open, to control what a client sees."""
 
 from __future__ import annotations
 
@@ -28,18 +28,19 @@ def withhold_replies(session: Session) -> Iterator[None]:
     faults = session.server.faults
     assert faults is not None
     trouble = WireTrouble(blocks_out=True, client_id=session.id)
-    number = faults.begin(faults.wire_fault(trouble, session.connection))
+    fault_number = faults.begin(faults.wire_fault(trouble, session.connection))
     try:
         yield
     finally:
-        faults.heal(number)
+        faults.heal(fault_number)
 
 
 def cork(session: Session) -> None:
-    """Hold back a client's next output in the Linux kernel, until the connection closes or for 200 ms.
+    """Hold back the next output to a client, until the connection closes or for 200 ms (Linux only).
 
-    The client then reads its reply and the end of the connection together. Otherwise it would sometimes send
-    its next request first, and a fault between two requests would become one in the middle of the second.
+    The client then reads its reply and the end of the connection together. Otherwise, it would sometimes send
+    its next request first, and a fault that was meant to come between two requests would interrupt the
+    second.
     """
     connection = faulty_connection_of(session.connection)
     if connection is None:
@@ -57,20 +58,20 @@ def kill_silently(node: LocalNode) -> Iterator[None]:
     NodeFaults(server).black_hole()
     sessions = filter(is_application, server.state.sessions.values())
     connections = [faulty_connection_of(session.connection) for session in sessions]
-    with contextlib.ExitStack() as silent:
+    with contextlib.ExitStack() as cleanup:
         for connection in connections:
             if connection is None:
                 continue
             # Take the connection from the server, so that it is closed only at the end of the context.
             connection.change_owner(lambda lost: None)
-            silent.callback(connection.update, [])
-            silent.callback(connection.abort)
+            cleanup.callback(connection.update, [])
+            cleanup.callback(connection.abort)
         node.kill()
-        # Without a listener, new connections would be refused at once.
+        # Without a listening socket, new connections would be refused at once, instead of hanging.
         port = server.network.on(CLIENT).listen(node.host, node.port, _BACKLOG, asyncio.Protocol, _ignore)
         drop_packets(port.listener, True)
-        silent.callback(server.drop_connections, CLIENT)
-        silent.callback(port.close)
+        cleanup.callback(server.drop_connections, CLIENT)
+        cleanup.callback(port.close)
         yield
 
 

@@ -23,16 +23,25 @@ class FaultKind(ABC):
     """
 
     depends_on_previous_request: ClassVar[bool] = False
-    """Whether a slow fault is tried again at a similar request that follows a different one."""
+    """Whether the search treats two similar requests as different cases if different requests precede them.
+
+    This matters for slow faults, which are not tried again at a request that is similar to an earlier one.
+    """
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
-        """Return whether this request and topology allow the fault. This runs for every request."""
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
+        """Return whether the fault is possible at this request, on these servers.
+
+        This is called for every request, so it must be fast.
+        """
         return True
 
     @staticmethod
     def applies_in_run(sent: SentRequest, history: History) -> bool:
-        """Return whether the fault is worth trying at this request, given the whole normal run."""
+        """Return whether the fault is worth trying at the request `sent`.
+
+        `history` has all requests of the test's run without a fault.
+        """
         return True
 
     @staticmethod
@@ -62,14 +71,14 @@ class FaultKind(ABC):
         """
 
     def intercept_other(self, request: PendingRequest) -> bool:
-        """Look at a request other than the one that gets the fault.
+        """Handle a request that does not get the fault, for example to set the fault up or to end it.
 
-        Return True if the request is kept waiting, and False if the caller should run it.
+        Return True if this method has made the request wait, and False if the caller should run it.
         """
         return False
 
     async def clean_up(self) -> None:  # noqa: B027 - most faults leave nothing behind
-        """Undo whatever the fault has left after the test. This may be called twice."""
+        """Undo the fault's remaining changes to the servers, after the test. This may be called twice."""
 
 
 class AsyncFaultKind(FaultKind):
@@ -84,8 +93,9 @@ class AsyncFaultKind(FaultKind):
 
     @abstractmethod
     async def cause(self, active: ActiveFault) -> None:
-        """Inject the fault.
+        """Inject the fault, using the steps that `active` provides.
 
-        Waiting requests go on when this returns, or when it awaits `active.keep_active`. Raises
-        NotReachedError, and the errors of `Shard`.
+        The waiting requests run when this returns, or when it awaits `active.keep_active`. Raises
+        NotReachedError if the fault cannot be injected, and TimeoutError or MissingError as described in
+        `Shard`.
         """

@@ -1,4 +1,4 @@
-"""Runs the steps of one fault in a task while requests are held, and notes whether the fault has happened."""
+"""Runs the steps of one fault in a task while all requests wait, and records whether the fault happened."""
 
 from __future__ import annotations
 
@@ -24,15 +24,26 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.traffic import Traffic
     from pyredis_cluster.finders.record.arrival import IncomingRequest
 
-OBSTACLES: Final = (TimeoutError, MissingError, StateError, StartError, CommandError, hiredis.ReplyError)
-"""The errors of a fault that does not come about. Only MissingError is known to be caused by the test."""
-_PAUSE_S: Final = 0.002
+INJECTION_ERRORS: Final = (
+    TimeoutError,
+    MissingError,
+    StateError,
+    StartError,
+    CommandError,
+    hiredis.ReplyError,
+)
+"""The errors that mean that a fault could not be injected. Only MissingError is blamed on the test."""
+_POLL_INTERVAL_S: Final = 0.002
 
 
 class PendingRequest(NamedTuple):
-    """A request that `shard` has received, but not run yet. `execute` runs and records it."""
+    """A request that the node of `shard` has received, but not run yet.
 
-    arrival: IncomingRequest
+    `incoming` is the live request, and `sent` is its entry in the run's record. Calling `execute` runs the
+    request and records its outcome.
+    """
+
+    incoming: IncomingRequest
     sent: SentRequest
     shard: Shard
     execute: Callable[[], None]
@@ -54,13 +65,13 @@ class FaultDriver:
         self.injection = Injection()
         """The outcome so far. It is replaced as a whole, because the test's thread reads it."""
         self.shard: Shard | None = None
-        """The shard that has got the fault."""
+        """The node and replicas into which the fault was injected; None before that."""
         self.active: ActiveFault | None = None
         self.loop: asyncio.AbstractEventLoop | None = None
         self._task: asyncio.Task[None] | None = None
-        self._held: PendingRequest | None = None
+        self._delayed_request: PendingRequest | None = None
 
-    def note(self, **fields: Any) -> None:
+    def update_injection(self, **fields: Any) -> None:
         """Update the record of the fault's outcome, `injection`, with these field values."""
         self.injection = self.injection._replace(**fields)
 
@@ -70,49 +81,55 @@ class FaultDriver:
         """Make this request and all others wait, and inject the fault by running `cause` in a task."""
         self.shard = request.shard
         self.active = ActiveFault(
-            request.arrival,
+            request.incoming,
             request.shard,
             traffic=self._traffic,
             listeners=self._listeners,
             settings=self._settings,
         )
-        self.hold_during(request, self.active.run(point, cause))
+        self.delay_requests_during(request, self.active.run(point, cause))
 
-    def hold_during(self, request: PendingRequest, work: Coroutine[Any, Any, None]) -> None:
+    def delay_requests_during(self, request: PendingRequest, work: Coroutine[Any, Any, None]) -> None:
         """Make this request and all others wait, while the coroutine `work` changes the servers in a task."""
-        self._held = request
+        self._delayed_request = request
         self._traffic.stop()
-        self._traffic.hold(request.arrival.session, request.arrival.argv)
+        self._traffic.hold(request.incoming.session, request.incoming.argv)
         self.loop = asyncio.get_running_loop()
         self._task = self.loop.create_task(self._work_then_resume(work))
 
-    def take_held(self, argv: Request) -> PendingRequest | None:
-        """Return the request that `hold_during` made wait, if `argv` is that request arriving again.
+    def take_delayed_request(self, argv: Request) -> PendingRequest | None:
+        """Return the request that `delay_requests_during` made wait, if `argv` is that request.
 
-        It is returned only once. In all other cases, return None.
+        A delayed request passes the interceptor again when it is released. It is returned only once. In all
+        other cases, return None.
         """
-        held = self._held
-        if held is None or argv is not held.arrival.argv:
+        delayed = self._delayed_request
+        if delayed is None or argv is not delayed.incoming.argv:
             return None
-        self._held = None
-        return held
+        self._delayed_request = None
+        return delayed
 
     async def _work_then_resume(self, work: Coroutine[Any, Any, None]) -> None:
-        """Await `work`, note why it has failed if it does, and let all requests run again."""
+        """Await the coroutine `work`, and then let all requests run again.
+
+        If `work` fails to inject the fault, record the reason in `injection`.
+        """
         try:
             await work
         except NotReachedError as error:
-            self.note(faulted_request=None, obstacle=error.obstacle, is_void=True)
-        except OBSTACLES as error:
+            self.update_injection(faulted_request=None, obstacle=error.obstacle, is_void=True)
+        except INJECTION_ERRORS as error:
             # A fault that has happened counts, even if it cannot be undone.
             if self.active is None or not self.active.has_happened:
                 obstacle = _obstacle_from_error(error)
-                self.note(faulted_request=None, obstacle=obstacle, is_void=obstacle.is_our_failure)
+                self.update_injection(
+                    faulted_request=None, obstacle=obstacle, is_void=obstacle.is_our_failure
+                )
         except Exception:
             with self._own_errors.record():
                 raise
         finally:
-            self._traffic.suspended = None
+            self._traffic.suspended_client = None
             self._traffic.resume()
 
     def end_early(self, *, only_temporary: bool) -> None:
@@ -130,7 +147,7 @@ class FaultDriver:
         Before the fault, that is the full pause. Afterwards, the pause is skipped and the fault is shortened
         by the same time, so the client sleeps only while the servers recover. Any thread may call this.
         """
-        # Read these first: the fault may begin in the servers' thread during the usual pause.
+        # Read these first: the fault may begin in the servers' thread during the full pause.
         active = self.active
         task = self._task
         if self.injection.faulted_request is None:
@@ -138,8 +155,8 @@ class FaultDriver:
         if active is None or task is None:
             return
         while seconds > 0 and not task.done() and not active.is_permanent:
-            seconds -= active.fast_forward(seconds) + _PAUSE_S
-            yield _PAUSE_S
+            seconds -= active.fast_forward(seconds) + _POLL_INTERVAL_S
+            yield _POLL_INTERVAL_S
 
     async def wait_until_over(self) -> None:
         """Wait until the fault is over, or has become permanent."""
@@ -155,7 +172,7 @@ class FaultDriver:
             await self._task
 
     def record(self) -> Injection:
-        """Return the fault's outcome, its timeline, and what became of subscribed or blocked clients."""
+        """Return the fault's outcome, with the timeline and whether disconnected clients have reconnected."""
         injection = self.injection._replace(events=self._events(), listeners=self._listeners.record())
         if self.active is None:
             return injection
@@ -171,7 +188,7 @@ class FaultDriver:
 
 
 def _obstacle_from_error(error: Exception) -> Obstacle:
-    """Describe why a fault could not be injected, and whether that is our bug."""
+    """Return the reason, for the report, why a fault could not be injected, and whether it is our bug."""
     if isinstance(error, MissingError):
         return Obstacle(f"the servers could not take the fault ({error})")
     reason = f"pyredis-cluster failed to cause the fault ({type(error).__name__}: {error})"

@@ -1,4 +1,4 @@
-"""Passes each request of one run to the recording, the listeners and the fault."""
+"""Intercepts the requests of one test run, records them, and injects the run's fault at one of them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.finders.callers import Locate, is_application
 from pyredis_cluster.finders.faults import OUTAGE_S, Trait, When
 from pyredis_cluster.finders.inject.active_fault import FaultSettings
-from pyredis_cluster.finders.inject.fault_driver import OBSTACLES, FaultDriver, PendingRequest
+from pyredis_cluster.finders.inject.fault_driver import INJECTION_ERRORS, FaultDriver, PendingRequest
 from pyredis_cluster.finders.inject.kinds import DECLARATIONS, possible_faults
 from pyredis_cluster.finders.inject.listeners import Listeners
 from pyredis_cluster.finders.inject.own_errors import OwnErrors
@@ -58,10 +58,11 @@ class Injector:
         """Create an injector.
 
         `deployments` returns the deployments that the test currently uses. `stopped` is called when a fault
-        makes the servers unusable for a while, with an event that is set when they are back. With
-        `finds_callers`, the call site of each request is recorded, using `locate` if the application runs in
-        another process. `is_detailed` also records replies and key contents. For `is_follow_up`, see
-        `FollowUp`.
+        makes the servers unusable for a while, with an event that is set when they are back.
+
+        With `finds_callers`, the call site of each request is recorded, using `locate` if the application
+        runs in another process. `is_detailed` also records replies and key contents. `is_follow_up` makes the
+        fault milder: scans return no duplicates, and disconnected subscribers get time to reconnect.
         """
         self.point = point
         self.timeout: Failure | None = None
@@ -78,13 +79,12 @@ class Injector:
         self._fault: FaultKind | None = None
         if point is not None:
             self._fault = DECLARATIONS[point.fault](point, self._driver)
-        self._later_connections: set[object] = set()
-        """The connections that were used after the test had ended."""
-        self._final: Run | None = None
+        self._connections_used_after_test: set[object] = set()
+        self._final_record: Run | None = None
 
     @property
     def tracer(self) -> Tracer | None:
-        """The tracer whose calls become a part of the record, if one is set."""
+        """The tracer that records the application's calls for this run, or None."""
         return self._recording.tracer
 
     @tracer.setter
@@ -93,7 +93,7 @@ class Injector:
 
     @property
     def deployment(self) -> Deployment[Any] | None:
-        """The deployment that has got the fault."""
+        """The servers into which the fault was injected, or None if it has not been injected."""
         shard = self._driver.shard
         return shard.deployment if shard is not None else None
 
@@ -104,7 +104,7 @@ class Injector:
 
     @property
     def own_error(self) -> Exception | None:
-        """The exception with which our own code has failed during the fault."""
+        """The first exception that pyredis-cluster itself has raised during this run, or None."""
         return self._own_errors.first
 
     def record_own_errors(self) -> contextlib.AbstractContextManager[None]:
@@ -112,16 +112,19 @@ class Injector:
         return self._own_errors.record()
 
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
-        """Note the keys of a script's command. No fault can come between those commands."""
+        """Record the keys of a command that a Lua script runs. No fault is injected inside a script."""
         if is_application(caller):
             self._recording.recorder.note_keys(routed_keys(caller, entry, argv))
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
-        """Record a request of the application, and execute it, with the fault if the point names it."""
+        """Record and run a request, and inject the fault if this is the request that `point` names.
+
+        Requests that are not the application's, such as those of sentinels, are only run.
+        """
         with self._own_errors.record():
-            held = self._driver.take_held(argv)
-            if held is not None:  # It was recorded when it first arrived.
-                held.execute()
+            delayed = self._driver.take_delayed_request(argv)
+            if delayed is not None:  # It was recorded when it first arrived.
+                delayed.execute()
             elif is_application(session):
                 self._intercept_application(session, argv, proceed)
             else:
@@ -135,63 +138,63 @@ class Injector:
         """
         if self._traffic.hold_if_stopped(session, argv):
             return
-        arrival = IncomingRequest.from_request(session, argv, proceed)
-        if arrival is not None:
-            self._listeners.before_request(arrival)
-            if self._listeners.must_postpone(arrival):
+        incoming = IncomingRequest.from_request(session, argv, proceed)
+        if incoming is not None:
+            self._listeners.before_request(incoming)
+            if self._listeners.must_postpone(incoming):
                 self._traffic.postpone(session, argv)
                 return
         self._recording.passwords.read_request(argv)
         if self._driver.active is not None:
-            self._driver.active.note_request(session, arrival)
-        if arrival is None:  # A handshake or a topology query is not recorded.
+            self._driver.active.note_request(session, incoming)
+        if incoming is None:  # A handshake or a topology query is not recorded.
             proceed(session, argv)
         elif self._recording.has_ended:
-            self._later_connections.add(arrival.connection)
-            arrival.run()
-            self._listeners.after_request(arrival)
+            self._connections_used_after_test.add(incoming.connection)
+            incoming.run()
+            self._listeners.after_request(incoming)
         else:
-            self._record_and_run(arrival)
+            self._record_and_run(incoming)
 
-    def _record_and_run(self, arrival: IncomingRequest) -> None:
+    def _record_and_run(self, incoming: IncomingRequest) -> None:
         """Record a request, and run it. If it is the request that `point` names, inject the fault."""
-        shard = find_shard(arrival.session, self._deployments())
-        sent = self._recording.recorder.add(arrival, possible_faults(arrival, shard))
-        is_hit = self.point is not None and sent.is_at(self.point)
-        self._recording.note_context(arrival, sent, is_hit=is_hit)
+        shard = find_shard(incoming.session, self._deployments())
+        sent = self._recording.recorder.add(incoming, possible_faults(incoming, shard))
+        gets_fault = self.point is not None and sent.is_at(self.point)
+        self._recording.note_context(incoming, sent, is_hit=gets_fault)
         if self._fault is None:
             self._recording.own_faults.watch(shard.deployment)
-            self._execute(arrival, sent)
+            self._execute(incoming, sent)
             return
-        request = PendingRequest(arrival, sent, shard, execute=partial(self._execute, arrival, sent))
-        if not is_hit:
-            is_held = self._fault.intercept_other(request)
-            if not is_held:
+        request = PendingRequest(incoming, sent, shard, execute=partial(self._execute, incoming, sent))
+        if not gets_fault:
+            is_delayed = self._fault.intercept_other(request)
+            if not is_delayed:
                 request.execute()
-                self._listeners.after_request(arrival)
+                self._listeners.after_request(incoming)
         elif self._fault.is_prepared_for(request):
-            self._note_hit(self._fault.point, request)
+            self._record_faulted_request(self._fault.point, request)
             self._fault.inject(request)
         else:
             request.execute()
 
-    def _execute(self, arrival: IncomingRequest, sent: SentRequest) -> None:
-        self._recording.execute(arrival, sent, faulted_request=self._driver.injection.faulted_request)
+    def _execute(self, incoming: IncomingRequest, sent: SentRequest) -> None:
+        self._recording.execute(incoming, sent, faulted_request=self._driver.injection.faulted_request)
 
-    def _note_hit(self, point: Point, request: PendingRequest) -> None:
-        """Note in the record and in the timeline that this request gets the fault."""
-        arrival = request.arrival
+    def _record_faulted_request(self, point: Point, request: PendingRequest) -> None:
+        """Note in the run's record and in the timeline that this request gets the fault."""
+        incoming = request.incoming
         self._recording.before_fault()
-        self._driver.note(faulted_request=request.sent)
+        self._driver.update_injection(faulted_request=request.sent)
         fault_name = point.fault.name.lower()
         if point.when is not When.BEFORE:
             fault_name += " afterwards"
-        text = request_text(*arrival.requests)
-        request.shard.note("request_hit", number=request.sent.number, fault=fault_name, request=text)
-        # In a search, a client whose SUBSCRIBE is lost with its connection counts as a listener, too.
-        is_lost = point.when is When.BEFORE and point.fault.has(Trait.CUTS)
-        if self._recording.recorder.is_detailed and arrival.channels and is_lost:
-            self._listeners.add([Waiter(arrival.argv, set(arrival.channels))])
+        text = request_text(*incoming.requests)
+        request.shard.add_event("request_hit", number=request.sent.number, fault=fault_name, request=text)
+        # If the fault drops a SUBSCRIBE with its connection, the bug search checks that it is sent again.
+        is_request_lost = point.when is When.BEFORE and point.fault.has(Trait.CUTS)
+        if self._recording.recorder.is_detailed and incoming.channels and is_request_lost:
+            self._listeners.add([Waiter(incoming.argv, set(incoming.channels))])
 
     def end_early(self, *, only_temporary: bool = False) -> None:
         """End the fault now. With `only_temporary`, keep a permanent one. Any thread may call this."""
@@ -206,11 +209,14 @@ class Injector:
         self.timeout = Failure(Verdict.NO_END, text)
         if self.tracer is not None:
             self.tracer.notes_errors = False  # The end of the fault may close a silent connection.
-        # The test may swallow its exception, and go on to wait for a thread that hangs in the fault.
+        # The test may catch the timeout's exception, and then wait for a thread that the fault is blocking.
         self.end_early()
 
     def backoff_pauses(self, seconds: float) -> Iterator[float]:
-        """Yield the real pauses that replace a client's backoff. Any thread may call this."""
+        """Yield the durations that a client should really sleep, in place of a retry pause of `seconds`.
+
+        After the fault has begun, most of the pause is skipped. Any thread may call this.
+        """
         return self._driver.backoff_pauses(seconds)
 
     async def wait_until_recovered(self) -> None:
@@ -219,7 +225,7 @@ class Injector:
         Await this in the servers' loop, after `end_early(only_temporary=True)`.
         """
         await self._driver.wait_until_over()
-        await self._listeners.settle()
+        await self._listeners.wait_for_reconnects()
         await self._clean_up()
 
     async def end(self) -> None:
@@ -228,11 +234,11 @@ class Injector:
         await self._clean_up()
 
     async def _clean_up(self) -> None:
-        """Resume replication, and undo what the fault has left, such as an open migration."""
+        """Resume replication, and undo the fault's remaining changes, such as an open slot migration."""
         if self._fault is None or self._driver.shard is None:
             return
         self._driver.shard.release_replication()
-        with self._own_errors.record(), contextlib.suppress(*OBSTACLES):
+        with self._own_errors.record(), contextlib.suppress(*INJECTION_ERRORS):
             await self._fault.clean_up()
 
     def record(self) -> Run:
@@ -240,18 +246,18 @@ class Injector:
 
         Call this after the test has ended: later requests are not recorded.
         """
-        if self._final is not None:
-            return self._final
+        if self._final_record is not None:
+            return self._final_record
         run = self._recording.finish()
         injection = self._driver.record()._replace(point=self.point, expired=self._recording.expiries.expired)
         if self.point is not None and injection.faulted_request is not None:
-            # The driver has the request as it arrived, without its caller and its effect.
+            # The driver's copy of the request lacks the call site and the effect, which were added later.
             injection = injection._replace(faulted_request=run.request_at(self.point))
         return replace(run, injection=injection, failure=self.timeout)
 
     def close(self) -> None:
         """Freeze the record, so that later changes to the servers do not affect it."""
-        self._final = self.record()
+        self._final_record = self.record()
 
     def second_call(self, failure: Failure | None) -> SecondCall:
         """Return the outcome of calling the test again after the fault, to see whether its clients recover.
@@ -262,5 +268,7 @@ class Injector:
         return SecondCall(
             failure,
             has_lost_listener=self._listeners.is_any_absent,
-            keeps_connections=any(sent.connection in self._later_connections for sent in first_run.requests),
+            keeps_connections=any(
+                sent.connection in self._connections_used_after_test for sent in first_run.requests
+            ),
         )

@@ -17,18 +17,21 @@ from pyredis_cluster.finders.values import Composite, Value, freeze_value, insta
 
 _CONTAINERS: Final = (dict, list, set)
 _STATELESS_BASES: Final = frozenset({"builtins", "abc", "collections", "contextlib", "types", "typing"})
-"""The packages whose classes keep nothing in the `__dict__` of an instance that could not be restored."""
+"""The packages whose classes are safe as bases: they add no attributes that we could not restore."""
 _DECORATOR_FUNCTIONS: Final = frozenset(
     constant.co_qualname
-    for kind in (contextlib.ContextDecorator, contextlib.AsyncContextDecorator)
-    for constant in kind.__call__.__code__.co_consts
+    for decorator_class in (contextlib.ContextDecorator, contextlib.AsyncContextDecorator)
+    for constant in decorator_class.__call__.__code__.co_consts
     if isinstance(constant, CodeType)
 )
 """The wrappers that contextlib puts around a decorated function. Their names depend on Python's version."""
 
 
 def capture_invocation(frame: FrameType) -> partial[Any]:
-    """Rebuild the function and arguments of a frame that has not started yet."""
+    """Return a `partial` that repeats the call of a frame, with the same function and arguments.
+
+    The frame must not have started yet, because its variables are taken as the arguments.
+    """
     code = frame.f_code
     parameters = inspect.getargvalues(frame)
     values = parameters.locals
@@ -45,14 +48,15 @@ def capture_invocation(frame: FrameType) -> partial[Any]:
 
 
 def all_arguments(invocation: partial[Any]) -> list[object]:
-    """Return the positional and keyword arguments."""
+    """Return the values of a call's positional and keyword arguments, in one list."""
     return [*invocation.args, *invocation.keywords.values()]
 
 
 def is_decorator(frame: FrameType) -> bool:
     """Return whether a frame runs a context manager as a decorator, like `@transaction.atomic`.
 
-    Other decorators are code of the application, so that a call begins with them anyway.
+    Only these wrappers need special handling, because they are in the standard library. Other decorators
+    count as application code, and so are already a part of the traced call.
     """
     return frame.f_code.co_qualname in _DECORATOR_FUNCTIONS
 
@@ -68,7 +72,11 @@ def _is_decorator_function(function: object) -> bool:
 
 
 def copy_test_clients(invocation: partial[Any], *, blocks_loop: bool) -> partial[Any]:
-    """Return the call with a copy of each test client, so that it shares no cookies."""
+    """Return the same call, with a copy of each test client among its positional arguments.
+
+    Concurrent calls then share no cookies. `blocks_loop` says that the application uses a blocking Redis
+    client inside its event loop.
+    """
     arguments = [
         frameworks.copy_if_test_client(argument, blocks_loop=blocks_loop) for argument in invocation.args
     ]
@@ -109,7 +117,7 @@ def snapshot_arguments(invocations: Iterable[partial[Any]], packages: Collection
         values.extend(attributes.values())
     copies = [(value, value.copy()) for value in values if type(value) in _CONTAINERS]
 
-    def rewind() -> None:
+    def restore() -> None:
         for container, content in copies:
             container.clear()
             if type(container) is list:
@@ -117,7 +125,7 @@ def snapshot_arguments(invocations: Iterable[partial[Any]], packages: Collection
             else:
                 container.update(content)
 
-    return rewind
+    return restore
 
 
 def capture_thread_settings() -> Callable[[], None]:
@@ -157,7 +165,7 @@ def _is_application_object(value: object, packages: Collection[str]) -> bool:
     """Return whether an object's class is the application's, so that its attributes may be restored.
 
     The class and its bases must come from the project or `packages`, apart from basic ones such as `object`
-    and `ABC`. A Redis client never counts.
+    and `ABC`. Redis clients are excluded.
     """
     for base in type(value).__mro__:
         package = _package_of(base)

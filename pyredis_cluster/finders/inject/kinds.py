@@ -1,7 +1,7 @@
-"""Declares for each fault on the servers when it applies and what it does.
+"""One class for each kind of fault on the servers, which says when the fault applies and injects it.
 
-The points of a request are listed in the order of these declarations, and seeded samples depend on that
-order. So add a new declaration after the last one.
+The injection points of a request are listed in the order of these classes, and seeded samples depend on that
+order. So add a new class after the last one.
 """
 
 from __future__ import annotations
@@ -34,10 +34,11 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.record.history import History
     from pyredis_cluster.finders.record.runs import SentRequest
 
-_LATE_S: Final = 6.0
-"""The most that a reply is late. The usual timeouts of clients are shorter."""
+_MAX_REPLY_DELAY_S: Final = 6.0
+"""The longest delay of a late reply. The usual timeouts of clients are shorter."""
 _LOADING_S: Final = 1.0
-_RIVAL_S: Final = 1.0
+"""How long the primaries reply with LOADING after an outage."""
+_CONFLICT_TIMEOUT_S: Final = 1.0
 """How long a request waits for another connection to use its key."""
 
 DECLARATIONS: Final[dict[Fault, type[FaultKind]]] = {}
@@ -47,7 +48,7 @@ _Class = TypeVar("_Class", bound=type[FaultKind])
 def declare(fault: Fault) -> Callable[[_Class], _Class]:
     """Return a class decorator that registers the class as the implementation of `fault`.
 
-    The decorator raises TypeError if the class is abstract, or the fault already has one.
+    The decorator raises TypeError if the class is abstract, or if the fault already has an implementation.
     """
 
     def register(declaration: _Class) -> _Class:
@@ -61,9 +62,9 @@ def declare(fault: Fault) -> Callable[[_Class], _Class]:
     return register
 
 
-def possible_faults(arrival: IncomingRequest, shard: Shard) -> list[Fault]:
-    """Return the faults that a request and the topology allow."""
-    return [fault for fault, declaration in DECLARATIONS.items() if declaration.applies_to(arrival, shard)]
+def possible_faults(incoming: IncomingRequest, shard: Shard) -> list[Fault]:
+    """Return the kinds of faults that can be injected at this request, on these servers."""
+    return [fault for fault, declaration in DECLARATIONS.items() if declaration.applies_to(incoming, shard)]
 
 
 @declare(Fault.LOST_REQUEST)
@@ -81,7 +82,7 @@ class LostReply(FaultKind):
     """Runs the request, and closes the connection instead of replying."""
 
     def inject(self, request: PendingRequest) -> None:
-        if request.arrival.may_reply_later:
+        if request.incoming.may_reply_later:
             self.driver.activate(self.point, request, self._lose_later_reply)
             return
         self.driver.shard = request.shard
@@ -97,10 +98,13 @@ class LostReply(FaultKind):
 
 @declare(Fault.STALE_READ)
 class StaleRead(FaultKind):
-    """Pauses replication from the last write of a key until a replica has answered a read of that key."""
+    """Makes a replica answer a read with old data.
+
+    Replication is paused from just before the last write of the key until the replica has answered.
+    """
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
         return shard.follows_running_primary()
 
     @staticmethod
@@ -114,18 +118,18 @@ class StaleRead(FaultKind):
         return write.moment
 
     def intercept_other(self, request: PendingRequest) -> bool:
-        """Pause replication just before the write that the replica is to miss.
+        """Pause replication just before the write that the replica must miss.
 
-        If the client later sends WAIT, resume it and give the fault up, since the read can no longer be
-        stale.
+        If the client later sends WAIT, resume replication and give the fault up, since the read can no longer
+        be stale.
         """
         if request.sent.moment == self.point.since:
             self.driver.shard = request.shard
-            self.driver.hold_during(request, self._pause_replication(request.shard))
+            self.driver.delay_requests_during(request, self._pause_replication(request.shard))
             return True
         if self.driver.shard is not None and request.sent.command in ("wait", "waitaof"):
-            self.driver.shard.release_replication()  # The replica is only late, so the wait for it ends.
-            self.driver.note(obstacle=WAITS_FOR_REPLICA)
+            self.driver.shard.release_replication()  # A lagging replica would catch up during WAIT.
+            self.driver.update_injection(obstacle=WAITS_FOR_REPLICA)
         return False
 
     async def _pause_replication(self, shard: Shard) -> None:
@@ -149,7 +153,7 @@ class LostWrite(AsyncFaultKind):
     """Acknowledges a write that no replica gets, and then replaces the primary."""
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
         return shard.is_replaced_on_death()
 
     @staticmethod
@@ -168,7 +172,7 @@ class Kill(AsyncFaultKind):
     """Kills the primary, and starts it again after any failover."""
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
         return shard.is_replaced_on_death() or shard.is_standalone_with_aof()
 
     async def cause(self, active: ActiveFault) -> None:
@@ -181,7 +185,7 @@ class Dead(AsyncFaultKind):
     """Kills the primary, and leaves it down until the test ends."""
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
         return shard.is_replaced_on_death()
 
     async def cause(self, active: ActiveFault) -> None:
@@ -192,10 +196,13 @@ class Dead(AsyncFaultKind):
 
 @declare(Fault.FROZEN)
 class Frozen(AsyncFaultKind):
-    """Replaces the primary. Its port and connections stay open but silent until the test ends."""
+    """Simulates a primary that hangs, so that a replica takes over.
+
+    The old primary's port and connections stay open, but never answer, until the test ends.
+    """
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
         return shard.is_replaced_on_death()
 
     async def cause(self, active: ActiveFault) -> None:
@@ -212,7 +219,7 @@ class Failover(AsyncFaultKind):
     """Lets a replica take over from the running primary."""
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
         return shard.can_fail_over()
 
     async def cause(self, active: ActiveFault) -> None:
@@ -231,11 +238,11 @@ class ReshardHalf(AsyncFaultKind):
     _has_forgotten_asking = False
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
-        return bool(arrival.keys) and shard.can_migrate(arrival.keys[0])
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
+        return bool(incoming.keys) and shard.can_migrate(incoming.keys[0])
 
     async def cause(self, active: ActiveFault) -> None:
-        self._migration = await active.shard.begin_migration(active.arrival.keys[0])
+        self._migration = await active.shard.begin_migration(active.incoming.keys[0])
 
     def intercept_other(self, request: PendingRequest) -> bool:
         """Finish the migration at the first request that does not follow the ASK redirection.
@@ -246,16 +253,18 @@ class ReshardHalf(AsyncFaultKind):
         active = self.driver.active
         if migration is None or active is None:
             return False
-        if request.arrival.follows_ask:
+        if request.incoming.follows_ask:
             self._has_sent_asking = True
             return False
-        is_redirected = request.shard.node is migration.target and request.arrival.keys == active.arrival.keys
+        is_redirected = (
+            request.shard.node is migration.target and request.incoming.keys == active.incoming.keys
+        )
         if is_redirected and not self._has_sent_asking:
             self._has_forgotten_asking = True
-        if self._has_forgotten_asking:  # The end of the migration would hide this bug of the client.
+        if self._has_forgotten_asking:  # Finishing the migration would hide this bug of the client.
             return False
         self._migration = None
-        self.driver.hold_during(request, active.shard.finish_migration(migration))
+        self.driver.delay_requests_during(request, active.shard.finish_migration(migration))
         return True
 
     async def clean_up(self) -> None:
@@ -272,11 +281,11 @@ class ReshardMoved(AsyncFaultKind):
     """Moves the whole slot of the request's first key to another primary."""
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
-        return bool(arrival.keys) and shard.can_migrate(arrival.keys[0])
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
+        return bool(incoming.keys) and shard.can_migrate(incoming.keys[0])
 
     async def cause(self, active: ActiveFault) -> None:
-        migration = await active.shard.begin_migration(active.arrival.keys[0])
+        migration = await active.shard.begin_migration(active.incoming.keys[0])
         await active.shard.finish_migration(migration)
 
 
@@ -321,7 +330,7 @@ class BlackHole(AsyncFaultKind):
         faults = NodeFaults(active.shard.node.server)
         fault_number = faults.black_hole(client_id=active.session.id)
         try:
-            await active.keep_active(holds_client=True)
+            await active.keep_active(keeps_client_waiting=True)
         finally:
             active.close_connection()
             faults.heal(fault_number)
@@ -332,12 +341,12 @@ class Reordered(AsyncFaultKind):
     """Reverses the order of replies such as SMEMBERS or SCAN for the request's keys, until the test ends."""
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
-        return can_reorder(arrival.entry, arrival.argv)
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
+        return can_reorder(incoming.entry, incoming.argv)
 
     @staticmethod
     def applies_in_run(sent: SentRequest, history: History) -> bool:
-        """Return whether this is the first request such as SMEMBERS for its keys since they last changed."""
+        """Return whether this is the first unordered read, such as SMEMBERS, since its keys last changed."""
         write = history.last_write_before(sent)
         for earlier in history.earlier_with_same_keys(sent):
             if Fault.REORDERED in earlier.faults:
@@ -346,7 +355,7 @@ class Reordered(AsyncFaultKind):
 
     async def cause(self, active: ActiveFault) -> None:
         table = active.session.server.table
-        with reorder_replies(table, active.arrival.keys, repeats=not active.settings.is_follow_up):
+        with reorder_replies(table, active.incoming.keys, repeats=not active.settings.is_follow_up):
             await active.keep_active()
 
 
@@ -355,8 +364,8 @@ class ReadOnly(AsyncFaultKind):
     """Moves the endpoint to a replica, while the connection stays on the demoted primary."""
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
-        return shard.keeps_client_after_switch(arrival.session)
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
+        return shard.keeps_client_after_switch(incoming.session)
 
     async def cause(self, active: ActiveFault) -> None:
         await active.shard.switch_endpoint()
@@ -364,19 +373,19 @@ class ReadOnly(AsyncFaultKind):
 
 @declare(Fault.LATE_REPLY)
 class LateReply(AsyncFaultKind):
-    """Withholds the reply for some seconds, or until the client sends its next request."""
+    """Delays the reply for a few seconds, or until the client gives up and sends its next request."""
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
-        return not arrival.is_queued
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
+        return not incoming.is_queued
 
     async def cause(self, active: ActiveFault) -> None:
         client = active.session
         with withhold_replies(client):
-            # Requests that came together with this one run now, and so do not count as the next.
+            # Run the requests that were pipelined with this one now, so that they do not end the delay.
             active.traffic.resume()
-            active.wake_at(lambda session, arrival: session is client)
-            await active.keep_active(min(_LATE_S, active.settings.outage_s))
+            active.wake_at(lambda session, incoming: session is client)
+            await active.keep_active(min(_MAX_REPLY_DELAY_S, active.settings.outage_s))
             has_given_up = active.has_awaited_request or active.is_over or client.is_closing
             active.was_only_slow = not has_given_up
 
@@ -385,28 +394,28 @@ class LateReply(AsyncFaultKind):
 class Race(AsyncFaultKind):
     """Delays the request until another connection uses one of its keys. One of the two must be a write."""
 
-    # Without call sites, the SET after a GET must not be taken for the SET that has prepared the test.
+    # Without call sites, only the previous request tells a SET after a GET from a SET in the test's setup.
     depends_on_previous_request = True
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
-        return not arrival.is_queued
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
+        return not incoming.is_queued
 
     @staticmethod
     def applies_in_run(sent: SentRequest, history: History) -> bool:
         return history.has_later_conflict(sent)
 
     async def cause(self, active: ActiveFault) -> None:
-        held = active.arrival
+        delayed = active.incoming
 
-        def is_rival(session: Session, other: IncomingRequest | None) -> bool:
+        def is_conflicting(session: Session, other: IncomingRequest | None) -> bool:
             if other is None or other.is_queued:
                 return False
-            shares_key = not set(held.keys).isdisjoint(other.keys)
-            return shares_key and (held.may_write or other.may_write)
+            shares_key = not set(delayed.keys).isdisjoint(other.keys)
+            return shares_key and (delayed.may_write or other.may_write)
 
-        active.wake_at(is_rival)
-        await active.keep_active(_RIVAL_S, holds_client=True)
+        active.wake_at(is_conflicting)
+        await active.keep_active(_CONFLICT_TIMEOUT_S, keeps_client_waiting=True)
         if not active.has_awaited_request:
             raise NotReachedError(Obstacle("no other connection used the key meanwhile"))
 
@@ -416,8 +425,8 @@ class ScriptFlush(AsyncFaultKind):
     """Empties the node's script cache."""
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
-        return arrival.entry.command.name in EVALSHAS and not arrival.is_queued
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
+        return incoming.entry.command.name in EVALSHAS and not incoming.is_queued
 
     async def cause(self, active: ActiveFault) -> None:
         apply_unchecked(active.shard.node.server, [[b"SCRIPT", b"FLUSH"]])
@@ -428,10 +437,10 @@ class Expiry(AsyncFaultKind):
     """Expires the request's key with the shortest TTL, and all keys that are due before it."""
 
     @staticmethod
-    def applies_to(arrival: IncomingRequest, shard: Shard) -> bool:
-        return not arrival.is_queued and arrival.expiry_ms is not None and not shard.node.is_replica
+    def applies_to(incoming: IncomingRequest, shard: Shard) -> bool:
+        return not incoming.is_queued and incoming.expiry_ms is not None and not shard.node.is_replica
 
     async def cause(self, active: ActiveFault) -> None:
-        expiry_ms = active.arrival.expiry_ms
+        expiry_ms = active.incoming.expiry_ms
         if expiry_ms is not None:  # Otherwise the key has just expired by itself.
             active.shard.expire_keys_due_by(expiry_ms)

@@ -13,7 +13,10 @@ _MAX_SLOWDOWN: Final = 10.0
 
 
 class LoadAwareTimeout:
-    """Stretches the limits of one run by the machine's load, which it measures when a limit is reached."""
+    """Checks the time limits of one run, and extends them if the machine is busy.
+
+    The load is measured once, when a limit is first reached.
+    """
 
     def is_exceeded(self, waited_s: float, limit_s: float) -> bool:
         """Return whether `waited_s` exceeds `limit_s`, after scaling the limit by the load."""
@@ -23,11 +26,14 @@ class LoadAwareTimeout:
 
     @cached_property
     def slowdown(self) -> float:
-        """The real seconds that pass for each second of processor time, from 1 to `_MAX_SLOWDOWN`."""
+        """How many times slower this process runs than on an idle machine, from 1 to `_MAX_SLOWDOWN`.
+
+        It is measured with a short busy loop, as the real time divided by the processor time.
+        """
         began_s = monotonic()
-        used_before_s = process_time()
-        passed_s = 0.0
-        while passed_s < _PROBE_S:
-            passed_s = monotonic() - began_s
-        used_s = max(process_time() - used_before_s, passed_s / _MAX_SLOWDOWN)
-        return max(passed_s / used_s, 1.0)
+        cpu_before_s = process_time()
+        elapsed_s = 0.0
+        while elapsed_s < _PROBE_S:
+            elapsed_s = monotonic() - began_s
+        cpu_s = max(process_time() - cpu_before_s, elapsed_s / _MAX_SLOWDOWN)
+        return max(elapsed_s / cpu_s, 1.0)

@@ -9,7 +9,10 @@ from pyredis_cluster.finders.points import Point
 
 
 class OwnErrors:
-    """Remembers the `first` exception with which our code has failed in the run for `point`."""
+    """Remembers the first exception that pyredis-cluster itself raises during a run, in `first`.
+
+    `point` is the run's injection point, which is named in a note on the exception.
+    """
 
     def __init__(self, point: Point | None) -> None:
         self._point = point

@@ -17,28 +17,35 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.table import CommandTable, Entry
 
 _UNORDERED: Final = ("hgetall", "hkeys", "hvals", "keys", "sdiff", "sinter", "smembers", "sunion")
-_SCANS: Final = {"scan": 1, "hscan": 2, "sscan": 2, "zscan": 2}
-"""The position of the cursor in each scan."""
-_FIRST: Final = b"%d" % (2**31 - 2)
-_AGAIN: Final = b"%d" % (2**31 - 1)
-"""The cursors of the true first page, and of the page that repeats it. The server's own are far lower."""
+_SCAN_CURSOR_POSITIONS: Final = {"scan": 1, "hscan": 2, "sscan": 2, "zscan": 2}
+"""For each scan command, the index of the cursor in its request."""
+_FIRST_PAGE_CURSOR: Final = b"%d" % (2**31 - 2)
+_DUPLICATE_PAGE_CURSOR: Final = b"%d" % (2**31 - 1)
+"""Our made-up cursors for the real first page, and for a last page that repeats the first element.
+
+The server's own cursors are far lower.
+"""
 
 
 def can_reorder(entry: Entry, argv: Request) -> bool:
-    """Return whether the reply to a request has no order, or the request begins a scan."""
+    """Return whether Redis guarantees no order for this request's reply, as for SMEMBERS.
+
+    Of a scan, only the first request counts.
+    """
     name = entry.command.name
-    if name in _SCANS:
-        cursor = argv[_SCANS[name]]
+    if name in _SCAN_CURSOR_POSITIONS:
+        cursor = argv[_SCAN_CURSOR_POSITIONS[name]]
         return cursor == b"0"
     return name in _UNORDERED
 
 
 @contextlib.contextmanager
 def reorder_replies(table: CommandTable, keys: Sequence[bytes], *, repeats: bool) -> Iterator[None]:
-    """Reverse all unordered replies about exactly these keys during the block.
+    """Reverse the replies of commands such as SMEMBERS and SCAN during the block.
 
-    So HKEYS and HVALS still agree, as they do in Redis. The handlers are replaced, which also reaches the
-    commands of transactions and scripts. With `repeats`, a scan returns one element twice.
+    This affects all requests for exactly these `keys`, so HKEYS and HVALS still agree, as they do in Redis.
+    It replaces the command handlers, and so also applies inside transactions and scripts. With `repeats`, a
+    scan returns one element twice.
     """
 
     def handle(entry: Entry, handler: Handler, call: Call, argv: Request) -> Reply:
@@ -46,7 +53,7 @@ def reorder_replies(table: CommandTable, keys: Sequence[bytes], *, repeats: bool
         if request_keys != list(keys):
             return handler(call, argv)
         name = entry.command.name
-        if name in _SCANS:
+        if name in _SCAN_CURSOR_POSITIONS:
             return _reordered_page(name, argv, partial(handler, call), repeats=repeats)
         reply: Any = handler(call, argv)
         if name == "hgetall":
@@ -54,7 +61,7 @@ def reorder_replies(table: CommandTable, keys: Sequence[bytes], *, repeats: bool
         reversed_reply: Reply = type(reply)(reversed(reply))  # The type tells a set from an array in RESP3.
         return reversed_reply
 
-    entries = [table.named(name.encode()) for name in (*_UNORDERED, *_SCANS)]
+    entries = [table.named(name.encode()) for name in (*_UNORDERED, *_SCAN_CURSOR_POSITIONS)]
     handlers = {entry: entry.handler for entry in entries if entry is not None}
     for entry, handler in handlers.items():
         entry.handler = partial(handle, entry, handler)
@@ -66,9 +73,9 @@ def reorder_replies(table: CommandTable, keys: Sequence[bytes], *, repeats: bool
 
 
 def _words_per_element(name: str, argv: Request) -> int:
-    """Return how many words of a scan's reply make one element."""
-    is_bare = any(word.lower() in (b"novalues", b"noscores") for word in argv[3:])
-    return 2 if name in ("hscan", "zscan") and not is_bare else 1
+    """Return how many items of a scan's reply make one element: 2 for a field and its value, or else 1."""
+    has_only_names = any(word.lower() in (b"novalues", b"noscores") for word in argv[3:])
+    return 2 if name in ("hscan", "zscan") and not has_only_names else 1
 
 
 def _reordered_page(name: str, argv: Request, scan: Callable[[Request], Any], *, repeats: bool) -> Reply:
@@ -77,8 +84,8 @@ def _reordered_page(name: str, argv: Request, scan: Callable[[Request], Any], *,
     `scan` is the real command handler. The client first gets an empty page, and then each real page reversed.
     With `repeats`, a last page has the first element again.
     """
-    cursor_position = _SCANS[name]
-    width = _words_per_element(name, argv)
+    cursor_position = _SCAN_CURSOR_POSITIONS[name]
+    words_per_element = _words_per_element(name, argv)
 
     def real_page(cursor: bytes) -> tuple[bytes, list[Reply]]:
         request = list(argv)
@@ -87,18 +94,18 @@ def _reordered_page(name: str, argv: Request, scan: Callable[[Request], Any], *,
         return next_cursor, list(words)
 
     cursor = argv[cursor_position]
-    next_cursor, words = real_page(b"0" if cursor in (_FIRST, _AGAIN) else cursor)
+    next_cursor, words = real_page(b"0" if cursor in (_FIRST_PAGE_CURSOR, _DUPLICATE_PAGE_CURSOR) else cursor)
     if cursor == b"0":
         if next_cursor == b"0" and not words:  # There is nothing to scan.
             return [b"0", []]
-        return [_FIRST, []]
-    if cursor == _AGAIN:
+        return [_FIRST_PAGE_CURSOR, []]
+    if cursor == _DUPLICATE_PAGE_CURSOR:
         while not words and next_cursor != b"0":
             next_cursor, words = real_page(next_cursor)
-        return [b"0", words[:width]]
+        return [b"0", words[:words_per_element]]
     if next_cursor == b"0" and repeats:
-        next_cursor = _AGAIN
+        next_cursor = _DUPLICATE_PAGE_CURSOR
     reversed_words: list[Reply] = []
-    for start in reversed(range(0, len(words), width)):
-        reversed_words += words[start : start + width]
+    for start in reversed(range(0, len(words), words_per_element)):
+        reversed_words += words[start : start + words_per_element]
     return [next_cursor, reversed_words]

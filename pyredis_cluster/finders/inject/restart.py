@@ -14,19 +14,19 @@ class Restart:
 
     def __init__(self, node: LocalNode) -> None:
         self._node = node
-        self._old = node.server
-        self._primary = self._old.replication_roles.primary
+        self._old_server = node.server
+        self._primary = self._old_server.replication_roles.primary
         kill_keeping_data(node)
 
     async def recover(self) -> None:
-        """Start the node again with its earlier settings, users and role, unless the test has started it.
+        """Start the node again with its earlier settings, users and role. Raises StartError.
 
-        Raises StartError.
+        Do nothing if the test has already started the node.
         """
         if self._node.is_up:
             return
         await self._node.start()
-        old = self._old
+        old = self._old_server
         new = self._node.server
         if old.config.is_sentinel:
             return

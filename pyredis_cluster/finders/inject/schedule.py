@@ -1,4 +1,4 @@
-"""Decides which of several overlapping calls sends next."""
+"""Decides which of several concurrent calls may send its next request to Redis."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from pyredis_cluster.finders.inject.load_timeout import LoadAwareTimeout
 from pyredis_cluster.finders.record.runs import Effect, SentRequest
 
 _STALL_S: Final = 0.5
-"""A call that sends nothing for so long may be waiting for another, as for a lock of Python."""
-_POLLS: Final = 2
-"""A call is polling if one of its lines has sent the same request so often since the last write."""
+"""A call that sends nothing for this long loses its turn. It may be waiting for another call's lock."""
+_POLLING_REPEATS: Final = 2
+"""A call counts as polling once a line has sent the same request this many times since the last write."""
 
 
 class CallAborted(BaseException):
@@ -37,16 +37,19 @@ class Turn:
     actor: int
     ready: list[int]
     caller: Caller | None
-    """None until the call has passed a gate."""
+    """The call site that sends the request; None if the call has not reached its Redis client yet."""
     requests: list[SentRequest] = field(default_factory=list)
 
 
 class Schedule:
-    """Lets concurrent calls send to Redis one at a time, in a chosen order.
+    """Lets `count` concurrent calls send to Redis one at a time, in a chosen order.
 
-    `plan` lists the calls that get the first turns. After that, each call runs until it ends or has to wait.
-    With `is_serial`, each call must end before the next begins. If no call makes progress for `timeout_s`,
-    the calls are aborted. Hold the lock `changed` while using any method.
+    The calls are numbered from 0. A *turn* is one round trip to Redis. `plan` lists the numbers of the calls
+    that get the first turns. After that, each call runs until it ends or has to wait. With `is_serial`, each
+    call must end before the next begins.
+
+    If no call makes progress for `timeout_s`, the calls are aborted. `now_s` returns the current time. Hold
+    the lock `changed` while using any method.
     """
 
     def __init__(
@@ -67,94 +70,102 @@ class Schedule:
         self.changed = threading.Condition()
         self.turns: list[Turn] = []
         self.is_abandoned = False
+        """Whether the run has been given up, so that each call is aborted at its next request."""
         self.has_stragglers = False
-        """Whether a task that a call has left behind has sent a request. It does not wait for a turn."""
+        """Whether a call's background task has sent a request after the call ended, and so without a turn."""
         self.has_stalled = False
         """Whether a call has lost its turn because it sent nothing."""
         self.stop_at = -1
-        """The number of turns after which the calls are abandoned, for a look at their stacks."""
+        """The number of turns after which the calls are aborted, to get their tracebacks; -1 for never."""
         self.ended: set[int] = set()
         self._waiting: dict[int, Caller | None] = dict.fromkeys(range(count))
         """The call site of each call that waits for a turn; None if it has not started."""
-        self._turned_s = now_s()
+        self._turn_began_s = now_s()
         """When the latest turn began."""
-        self._progress_s = self._turned_s
+        self._last_progress_s = self._turn_began_s
         """When a call last ended, or took a turn without polling."""
 
-    def take_turn(self, actor: int, caller: Caller | None) -> bool:
-        """Return True, and record its turn, if the call number `actor` may send now.
+    def take_turn(self, call_number: int, caller: Caller | None) -> bool:
+        """Return whether this call may send a request now. If so, record that it has taken its turn.
 
-        Otherwise, note that it is waiting at the call site `caller`, and return False. Raises Abandoned if
-        the calls have been aborted, or have made no progress for too long.
+        Otherwise, remember that it is waiting at the call site `caller`. Raises CallAborted if the run has
+        been given up, or if the calls have made no progress for too long.
         """
-        last = self.turns[-1] if self.turns else None
-        if actor in self.ended:
+        last_turn = self.turns[-1] if self.turns else None
+        if call_number in self.ended:
             self.has_stragglers = True
             return True
         if self.is_abandoned or self.is_overdue:
             self.is_abandoned = True
             raise CallAborted
-        if last is not None and last.actor == actor and not last.requests:
-            last.caller = caller  # The start of a call or a handshake does not use up a turn.
+        if last_turn is not None and last_turn.actor == call_number and not last_turn.requests:
+            last_turn.caller = caller  # The start of a call or a handshake does not use up a turn.
             return True
-        if actor not in self._waiting:
-            self._waiting[actor] = caller
+        if call_number not in self._waiting:
+            self._waiting[call_number] = caller
             self.changed.notify_all()
         ready = [other for other in sorted(self._waiting) if not self._is_polling(other)]
-        if self._choose_next(ready) != actor:
+        if self._choose_next(ready) != call_number:
             return False
         if len(self.turns) == self.stop_at:
             self.is_abandoned = True
             return False
-        del self._waiting[actor]
-        self.turns.append(Turn(actor, ready, caller))
-        self._turned_s = self._now_s()
-        if actor in ready:  # Polling is no progress.
-            self._progress_s = self._turned_s
+        del self._waiting[call_number]
+        self.turns.append(Turn(call_number, ready, caller))
+        self._turn_began_s = self._now_s()
+        if call_number in ready:  # Polling is no progress.
+            self._last_progress_s = self._turn_began_s
         return True
 
-    def end(self, actor: int) -> None:
+    def end(self, call_number: int) -> None:
         """Note that a call has returned or raised."""
-        self.ended.add(actor)
-        self._waiting.pop(actor, None)
-        self._progress_s = self._now_s()
+        self.ended.add(call_number)
+        self._waiting.pop(call_number, None)
+        self._last_progress_s = self._now_s()
         self.changed.notify_all()
 
     @property
     def is_overdue(self) -> bool:
         """Whether the calls have only waited or polled for `timeout_s`."""
-        return self.load_timeout.is_exceeded(self._now_s() - self._progress_s, self.timeout_s)
+        return self.load_timeout.is_exceeded(self._now_s() - self._last_progress_s, self.timeout_s)
 
     def _choose_next(self, ready: list[int]) -> int | None:
         """Return the number of the call that may send next, or None while the previous call is still busy.
 
-        The plan comes first, then the call that had the last turn, and then any other call that is `ready`.
+        `ready` lists the calls that want to send and are not just polling. Among them, prefer the call that
+        the plan names, then the call that had the last turn, and then the lowest number.
         """
-        last = self.turns[-1] if self.turns else None
-        if last is not None and last.actor not in self.ended:
+        last_turn = self.turns[-1] if self.turns else None
+        if last_turn is not None and last_turn.actor not in self.ended:
             if self._is_serial:
-                return last.actor
-            if self._is_working(last):
-                if not self.load_timeout.is_exceeded(self._now_s() - self._turned_s, self.stall_s):
+                return last_turn.actor
+            if self._is_working(last_turn):
+                if not self.load_timeout.is_exceeded(self._now_s() - self._turn_began_s, self.stall_s):
                     return None
                 self.has_stalled = True
         turn_number = len(self.turns)
         if turn_number < len(self._plan) and self._plan[turn_number] in ready:
             return self._plan[turn_number]
-        if last is not None and last.actor in ready:
-            return last.actor
+        if last_turn is not None and last_turn.actor in ready:
+            return last_turn.actor
         if ready:
             return ready[0]
         return next(iter(self._waiting))  # All calls poll, so the one that has waited longest goes on.
 
     def _is_working(self, turn: Turn) -> bool:
-        """Return whether a turn's call is running, and not waiting for a turn or in a blocking command."""
+        """Return whether the call that had this turn is still busy.
+
+        It is not busy if it waits for its next turn, or is blocked in a command such as BLPOP.
+        """
         is_blocked = any(sent.keys and sent.ending is When.WAITING for sent in turn.requests)
         return turn.actor not in self._waiting and not is_blocked
 
-    def _is_polling(self, actor: int) -> bool:
-        """Return whether a call keeps sending the same request while no data changes, as for a busy lock."""
-        caller = self._waiting[actor]
+    def _is_polling(self, call_number: int) -> bool:
+        """Return whether a call keeps sending the same request while no data changes.
+
+        An example is a loop that tries to acquire a lock which the other call holds.
+        """
+        caller = self._waiting[call_number]
         if caller is None:
             return False
         repeats: Counter[object] = Counter()
@@ -163,10 +174,10 @@ class Schedule:
             if any(sent.has_written and sent.ending is not When.WAITING for sent in turn.requests):
                 break
             is_same_site = turn.caller is not None and turn.caller.path == caller.path
-            if turn.actor == actor and is_same_site:
+            if turn.actor == call_number and is_same_site:
                 key = tuple(map(_polling_key, turn.requests))
                 repeats[key] += 1
-                if repeats[key] == _POLLS:
+                if repeats[key] == _POLLING_REPEATS:
                     return True
         return False
 

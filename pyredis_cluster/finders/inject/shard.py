@@ -31,19 +31,19 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
 
-_STEP_S: Final = 0.1
-_MAX_STEPS: Final = 3000
-_CAUGHT_UP_S: Final = 2.0
+_CLOCK_STEP_S: Final = 0.1
+_MAX_CLOCK_STEPS: Final = 3000
+_CATCH_UP_TIMEOUT_S: Final = 2.0
 _MIN_VOTERS: Final = 3
-"""With fewer primaries, the survivors of a kill are no majority, and cannot elect a replica."""
+"""The fewest primaries with which a majority survives a kill, and can elect a replica."""
 
 
 class Shard:
-    """The node that has received a request and its replicas, with operations such as a failover.
+    """A node and its replicas, with operations such as a failover. `node` has received the current request.
 
     The coroutines advance the servers' clock, so a failover takes little real time. They raise TimeoutError
-    if the nodes do not become ready, and MissingError if the nodes are stopped meanwhile or were not ready
-    before.
+    if the nodes do not become ready. They raise MissingError if the test stops the nodes meanwhile, or if the
+    nodes were not ready to begin with.
     """
 
     def __init__(self, deployment: Deployment[Any], node: LocalNode) -> None:
@@ -52,31 +52,31 @@ class Shard:
         assert deployment.node_host.clock is not None
         self._clock = deployment.node_host.clock
         self._is_cluster = node.server.cluster is not None
-        self._replicas = [other for other in self._running() if is_synced_with(other, node)]
+        self._replicas = [other for other in self._running_nodes() if is_synced_with(other, node)]
         self._primary_count = len(self._primaries())
         """The number of cluster primaries when the request arrived; 0 without a cluster."""
-        self._holds: list[tuple[NodeFaults, int]] = []
-        """For each paused replica, its faults and the number of the fault that pauses it."""
+        self._replication_pauses: list[tuple[NodeFaults, int]] = []
+        """For each paused replica, its `NodeFaults` and the fault number with which to resume it."""
 
-    def _running(self) -> list[LocalNode]:
+    def _running_nodes(self) -> list[LocalNode]:
         return self.deployment.running
 
     def _primaries(self) -> list[LocalNode]:
         return [
             node
-            for node in self._running()
+            for node in self._running_nodes()
             if node.server.cluster and not get_cluster_driver(node).is_replica
         ]
 
     def _sentinels(self) -> list[LocalNode]:
-        return [node for node in self._running() if node.server.sentinel is not None]
+        return [node for node in self._running_nodes() if node.server.sentinel is not None]
 
     def _is_primary(self) -> bool:
         return self.node.server.replication_roles.primary is None
 
     def follows_running_primary(self) -> bool:
         """Return whether the node is a replica of a running node."""
-        return any(is_synced_with(self.node, other) for other in self._running())
+        return any(is_synced_with(self.node, other) for other in self._running_nodes())
 
     def can_fail_over(self) -> bool:
         """Return whether the node is a primary with a replica that can be promoted."""
@@ -104,45 +104,55 @@ class Shard:
         return state.slots[key_slot(key)] is state.myself
 
     def keeps_client_after_switch(self, session: Session) -> bool:
-        """Return whether a client would stay on this node if the endpoint moved to a replica."""
+        """Return whether a client would stay connected to this node after a failover of the endpoint.
+
+        The endpoint is the one address that leads to the current primary, as on a managed service.
+        """
         endpoint = self.deployment.endpoint
         if endpoint is None or self._is_cluster or not self._replicas:
             return False
-        if self._sentinels():  # They close all clients of a demoted primary.
+        if self._sentinels():  # Sentinels close all client connections of a demoted primary.
             return False
         uses_endpoint = session.local_address.endswith(f":{endpoint.port}")
         return uses_endpoint and endpoint.old_connections == "keep"
 
-    def note(self, kind: str, **fields: str | int) -> None:
-        """Add an event of the node to the timeline."""
+    def add_event(self, kind: str, **fields: str | int) -> None:
+        """Add an event about this node to the timeline that the report shows."""
         self.deployment.node_host.timeline.add(f"{self.node.host}:{self.node.port}", kind, **fields)
 
     async def catch_up(self) -> None:
-        """Wait until the replicas have all earlier writes, so that only the injected fault can lose one."""
-        if not is_ready(_states(self._running())):
+        """Wait until the replicas have all earlier writes, so that only the injected fault can lose one.
+
+        Raises MissingError if the nodes are not healthy, for example because the test has caused its own
+        fault.
+        """
+        if not is_ready(_read_states(self._running_nodes())):
             raise MissingError("they had another fault")
         nodes = [self.node, *self._replicas]
-        await until(lambda: are_caught_up(_states(nodes)), _CAUGHT_UP_S, "the replicas have caught up")
+        await until(
+            lambda: are_caught_up(_read_states(nodes)), _CATCH_UP_TIMEOUT_S, "the replicas have caught up"
+        )
 
     def hold_replication(self) -> None:
         """Pause replication to the replicas, until `release_replication` or `replace_primary`."""
         for replica in self._replicas:
             faults = NodeFaults(replica.server)
-            self._holds.append((faults, faults.hold_replication()))
+            self._replication_pauses.append((faults, faults.hold_replication()))
 
     def release_replication(self) -> None:
         """Resume replication. The replicas then receive the writes that were held back."""
-        while self._holds:
-            faults, number = self._holds.pop()
-            faults.heal(number)
+        while self._replication_pauses:
+            faults, fault_number = self._replication_pauses.pop()
+            faults.heal(fault_number)
 
     def is_behind(self, node: LocalNode) -> bool:
         """Return whether `node` is a replica whose replication is paused."""
-        return bool(self._holds) and node in self._replicas
+        return bool(self._replication_pauses) and node in self._replicas
 
     def expire_keys_due_by(self, when_ms: int) -> None:
         """Expire all keys that are due by `when_ms`, without moving the clock."""
-        self.note("expired_early", seconds=round((when_ms - self.node.server.state.keyspace.now_ms) / 1000))
+        early_by_ms = when_ms - self.node.server.state.keyspace.now_ms
+        self.add_event("expired_early", seconds=round(early_by_ms / 1000))
 
         def expire(server: ServerState) -> None:
             for db in server.keyspace.databases:
@@ -151,7 +161,7 @@ class Shard:
                     db.expire(key)
                     server.settle_alone()
 
-        for node in self._running():
+        for node in self._running_nodes():
             if not node.is_replica:
                 node.server.work(expire, (node.server.state,))
 
@@ -162,17 +172,20 @@ class Shard:
         """
         node_id = get_cluster_driver(self.node).my_id if self._is_cluster else ""
         kill()
-        for faults, _ in self._holds:
+        for faults, _ in self._replication_pauses:
             faults.drop_connections("replication")
         self.release_replication()
         if self._is_cluster:
-            await allow_elections(self._running())
+            await allow_elections(self._running_nodes())
             await self._skip_node_timeout(node_id)
         if self._replicas:
             await self._advance_clock_until(self._has_failed_over)
 
     async def restart_node(self) -> None:
-        """After `replace_primary`, start the node again, as a replica if another has taken over."""
+        """Start the node again after `replace_primary`, and wait until all nodes are healthy.
+
+        If a replica has taken over, the node becomes its replica.
+        """
         self.require_running()
         if not self.node.is_up:
             await self.node.start()
@@ -184,7 +197,7 @@ class Shard:
     def simulate_loading(self) -> Iterator[None]:
         """Make all primaries reply with LOADING during the block."""
         with contextlib.ExitStack() as stack:
-            for node in self._running():
+            for node in self._running_nodes():
                 if not (node.is_replica or node.server.config.is_sentinel):
                     stack.enter_context(node.server.loading.prolonged())
             yield
@@ -203,7 +216,10 @@ class Shard:
             self.node.run("CLIENT", "KILL", "TYPE", "pubsub")
 
     async def switch_endpoint(self, *, closes_clients: bool = False) -> None:
-        """Let a replica take over from the node and get the endpoint, as in a provider's maintenance."""
+        """Promote a replica and move the endpoint to it, as a managed service does during maintenance.
+
+        The old primary becomes a replica. With `closes_clients`, it also closes its client connections.
+        """
         successor, *others = self._replicas
         successor.run("REPLICAOF", "NO", "ONE")
         for other in others:
@@ -213,19 +229,23 @@ class Shard:
 
     async def _skip_node_timeout(self, node_id: str) -> None:
         """Jump the clock over the node timeout, so that the other nodes suspect the dead node at once."""
-        await self._clock.advance(_STEP_S)  # The links to the node break.
-        views = [get_cluster_driver(node).core.state for node in self._running()]
-        silent = [view.nodes[node_id] for view in views]
-        died_ms = self._running()[0].server.state.now_ms
-        await self._clock.leap(min(view.settings.node_timeout_ms for view in views) / 1000)
-        # A leap counts towards no timeout, but this node has really been silent.
-        for known in silent:
-            known.ping_sent_ms = died_ms
+        await self._clock.advance(_CLOCK_STEP_S)  # The links to the node break.
+        cluster_states = [get_cluster_driver(node).core.state for node in self._running_nodes()]
+        dead_node_records = [state.nodes[node_id] for state in cluster_states]
+        died_ms = self._running_nodes()[0].server.state.now_ms
+        await self._clock.leap(min(state.settings.node_timeout_ms for state in cluster_states) / 1000)
+        # A clock leap does not count towards the nodes' timeouts, so backdate their pings to the dead node.
+        for record in dead_node_records:
+            record.ping_sent_ms = died_ms
 
     async def fail_over(self) -> None:
-        """Let a replica take over from the node, with CLUSTER FAILOVER, SENTINEL FAILOVER or the endpoint."""
+        """Promote a replica while the node keeps running, and wait until all nodes are healthy.
+
+        A cluster uses CLUSTER FAILOVER, and sentinels use SENTINEL FAILOVER. Otherwise, the endpoint is
+        moved.
+        """
         if self._is_cluster:
-            await allow_elections(self._running())
+            await allow_elections(self._running_nodes())
             self._replicas[0].run("CLUSTER", "FAILOVER")
             await self._advance_clock_until(lambda: get_cluster_driver(self.node).is_replica)
         elif not self._sentinels():
@@ -249,15 +269,19 @@ class Shard:
         return migration
 
     async def finish_migration(self, migration: MigrationSteps[LocalNode]) -> None:
-        """Move the other keys, and wait until all nodes know the new owner of the slot."""
+        """Move the slot's remaining keys, and wait until all nodes know its new owner."""
         await migration.finish(self._primaries())
         get_cluster_driver(migration.target).announce()
-        await self._advance_clock_until(lambda: is_ready(_states(self._running())))
+        await self._advance_clock_until(lambda: is_ready(_read_states(self._running_nodes())))
 
     def _has_failed_over(self) -> bool:
-        """Return whether the cluster is ready, or the endpoint and sentinels name a promoted replica."""
+        """Return whether the failover is complete.
+
+        A cluster must be ready again. Outside a cluster, the endpoint and all sentinels must point to a
+        promoted replica.
+        """
         if self._is_cluster:
-            return is_ready(_states(self._running()))
+            return is_ready(_read_states(self._running_nodes()))
         promoted_ports = {
             node.port for node in self._replicas if node.server.replication_roles.primary is None
         }
@@ -282,46 +306,49 @@ class Shard:
 
         In a cluster, also make the shard's nodes announce their replication offsets, to shorten the wait.
         """
-        nodes = self._running()
+        nodes = self._running_nodes()
         if not self._is_cluster:
             data_nodes = [node for node in nodes if node.server.sentinel is None]
-            return is_ready(_states(data_nodes))
+            return is_ready(_read_states(data_nodes))
         for node in (self.node, *self._replicas):
             announce_offset(node)
-        states = _states(nodes)
+        states = _read_states(nodes)
         if not is_ready(states) or not are_replicas_listed(states):
             return False
         return not any(self._is_suspected_by(node) for node in nodes)
 
     def _is_suspected_by(self, observer: LocalNode) -> bool:
         """Return whether a cluster node still flags this node as failing."""
-        for known in get_cluster_driver(observer).core.state.nodes.values():
-            is_this_node = self.node.port in (known.tcp_port, known.tls_port)
-            if is_this_node and known.flags & (wire.PFAIL | wire.FAIL):
+        for peer in get_cluster_driver(observer).core.state.nodes.values():
+            is_this_node = self.node.port in (peer.tcp_port, peer.tls_port)
+            if is_this_node and peer.flags & (wire.PFAIL | wire.FAIL):
                 return True
         return False
 
     def require_running(self) -> None:
-        """Raise MissingError if the test has ended the servers, or has removed the node."""
+        """Raise MissingError if the test has stopped the servers, or has removed the node."""
         if self.deployment.has_ended or self.node not in self.deployment.nodes:
             raise MissingError("the servers have ended")
 
     async def _advance_clock_until(self, condition: Callable[[], bool]) -> None:
-        """Advance the servers' clock in small steps until `condition` returns true."""
-        for _ in range(_MAX_STEPS):
+        """Advance the servers' clock in small steps until `condition` returns true.
+
+        Raises TimeoutError if it is still false after `_MAX_CLOCK_STEPS` steps.
+        """
+        for _ in range(_MAX_CLOCK_STEPS):
             self.require_running()
             await self.deployment.move_endpoint()
             if condition():
                 return
-            await self._clock.advance(_STEP_S)
+            await self._clock.advance(_CLOCK_STEP_S)
             await asyncio.sleep(0)
         raise TimeoutError("the nodes did not get ready")
 
 
 def find_shard(session: Session, deployments: Iterable[Deployment[Any]]) -> Shard:
-    """Return the shard of the node to which a client is connected.
+    """Return a `Shard` for the node to which a client is connected.
 
-    Raises LookupError if no deployment has it.
+    Raises LookupError if that node is in none of the `deployments`.
     """
     for deployment in deployments:
         for node in deployment.nodes:
@@ -330,5 +357,5 @@ def find_shard(session: Session, deployments: Iterable[Deployment[Any]]) -> Shar
     raise LookupError("the request has come to a node of no known deployment")
 
 
-def _states(nodes: Sequence[LocalNode]) -> list[NodeState]:
+def _read_states(nodes: Sequence[LocalNode]) -> list[NodeState]:
     return [read_state(node) for node in nodes if node.is_up]

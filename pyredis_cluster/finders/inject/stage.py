@@ -1,4 +1,7 @@
-"""Runs calls under a schedule: blocking ones in threads, and coroutine functions in tasks."""
+"""Runs calls concurrently, and controls the order of their requests.
+
+Blocking calls run in threads, and coroutine functions run in tasks.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ if TYPE_CHECKING:
 
 _POLL_S: Final = 0.02
 _TASK_POLL_S: Final = 0.001
-_ONE_LOOP: Final = Obstacle(
+_SHARED_BLOCKED_LOOP: Final = Obstacle(
     "their calls use a blocking client in one event loop",
     "Give each call its own loop, or use an asyncio client.",
 )
@@ -43,7 +46,8 @@ _ONE_LOOP: Final = Obstacle(
 class ScheduledCall:
     """Runs one of several concurrent calls, and makes each of its requests wait for its turn.
 
-    It is the `Gate` at which the call's Redis client waits. `value` or `error` holds the call's outcome.
+    The patched Redis client calls `wait` or `wait_in_task` before it sends (see `Gate`). Afterwards, `value`
+    has the call's return value, or `error` its exception.
     """
 
     def __init__(self, number: int, function: Callable[[], Any], schedule: Schedule) -> None:
@@ -53,11 +57,14 @@ class ScheduledCall:
         self.value: Any = None
         self.error: BaseException | None = None
         self.blocked_loop: asyncio.AbstractEventLoop | None = None
-        """The event loop in which the call has used a blocking client."""
+        """The event loop that the call has blocked by using a synchronous Redis client in it, if any."""
         self._outcome: tuple[Value, BaseException | None] | None = None
 
     def wait(self, *, has_begun: bool = True) -> None:
-        """Block until it is this call's turn. Raises Abandoned."""
+        """Block until this call may send its next request. Raises CallAborted if the run is given up.
+
+        `has_begun` is False for the wait before the call starts, when there is no call site to record.
+        """
         caller = _find_current_caller() if has_begun else None
         if self.blocked_loop is None:
             self.blocked_loop = asyncio._get_running_loop()
@@ -66,7 +73,7 @@ class ScheduledCall:
                 self._schedule.changed.wait(_POLL_S)
 
     async def wait_in_task(self, *, has_begun: bool = True) -> None:
-        """Suspend the task until it is this call's turn. Raises Abandoned."""
+        """Like `wait`, but suspend the current task instead of blocking the thread."""
         caller = _find_current_caller() if has_begun else None
         while True:
             with self._schedule.changed:
@@ -75,20 +82,20 @@ class ScheduledCall:
             await real_time.sleep(_TASK_POLL_S)
 
     def run(self) -> None:
-        """Wait for the first turn, and then run the call in this thread."""
+        """Wait until the schedule lets this call start, and then run it in this thread."""
         with self._track_call():
             self.wait(has_begun=False)
             self.value = self._function()
 
     async def run_in_task(self) -> None:
-        """Wait for the first turn, and then await the call in this task."""
+        """Wait until the schedule lets this call start, and then await it in this task."""
         with self._track_call():
             await self.wait_in_task(has_begun=False)
             self.value = await self._function()
 
     @contextlib.contextmanager
     def _track_call(self) -> Iterator[None]:
-        """Make the block's requests wait for this call's turns, and store its result or exception.
+        """Make the block's Redis requests wait for the schedule, and store the call's result or exception.
 
         The exception is not propagated. On exit, tell the schedule that the call has ended.
         """
@@ -97,7 +104,7 @@ class ScheduledCall:
             yield
         except (CallAborted, BaseExceptionGroup, Exception) as error:
             self.error = error
-            if not self._schedule.is_abandoned:  # An abandoned call has no outcome of its own.
+            if not self._schedule.is_abandoned:  # Otherwise, the error may come from our aborting it.
                 self._outcome = (None, error)
         else:
             self._outcome = frameworks.read_outcome(self.value)
@@ -128,25 +135,29 @@ class ScheduledCall:
 
 def _find_current_caller() -> Caller:
     """Return the call site of the request that the current thread or task is about to send."""
-    caller = _caller_below_actor(frames_from(sys._getframe(2)))
+    caller = _caller_within_call(frames_from(sys._getframe(2)))
     if caller.source or not asyncio._get_running_loop():
         return caller
     task = asyncio.current_task()
     if task is None:
         return caller
     # With `gather` or `wait_for`, the call site is in the task that awaits this one.
-    return _caller_below_actor(stack_awaiting(task))
+    return _caller_within_call(stack_awaiting(task))
 
 
-def _caller_below_actor(stack: Stack) -> Caller:
+def _caller_within_call(stack: Stack) -> Caller:
     """Return the call site in a stack, ignoring `ScheduledCall` and the code that started it."""
-    actor_methods = (ScheduledCall.run.__code__, ScheduledCall.run_in_task.__code__)
-    frames_of_call = list(takewhile(lambda frame: frame.f_code not in actor_methods, stack))
+    entry_points = (ScheduledCall.run.__code__, ScheduledCall.run_in_task.__code__)
+    frames_of_call = list(takewhile(lambda frame: frame.f_code not in entry_points, stack))
     return common_caller([frames_of_call])
 
 
 class ScheduledRun(NamedTuple):
-    """The result of running the concurrent calls in one order. `is_stuck` means that they hung."""
+    """The result of running the concurrent calls in one order.
+
+    `run` is the record of their requests, and `actors` has each call's return value or exception. `is_stuck`
+    means that the calls hung, or were aborted.
+    """
 
     run: Run
     schedule: Schedule
@@ -158,16 +169,18 @@ class _CurrentRun(NamedTuple):
     """The run in progress. It is one object, so that other threads never see the parts of two runs."""
 
     schedule: Schedule
-    actors: list[ScheduledCall]
+    scheduled_calls: list[ScheduledCall]
     recorder: Recorder
 
 
 class CallScheduler:
     """Runs `calls` concurrently, and controls the order in which their requests reach Redis.
 
-    Install it as an `Interceptor` and as the default `Gate`. Set `reset` to a function that restores the data
-    before each run. `usual` has the calls' records from a normal run, if there is one. The calls are aborted
-    after `timeout_s` without progress, or later if they are slow or the machine is busy.
+    Install it as the servers' `Interceptor`, and pass it to `install_gates`, so that Redis clients ask it
+    before they send. Set `reset` to a function that restores the data before each run.
+
+    The calls are aborted after `timeout_s` without progress. That limit grows if the machine is busy, or if
+    the calls are slow. `usual` has their records from a run without a fault, if there is one.
     """
 
     def __init__(
@@ -181,10 +194,15 @@ class CallScheduler:
         self._calls = calls
         self._timeout_s = timeout_s
         self._is_async = is_async
-        self._usual_s = max((call.duration_s for call in usual), default=0)
-        """The duration of the slower call in the normal run, or of a call in the slowest serial run."""
-        self._main = max(range(len(usual)), key=lambda number: len(usual[number].requests), default=0)
-        """The blocking call that runs in the caller's thread. The longest may be a worker with signals."""
+        self._normal_duration_s = max((call.duration_s for call in usual), default=0)
+        """How long a call may normally take. It grows if running the calls one by one takes longer."""
+        self._main_call_number = max(
+            range(len(usual)), key=lambda number: len(usual[number].requests), default=0
+        )
+        """The blocking call that runs in the caller's thread, which is the one with the most requests.
+
+        That call may be a task worker that installs signal handlers, which only the main thread can do.
+        """
         self.reset: Callable[[], object] = lambda: None
         self._current: _CurrentRun | None = None
 
@@ -192,42 +210,50 @@ class CallScheduler:
     async def run_schedule(
         self, plan: Sequence[int], *, is_serial: bool = False, stop_at: int = -1
     ) -> AsyncIterator[ScheduledRun]:
-        """Run all calls in the order of `plan`, and yield the result. Raises NotReachedError.
+        """Restore the data, run all calls concurrently, and yield the result.
 
-        For blocking calls, this never suspends. See `Schedule` for the arguments.
+        `plan` lists the numbers of the calls that send the first requests. With `is_serial`, each call ends
+        before the next begins. The calls are aborted after `stop_at` round trips, if that is given.
+
+        Raises NotReachedError if the calls cannot overlap in this test. For blocking calls, this never
+        suspends.
         """
         self.reset()
         began_s = real_time.monotonic()
         schedule = self._new_schedule(plan, is_serial=is_serial, stop_at=stop_at)
-        actors = [ScheduledCall(number, function, schedule) for number, function in enumerate(self._calls)]
+        scheduled_calls = [
+            ScheduledCall(number, function, schedule) for number, function in enumerate(self._calls)
+        ]
         recorder = Recorder(is_detailed=True)
         with contextlib.ExitStack() as stack:
-            set_ups = [
+            thread_set_ups = [
                 stack.enter_context(framework.allow_overlap())
                 for framework in frameworks.imported_frameworks()
             ]
-            self._current = _CurrentRun(schedule, actors, recorder)
+            self._current = _CurrentRun(schedule, scheduled_calls, recorder)
             try:
                 if self._is_async:
-                    has_ended = await _run_in_tasks(actors, schedule)
+                    have_all_ended = await _run_in_tasks(scheduled_calls, schedule)
                 else:
-                    has_ended = _run_in_threads(actors, actors[self._main], schedule, set_ups)
-                is_stuck = schedule.is_abandoned or not has_ended
+                    have_all_ended = _run_in_threads(
+                        scheduled_calls, scheduled_calls[self._main_call_number], schedule, thread_set_ups
+                    )
+                is_stuck = schedule.is_abandoned or not have_all_ended
             finally:
                 self._current = None
-                schedule.is_abandoned = True  # A call that is still running ends at its next request.
-            if schedule.has_stalled and _share_blocked_loop(actors):
-                raise NotReachedError(_ONE_LOOP)
+                schedule.is_abandoned = True  # Abort a call that is still running at its next request.
+            if schedule.has_stalled and _share_blocked_loop(scheduled_calls):
+                raise NotReachedError(_SHARED_BLOCKED_LOOP)
             if is_serial and not is_stuck:
-                mean_duration_s = (real_time.monotonic() - began_s) / len(actors)
-                self._usual_s = max(self._usual_s, mean_duration_s)
+                mean_duration_s = (real_time.monotonic() - began_s) / len(scheduled_calls)
+                self._normal_duration_s = max(self._normal_duration_s, mean_duration_s)
             recorder.finish()
-            calls = tuple(actor.record(recorder.requests) for actor in actors)
-            yield ScheduledRun(Run(tuple(recorder.requests), calls), schedule, actors, is_stuck)
+            calls = tuple(scheduled_call.record(recorder.requests) for scheduled_call in scheduled_calls)
+            yield ScheduledRun(Run(tuple(recorder.requests), calls), schedule, scheduled_calls, is_stuck)
 
     def _new_schedule(self, plan: Sequence[int], *, is_serial: bool, stop_at: int) -> Schedule:
-        """Return a schedule whose time limits allow for the usual duration of the calls."""
-        allowance_s = 2 * self._usual_s
+        """Return a schedule whose time limits are extended by twice the normal duration of a call."""
+        allowance_s = 2 * self._normal_duration_s
         timeout_s = self._timeout_s + allowance_s
         schedule = Schedule(len(self._calls), plan, real_time.monotonic, timeout_s, is_serial=is_serial)
         schedule.stop_at = stop_at
@@ -235,40 +261,43 @@ class CallScheduler:
         return schedule
 
     @property
-    def _running(self) -> ScheduledCall | None:
-        """The call whose turn it is, if any. Threads and tasks without a gate count as part of it."""
+    def _running_call(self) -> ScheduledCall | None:
+        """The call that was last allowed to send, or None if it has ended or no call has started.
+
+        Threads and tasks without their own `ScheduledCall` count as a part of this call.
+        """
         current = self._current
         if current is None or not current.schedule.turns:
             return None
         number = current.schedule.turns[-1].actor
         if number in current.schedule.ended:
             return None
-        return current.actors[number]
+        return current.scheduled_calls[number]
 
     def wait(self) -> None:
-        """Block until the running call's next turn. For threads without their own `ScheduledCall`."""
-        if actor := self._running:
-            actor.wait()
+        """Block a thread that has no `ScheduledCall` of its own, until the running call may send again."""
+        if scheduled_call := self._running_call:
+            scheduled_call.wait()
 
     async def wait_in_task(self) -> None:
-        """Wait for the running call's next turn. For tasks without their own `ScheduledCall`."""
-        if actor := self._running:
-            await actor.wait_in_task()
+        """Suspend a task that has no `ScheduledCall` of its own, until the running call may send again."""
+        if scheduled_call := self._running_call:
+            await scheduled_call.wait_in_task()
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
-        """Execute a request, and add it to the latest turn."""
+        """Run a request, and record it for the call that was last allowed to send."""
         current = self._current
-        arrival = IncomingRequest.from_request(session, argv, proceed) if is_application(session) else None
-        if arrival is None or current is None or not current.schedule.turns:
+        incoming = IncomingRequest.from_request(session, argv, proceed) if is_application(session) else None
+        if incoming is None or current is None or not current.schedule.turns:
             proceed(session, argv)
             return
         turn = current.schedule.turns[-1]
         recorder = current.recorder
-        number = recorder.add(arrival).number
+        number = recorder.add(incoming).number
         caller = turn.caller
         if caller is not None:
             recorder.update(number, caller=caller)
-        recorder.execute(arrival, number, is_exact=True)
+        recorder.execute(incoming, number, is_exact=True)
         turn.requests.append(recorder.requests[-1])
         if session.blocked is not None and session.blocked.places:
             self._limit_blocking(session, current)
@@ -294,33 +323,36 @@ class CallScheduler:
         real_time.call_later(asyncio.get_running_loop(), schedule.timeout_s, abandon_if_overdue)
 
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
-        """Note the keys of a script's command."""
+        """Record the keys of a command that a Lua script runs."""
         current = self._current
         if current is not None and is_application(caller):
             current.recorder.note_keys(routed_keys(caller, entry, argv))
 
 
-def _share_blocked_loop(actors: list[ScheduledCall]) -> bool:
+def _share_blocked_loop(scheduled_calls: list[ScheduledCall]) -> bool:
     """Return whether two calls have used a blocking client in one event loop, so that they cannot overlap."""
-    loops = [actor.blocked_loop for actor in actors if actor.blocked_loop]
+    loops = [scheduled_call.blocked_loop for scheduled_call in scheduled_calls if scheduled_call.blocked_loop]
     return len(set(loops)) < len(loops)
 
 
 def _run_in_threads(
-    actors: list[ScheduledCall], main: ScheduledCall, schedule: Schedule, set_ups: list[ThreadSetUp]
+    scheduled_calls: list[ScheduledCall],
+    main: ScheduledCall,
+    schedule: Schedule,
+    thread_set_ups: list[ThreadSetUp],
 ) -> bool:
-    """Run `main` in this thread and each other call in a new one. Returns whether all have ended in time."""
+    """Run `main` in this thread and each other call in a new one. Return whether all ended in time."""
 
-    def run(actor: ScheduledCall) -> None:
+    def run(scheduled_call: ScheduledCall) -> None:
         with contextlib.ExitStack() as stack:
-            for set_up in set_ups:
+            for set_up in thread_set_ups:
                 stack.enter_context(set_up())
-            actor.run()
+            scheduled_call.run()
 
     threads = [
-        threading.Thread(target=contextvars.copy_context().run, args=(run, actor), daemon=True)
-        for actor in actors
-        if actor is not main
+        threading.Thread(target=contextvars.copy_context().run, args=(run, scheduled_call), daemon=True)
+        for scheduled_call in scheduled_calls
+        if scheduled_call is not main
     ]
     for thread in threads:
         thread.start()
@@ -331,9 +363,9 @@ def _run_in_threads(
     return not any(thread.is_alive() for thread in threads)
 
 
-async def _run_in_tasks(actors: list[ScheduledCall], schedule: Schedule) -> bool:
-    """Run each call in a task, and cancel overdue ones. Returns whether all have ended in time."""
-    tasks = [asyncio.create_task(actor.run_in_task()) for actor in actors]
+async def _run_in_tasks(scheduled_calls: list[ScheduledCall], schedule: Schedule) -> bool:
+    """Run each call in a task, and cancel those that hang. Return whether all ended in time."""
+    tasks = [asyncio.create_task(scheduled_call.run_in_task()) for scheduled_call in scheduled_calls]
     try:
         while not all(task.done() for task in tasks):
             if schedule.is_overdue:

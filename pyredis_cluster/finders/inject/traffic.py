@@ -16,25 +16,29 @@ from pyredis_cluster.server.faults.network import faulty_connection_of
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Request, Session
 
-_MOMENT_S: Final = 0.02
-_OF_SERVERS: Final = frozenset({b"ping", b"auth", b"client", b"replconf", b"psync", b"sync"})
-"""The commands with which replicas and sentinels connect. They are never held."""
-_TO_SENTINELS: Final = _OF_SERVERS | {b"hello", b"subscribe", b"psubscribe"}
-"""A real failover takes seconds, in which a client has subscribed to the news of it."""
+_POSTPONE_S: Final = 0.02
+_NEVER_HELD: Final = frozenset({b"ping", b"auth", b"client", b"replconf", b"psync", b"sync"})
+"""The commands with which replicas and sentinels connect to a server."""
+_NEVER_HELD_BY_SENTINELS: Final = _NEVER_HELD | {b"hello", b"subscribe", b"psubscribe"}
+"""Sentinels also let clients subscribe. In a real failover, they would have seconds to do so."""
 
 
 class Traffic:
     """Pauses and resumes the processing of requests on all servers. Use it only in their event loop."""
 
-    def __init__(self, stopped: Callable[[asyncio.Event], object]) -> None:
-        """Create a running `Traffic`. Each `stop` calls `stopped` with an event that `resume` sets."""
-        self._stopped = stopped
+    def __init__(self, on_stop: Callable[[asyncio.Event], object]) -> None:
+        """Start with requests running normally.
+
+        Each `stop` calls `on_stop` with an event, which is set when requests may run again.
+        """
+        self._on_stop = on_stop
         self._resumed: asyncio.Event | None = None
-        self._held: list[Session] = []
+        """The event that `resume` will set; None while requests are running normally."""
+        self._waiting_clients: list[Session] = []
         self._stopped_at_s: float | None = None
         self._earlier_stops_s = 0.0
-        self.suspended: Session | None = None
-        """A client whose requests are held even after `resume`."""
+        self.suspended_client: Session | None = None
+        """A client whose requests keep waiting even after `resume`."""
 
     def stopped_s(self) -> float:
         """Return the total seconds for which traffic was stopped. Any thread may call this."""
@@ -48,20 +52,20 @@ class Traffic:
         if self._resumed is None:
             self._resumed = asyncio.Event()
             self._stopped_at_s = real_time.monotonic()
-        self._stopped(self._resumed)
+        self._on_stop(self._resumed)
 
     @contextlib.contextmanager
     def mark_unavailable(self) -> Iterator[None]:
-        """Tell the `stopped` callback that the servers are down during the block.
+        """Tell the `on_stop` callback that the servers are down during the block.
 
-        Requests are not delayed.
+        Unlike `stop`, this does not make any request wait.
         """
-        back = asyncio.Event()
-        self._stopped(back)
+        available_again = asyncio.Event()
+        self._on_stop(available_again)
         try:
             yield
         finally:
-            back.set()
+            available_again.set()
 
     def hold_if_stopped(self, session: Session, argv: Request) -> bool:
         """Make a request wait if traffic is stopped or its client is suspended, and return whether it waits.
@@ -69,9 +73,9 @@ class Traffic:
         The commands with which replicas and sentinels connect always run.
         """
         is_stopped = self._resumed is not None
-        if not is_stopped and session is not self.suspended:
+        if not is_stopped and session is not self.suspended_client:
             return False
-        never_held = _TO_SENTINELS if session.server.config.is_sentinel else _OF_SERVERS
+        never_held = _NEVER_HELD_BY_SENTINELS if session.server.config.is_sentinel else _NEVER_HELD
         if argv[0].lower() in never_held:
             return False
         self.hold(session, argv)
@@ -80,38 +84,39 @@ class Traffic:
     def hold(self, session: Session, argv: Request) -> None:
         """Make a request wait, whatever its command, until `release` or `resume` is called."""
         session.hold(argv)
-        self._held.append(session)
+        self._waiting_clients.append(session)
 
     def postpone(self, session: Session, argv: Request) -> None:
         """Make a request wait for 20 ms, and then pass it to the interceptor again."""
 
         def release() -> None:
-            if session in self._held:
+            if session in self._waiting_clients:
                 self.release(session)
 
         self.hold(session, argv)
-        real_time.call_later(asyncio.get_running_loop(), _MOMENT_S, release)
+        real_time.call_later(asyncio.get_running_loop(), _POSTPONE_S, release)
 
     def release(self, session: Session) -> None:
-        """Let the waiting requests of one client go on.
+        """Let the waiting requests of one client run.
 
-        They pass the interceptor, which may delay them again.
+        They pass the interceptor again, which may delay them once more.
         """
-        self._held.remove(session)
-        connection = faulty_connection_of(session.connection)  # It is closing if its server has just ended.
+        self._waiting_clients.remove(session)
+        connection = faulty_connection_of(session.connection)
+        # The connection is closing if its server has just stopped.
         if not session.is_closing and connection is not None and not connection.is_closing():
             session.release()
             session.server.update_time()
             session.server.flush_outboxes()
 
     def resume(self) -> None:
-        """Let all waiting and future requests run, except those of the client in `suspended`."""
+        """Let all waiting and future requests run, except those of `suspended_client`."""
         resumed = self._resumed
         self._resumed = None
         if resumed is not None:
             self._earlier_stops_s = self.stopped_s()
             self._stopped_at_s = None
             resumed.set()
-        for session in self._held.copy():
-            if session is not self.suspended:
+        for session in self._waiting_clients.copy():
+            if session is not self.suspended_client:
                 self.release(session)

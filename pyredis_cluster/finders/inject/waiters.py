@@ -16,9 +16,12 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
     from pyredis_cluster.finders.record.arrival import IncomingRequest
 
-_SETTLING_S: Final = 0.4
-"""redis-py subscribes again before it raises the error, and the application may then close the connection.
-A subscription that has lasted so long is meant to stay."""
+_RESUBSCRIBE_GRACE_S: Final = 0.4
+"""How long a renewed subscription must last before we trust that it will stay.
+
+redis-py subscribes again before it raises the connection error, and the application may then close the
+connection.
+"""
 
 
 @dataclass(slots=True)
@@ -32,14 +35,14 @@ class Waiter:
     request: list[bytes]
     missing: set[bytes]
     _subscribers: dict[bytes, Session] = field(default_factory=dict)
-    """The client that has last subscribed to each channel again."""
-    _settled_s: float = -math.inf
-    """The monotonic time from which the newest of those subscriptions counts."""
+    """For each channel that was subscribed to again, the connection that did so last."""
+    _grace_ends_s: float = -math.inf
+    """The monotonic time from which the newest of those subscriptions is trusted to stay."""
     _has_missed_last_message: bool = False
 
     def record(self) -> Listener:
-        """Return the client's present state."""
-        # Every subscriber leaves at the end of its test, so leaving alone says nothing.
+        """Return a record of the client's request, and of whether the client has failed to come back."""
+        # Every subscriber disconnects when its test ends. So that counts only if it has missed a message.
         has_left_again = self._has_missed_last_message and bool(self._left_channels())
         return Listener(tuple(self.request), is_absent=bool(self.missing) or has_left_again)
 
@@ -47,47 +50,53 @@ class Waiter:
         """Return the channels that the client rejoined on a connection that has since closed."""
         return [name for name, session in list(self._subscribers.items()) if session.is_closing]
 
-    def check_still_subscribed(self, arrival: IncomingRequest) -> None:
+    def check_still_subscribed(self, incoming: IncomingRequest) -> None:
         """Before a PUBLISH, mark channels as `missing` if the client resubscribed and then left again."""
-        if arrival.entry.command.name in PUBLISHES:
+        if incoming.entry.command.name in PUBLISHES:
             self.missing.update(self._left_channels())
             self._has_missed_last_message = bool(self.missing)
 
-    def has_just_resubscribed(self, arrival: IncomingRequest) -> bool:
+    def has_just_resubscribed(self, incoming: IncomingRequest) -> bool:
         """Return whether this is a PUBLISH that comes just after the client has subscribed again.
 
-        The client may be about to close that new connection; see `_SETTLING_S`.
+        The client may be about to close that new connection; see `_RESUBSCRIBE_GRACE_S`.
         """
-        if self.missing or arrival.entry.command.name not in PUBLISHES:
+        if self.missing or incoming.entry.command.name not in PUBLISHES:
             return False
-        return real_time.monotonic() < self._settled_s
+        return real_time.monotonic() < self._grace_ends_s
 
-    def would_miss(self, arrival: IncomingRequest) -> bool:
-        """Return whether the disconnected client would miss a message or element of this request."""
-        command = arrival.entry.command
+    def would_miss(self, incoming: IncomingRequest) -> bool:
+        """Return whether this request publishes or writes something that the absent client may miss."""
+        command = incoming.entry.command
         if command.name in PUBLISHES:
             return True
         if command.flags & BLOCKING:  # This may be the client itself, coming back.
             return False
-        return arrival.may_write and not self.missing.isdisjoint(arrival.keys)
+        return incoming.may_write and not self.missing.isdisjoint(incoming.keys)
 
-    def note_request(self, arrival: IncomingRequest) -> None:
-        """Mark the keys or channels that this request waits for as no longer `missing`."""
-        replies = arrival.session.out
+    def note_request(self, incoming: IncomingRequest) -> None:
+        """After a request has run, note whether it has subscribed or blocked again for the client.
+
+        The channels or keys for which it waits are removed from `missing`.
+        """
+        replies = incoming.session.out
         if replies and replies[-1].startswith(b"-"):  # A refused request waits for nothing.
             return
-        for channel in arrival.channels:
+        for channel in incoming.channels:
             if channel in self.missing or channel in self._subscribers:
-                self._subscribers[channel] = arrival.session
-                self._settled_s = real_time.monotonic() + _SETTLING_S
-        if arrival.entry.command.flags & BLOCKING:
-            self.missing.difference_update(arrival.keys)
+                self._subscribers[channel] = incoming.session
+                self._grace_ends_s = real_time.monotonic() + _RESUBSCRIBE_GRACE_S
+        if incoming.entry.command.flags & BLOCKING:
+            self.missing.difference_update(incoming.keys)
         else:
-            self.missing.difference_update(arrival.channels)
+            self.missing.difference_update(incoming.channels)
 
 
 def find_waiters(sessions: Iterable[Session]) -> list[Waiter]:
-    """Return a waiter for each blocked client, and for each kind of subscription of a client."""
+    """Return a `Waiter` for each of these clients that is blocked or subscribed.
+
+    A client gets separate waiters for its channels, its patterns and its shard channels.
+    """
     waiters = []
     for session in sessions:
         if session.blocked is not None and session.blocked.places:
