@@ -17,9 +17,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Request, Session
     from pyredis_cluster.execution.table import Entry
 
-_HOUSEKEEPING: Final = frozenset({"connection", "cluster", "sentinel", "server"})
-"""The groups of the commands with which clients greet a server and ask for the topology."""
-_OF_RESHARDING: Final = frozenset({"migrate", "restore-asking"})
+_HOUSEKEEPING_GROUPS: Final = frozenset({"connection", "cluster", "sentinel", "server"})
+"""The groups of the commands that clients use for the handshake, and to ask for the topology."""
+_RESHARDING_COMMANDS: Final = frozenset({"migrate", "restore-asking"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,14 +39,14 @@ class IncomingRequest:
     def from_request(cls, session: Session, argv: Request, proceed: Proceed) -> IncomingRequest | None:
         """Wrap a request. Return None for handshakes, topology queries and resharding commands."""
         entry = session.server.table.find(argv)
-        if entry is None or not entry.takes(len(argv)) or entry.command.name in _OF_RESHARDING:
+        if entry is None or not entry.takes(len(argv)) or entry.command.name in _RESHARDING_COMMANDS:
             return None
-        if entry.command.group in _HOUSEKEEPING and not entry.command.flags & (WRITE | READONLY):
+        if entry.command.group in _HOUSEKEEPING_GROUPS and not entry.command.flags & (WRITE | READONLY):
             return None
         return cls(session, entry, argv, routed_keys(session, entry, argv), proceed)
 
     def run(self) -> bool:
-        """Execute the request. Returns whether it has changed data, or is a write that is blocked."""
+        """Execute the request. Return True if it has changed data, or is a write that now blocks."""
         keyspace = self.session.server.keyspace
         changes_before = keyspace.dirty
         self.proceed(self.session, self.argv)
@@ -61,7 +61,7 @@ class IncomingRequest:
 
     @property
     def requests(self) -> list[Request]:
-        """The request, or for EXEC all those of its transaction."""
+        """A list with just this request or, for EXEC, with the whole transaction from MULTI to EXEC."""
         transaction = self.session.transaction
         if transaction is None or self.entry.command.name != "exec":
             return [self.argv]
@@ -97,7 +97,7 @@ class IncomingRequest:
 
     @property
     def is_queued(self) -> bool:
-        """Whether the request only joins a transaction."""
+        """Whether the server only queues the request, because it comes between MULTI and EXEC."""
         return self.session.transaction is not None and self.entry.is_queued
 
     @property
@@ -114,10 +114,10 @@ class IncomingRequest:
 
     @property
     def expiry_ms(self) -> int | None:
-        """When the first of the keys expires; None if none has a TTL."""
+        """The earliest expiry time of the request's keys, or None if no key has a TTL."""
         db = self.session.call.db
-        live = [key for key in self.keys if key in db.expires and db.peek_only(key) is not None]
-        return min((db.expires[key] for key in live), default=None)
+        keys_with_ttl = [key for key in self.keys if key in db.expires and db.peek_only(key) is not None]
+        return min((db.expires[key] for key in keys_with_ttl), default=None)
 
     @property
     def ending(self) -> When | None:

@@ -12,41 +12,48 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.record.runs import SentRequest
     from pyredis_cluster.finders.record.tracer import Tracer
 
-_MAX_LOCATED: Final = 5000
-"""The later requests of a run are known only by their shape, because finding a caller takes long."""
+_MAX_LOCATED_REQUESTS: Final = 5000
+"""Finding a call site is slow, so later requests of a run are known only by command and key pattern."""
 
 
 class CallerFinder:
-    """Looks for callers in this process, or asks `locate` if the application runs in another one."""
+    """Finds the code that has sent a request.
+
+    It searches the stacks of this process, or calls `locate` if the application runs in another process.
+    """
 
     def __init__(self, locate: Locate | None, *, finds_callers: bool) -> None:
         self._locate = locate
-        self._finds_lines = finds_callers
+        self._finds_callers = finds_callers
 
-    def should_find(self, arrival: IncomingRequest, sent: SentRequest) -> bool:
+    def should_find(self, incoming: IncomingRequest, sent: SentRequest) -> bool:
         """Return whether to look up the caller of a request that gets no fault."""
-        if not self._finds_lines or sent.number > _MAX_LOCATED:
+        if not self._finds_callers or sent.number > _MAX_LOCATED_REQUESTS:
             return False
-        # A client does not wait for the reply to SUBSCRIBE, so its line would vary.
-        return not arrival.channels
+        # A client does not wait for the reply to SUBSCRIBE, so it could be at any line by now.
+        return not incoming.channels
 
     def find(
-        self, arrival: IncomingRequest, sent: SentRequest, previous: SentRequest | None, tracer: Tracer | None
+        self,
+        incoming: IncomingRequest,
+        sent: SentRequest,
+        previous: SentRequest | None,
+        tracer: Tracer | None,
     ) -> Caller:
         """Return the caller of a request, and tell the tracer which of its frames has sent the request."""
-        if previous is not None and _continues_transaction(arrival, previous):
+        if previous is not None and _continues_transaction(incoming, previous):
             if tracer is not None and previous.number in tracer.senders:
                 tracer.senders[sent.number] = tracer.senders[previous.number]
             return previous.caller
         if self._locate is not None:
-            return self._locate(arrival.session.address)
-        stacks = find_sender_stacks(arrival.session.address)
+            return self._locate(incoming.session.address)
+        stacks = find_sender_stacks(incoming.session.address)
         caller = common_caller(stacks)
         if tracer is not None:
             tracer.note_sender(sent.number, stacks)
         return caller
 
 
-def _continues_transaction(arrival: IncomingRequest, previous: SentRequest) -> bool:
+def _continues_transaction(incoming: IncomingRequest, previous: SentRequest) -> bool:
     """Return whether a request joins the transaction of the previous request, whose caller is known."""
-    return arrival.is_queued and previous.connection == arrival.connection and bool(previous.caller.source)
+    return incoming.is_queued and previous.connection == incoming.connection and bool(previous.caller.source)

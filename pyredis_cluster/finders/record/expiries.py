@@ -16,7 +16,7 @@ class ExpiryWatch:
         self.expired: frozenset[bytes] = frozenset()
         self._databases: dict[bytes, Database] = {}
         """The database in which each key was last used."""
-        self._due_ms: dict[bytes, int] = {}
+        self._expiry_times_ms: dict[bytes, int] = {}
 
     def note_use(self, keys: Iterable[bytes], db: Database) -> None:
         """Remember the database of a request's keys."""
@@ -32,10 +32,12 @@ class ExpiryWatch:
         for key in keys:
             db = self._databases[key]
             if key in db.expires and db.peek_only(key) is not None:
-                self._due_ms.setdefault(key, db.expires[key])
+                self._expiry_times_ms.setdefault(key, db.expires[key])
 
     def collect_expired(self, now_ms: int) -> None:
         """Set `expired` to the watched keys whose time has passed, and stop watching."""
-        if self._due_ms:
-            self.expired = frozenset(key for key, due_ms in self._due_ms.items() if due_ms < now_ms)
-            self._due_ms = {}
+        if self._expiry_times_ms:
+            self.expired = frozenset(
+                key for key, expiry_ms in self._expiry_times_ms.items() if expiry_ms < now_ms
+            )
+            self._expiry_times_ms = {}

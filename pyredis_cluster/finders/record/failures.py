@@ -15,13 +15,14 @@ from pyredis_cluster.finders.callers import first_project_line
 from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT, Role, SourceLocation
 
 AllowedErrors = bool | type[BaseException] | tuple[type[BaseException], ...]
-"""The exceptions that do not count as failures: True for all errors of client libraries, or their classes."""
+"""The exception classes that do not count as failures. True stands for all errors of client libraries."""
 
 _CRASH_ERRORS: Final = (TypeError, AttributeError, LookupError, NameError)
+"""The exceptions that usually come from a programming mistake."""
 _MAX_LINES: Final = 12
 _CONNECTION_ERRORS: Final = frozenset({"ConnectionError", "TimeoutError", "ClusterDownError", "ClosingError"})
-"""The names of base classes, in Python and in the client libraries."""
-_VARYING: Final = re.compile(
+"""The names of the base classes of connection errors, in Python and in the client libraries."""
+_VARYING_PARTS: Final = re.compile(
     r"\d\d:\d\d:\d\d(?:[.,]\d+)?|\d+(?:\.\d+)? ?[mµn]?s\b|\d+\.\d{3,}"
     r"|0x[0-9a-f]+|[0-9a-f-]{8,}|(?<=:)\d{4,5}\b"
 )
@@ -40,18 +41,19 @@ class Verdict(Enum):
 class TookTooLong(SystemExit):
     """Aborts a run that exceeds its time limit.
 
-    A retry loop with `except Exception` does not catch it, and it ends an event loop in whichever task it
-    is raised.
+    It is a SystemExit so that a retry loop with `except Exception` does not catch it, and so that it stops
+    the event loop if it is raised in a task.
     """
 
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """Why a run has failed. `line` is the line in the user's code, if there is one.
+    """The record of an exception, or of another reason why a run has failed.
 
-    `classes` has the names of the exception's class and its bases. `is_connection_error` tells that it is, or
-    was raised because of, a connection error or a timeout. `last_error` is the line with which the output
-    of a command names its uncaught error.
+    `line` is the innermost line of the project in the traceback, if there is one. `classes` has the names of
+    the exception's class and its bases. `is_connection_error` is true for a connection error or a timeout,
+    and for an exception that one of these has caused. Under `pyredis-cluster run`, `last_error` is the line
+    of the command's output that names its uncaught error.
     """
 
     verdict: Verdict
@@ -63,7 +65,7 @@ class Failure:
     location: SourceLocation | None = None
     """The innermost line of the application that the exception has passed."""
     crash_location: SourceLocation | None = None
-    """The same line, for an error such as TypeError that no code of the project has raised on purpose."""
+    """The same as `location` if the exception looks like an accident, such as a TypeError; otherwise None."""
     kind: str = ""
     """The name of the exception's class."""
     module: str = ""
@@ -73,7 +75,7 @@ class Failure:
 
     @classmethod
     def from_exception(cls, error: BaseException) -> Failure:
-        """Return the failure of a run that has ended with this exception."""
+        """Return the record of an exception, with its text, classes and location."""
         innermost_first = list(traceback.walk_tb(error.__traceback__))[::-1]
         location = _first_calling_location(innermost_first)
         raiser, is_deliberate = _find_raiser(error)
@@ -101,7 +103,7 @@ class Failure:
 
     @property
     def is_timeout(self) -> bool:
-        """Whether the time limit has ended the run."""
+        """Whether the run was aborted because it exceeded its time limit."""
         return self.verdict is Verdict.NO_END
 
     @property
@@ -123,8 +125,8 @@ def is_connection_error(error: BaseException) -> bool:
 
 
 def strip_varying_parts(text: str) -> str:
-    """Return the text without the parts that differ between equal runs."""
-    return _VARYING.sub("", text)
+    """Remove times, durations, addresses, ids and ports from a text, so that equal failures read the same."""
+    return _VARYING_PARTS.sub("", text)
 
 
 def _format_error(error: BaseException) -> str:
@@ -146,7 +148,8 @@ def _first_calling_location(entries: list[tuple[FrameType, int]]) -> SourceLocat
 def _is_unintended(raiser: Role, *, is_deliberate: bool) -> bool:
     """Return whether an exception looks like an accident, given the kind of code that has raised it.
 
-    It does not if the Redis client raised it, or a `raise` statement of the application or the test.
+    An exception is intended if it comes from the Redis client, or from a `raise` statement of the application
+    or the test. `is_deliberate` says whether a `raise` statement has raised it.
     """
     if raiser is Role.MACHINERY:  # For example, `json.loads(None)` raises TypeError with a `raise`.
         return True
@@ -154,7 +157,7 @@ def _is_unintended(raiser: Role, *, is_deliberate: bool) -> bool:
 
 
 def _classify_error(error: BaseException) -> Verdict:
-    """Return whether an exception is our time limit, an error of the Redis client, or a wrong result."""
+    """Return the kind of failure that an exception means: a timeout, a client error or a wrong result."""
     if isinstance(error, TookTooLong):
         return Verdict.NO_END
     if not _is_assertion(error) and any(map(_is_client_error, _walk_causes(error))):
@@ -182,7 +185,7 @@ def _is_assertion(error: BaseException) -> bool:
 def _class_names(error: BaseException) -> frozenset[str]:
     """Return the names of the exception's class and its bases.
 
-    Each kind of assertion counts as AssertionError.
+    "AssertionError" is added for exceptions such as that of `pytest.fail`.
     """
     names = {base.__name__ for base in type(error).__mro__}
     if _is_assertion(error):
@@ -191,7 +194,10 @@ def _class_names(error: BaseException) -> frozenset[str]:
 
 
 def _walk_causes(error: BaseException, *, also_context: bool = False) -> Iterator[BaseException]:
-    """Yield the exception, its chain of causes, and the members of exception groups."""
+    """Yield the exception, its chain of causes, and the members of exception groups.
+
+    With `also_context`, follow `__context__` as well as `__cause__`.
+    """
     pending = [error]
     seen = set()
     while pending:

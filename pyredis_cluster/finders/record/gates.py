@@ -1,4 +1,4 @@
-"""Makes redis-py and valkey-py pass a gate before they send, in whichever thread or task they run."""
+"""Patches redis-py and valkey-py to call a hook, the *gate*, before they send, in any thread or task."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ _METHODS: Final = (
     ("connection", "Connection", "send_packed_command"),
     ("connection", "AbstractConnection", "send_packed_command"),
 )
+"""The module, class and name of each method to patch. `{Library}` stands for Redis or Valkey."""
 
 
 class Gate(Protocol):
@@ -43,7 +44,7 @@ GATE: Final[ContextVar[Gate | None]] = ContextVar("gate", default=None)
 def install_gates(default: Gate) -> Iterator[None]:
     """Patch redis-py and valkey-py during the block, so that they call a `Gate` before each request.
 
-    That is the gate in the context variable `GATE`, or else `default`.
+    They call the gate in the context variable `GATE` if one is set, and otherwise `default`.
     """
     with contextlib.ExitStack() as patches:
         for library in CLIENTS:

@@ -1,4 +1,4 @@
-"""Reads from the traceback of a connection error what the application has done with it."""
+"""Finds the `except` clauses that have caught or missed a connection error, using its traceback."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 def find_handlers(error: BaseException, role: Role) -> tuple[SourceLocation | None, SourceLocation | None]:
     """Return the line that has caught a connection error, and the line of a mistaken `except` clause.
 
-    The latter names Python's built-in ConnectionError in place of the client's, and so has missed the error.
-    Either may be None. Only frames with this `role` are considered.
+    A mistaken clause names Python's built-in ConnectionError in place of the client's, and so has missed the
+    error. Either line may be None. Only frames with this `role`, such as the application's, are considered.
     """
     if role is Role.CLIENT:
         return None, None
@@ -37,7 +37,10 @@ def find_handlers(error: BaseException, role: Role) -> tuple[SourceLocation | No
 
 
 def _find_missed_handler(frame: FrameType, line: int, error: BaseException) -> int | None:
-    """Return the line of an enclosing `except ConnectionError` that names Python's own class."""
+    """Return the line of an `except ConnectionError` around `line` that names Python's built-in class.
+
+    Return None if there is no such clause, or if another clause around `line` may catch the client's error.
+    """
     if type(error).__name__ != "ConnectionError":
         return None
     missed_line = None
@@ -53,7 +56,10 @@ def _find_missed_handler(frame: FrameType, line: int, error: BaseException) -> i
 
 
 def _may_catch(name: str, frame: FrameType, error: BaseException) -> bool:
-    """Return whether `except name` may catch an error. Only a built-in class can be ruled out."""
+    """Return whether `except name` in this frame may catch the error.
+
+    Only the name of a built-in class is checked. Any other name is assumed to catch it.
+    """
     code = frame.f_code
     if name in frame.f_globals or name in code.co_varnames or name in code.co_freevars:
         return True
@@ -73,7 +79,10 @@ def _handlers_around(code: CodeType, line: int) -> Iterator[ast.ExceptHandler]:
 
 @lru_cache(maxsize=64)
 def _try_statements(source: str) -> list[ast.Try]:
-    """Return all `try` statements of a file. To save time, none if it does not mention ConnectionError."""
+    """Return all `try` statements in a file's source.
+
+    To save time, return an empty list if the source does not mention ConnectionError.
+    """
     if "ConnectionError" not in source:
         return []
     try:

@@ -1,4 +1,4 @@
-"""Relates a request of a normal run to the requests before and after it."""
+"""Relates a request of a run without a fault to the requests before and after it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class History:
         self._by_keys: dict[tuple[bytes, ...], list[SentRequest]] = defaultdict(list)
 
     def advance(self, sent: SentRequest) -> None:
-        """Mark a request as past, so that it counts as an earlier one in the following queries."""
+        """Add a request to the history, so that later queries see it as an earlier request."""
         self._last_of_connection[sent.connection] = sent
         self._by_keys[tuple(sent.keys)].append(sent)
         if sent.has_written:
@@ -43,7 +43,7 @@ class History:
         return reversed(self._by_keys[tuple(sent.keys)])
 
     def has_later_conflict(self, sent: SentRequest) -> bool:
-        """Return whether another connection later uses one of these keys, and either request writes."""
+        """Return whether another connection later uses a key of this request, and one of the two writes."""
         return sent.number in self._numbers_with_conflict
 
     @cached_property
@@ -56,8 +56,8 @@ class History:
             if sent.ending is None:  # It is only queued. Its EXEC has the same keys.
                 continue
             for key in sent.keys:
-                rivals = later_users[key] if sent.has_written else later_writers[key]
-                if any(connection != sent.connection for connection in rivals):
+                conflicting_connections = later_users[key] if sent.has_written else later_writers[key]
+                if any(connection != sent.connection for connection in conflicting_connections):
                     numbers.add(sent.number)
                 later_users[key].add(sent.connection)
                 if sent.has_written:

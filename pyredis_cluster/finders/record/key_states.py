@@ -15,7 +15,10 @@ _MAX_ELEMENTS: Final = 200
 
 
 class KeyState(NamedTuple):
-    """An existing key. `items` has its elements, each with its value or score; None if it is too large."""
+    """A copy of an existing key at one moment.
+
+    `items` has its elements, each with its value or score. It is None if the key was too large to copy.
+    """
 
     type: str
     has_ttl: bool = False
@@ -24,16 +27,21 @@ class KeyState(NamedTuple):
 
 
 States = Mapping[bytes, KeyState | None]
-"""The state of each of some keys; None for a missing one."""
+"""Maps keys to their states. The state of a missing key is None."""
 
 
 def copy_key_states(db: Database, keys: Iterable[bytes], *, is_exact: bool = False) -> States:
-    """Copy these keys. Without `is_exact`, this is O(1) for each, and a large key has only its size."""
+    """Return the current states of these keys.
+
+    For a large key, only the type, the size and whether it has a TTL are copied, so the cost per key is O(1).
+    With `is_exact`, its elements are copied, too.
+    """
     distinct_keys = dict.fromkeys(keys)
     return {key: _copy_key_state(db, key, is_exact=is_exact) for key in distinct_keys}
 
 
 def _copy_key_state(db: Database, key: bytes, *, is_exact: bool) -> KeyState | None:
+    """Return the state of a key, or None if it is missing. `is_exact` copies even a large key in full."""
     value = db.peek_only(key)
     if value is None:
         return None

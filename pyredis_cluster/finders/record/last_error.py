@@ -1,4 +1,7 @@
-"""Reads the uncaught error from the output of a command. It orders and groups findings, and drops none."""
+"""Finds the uncaught error in the output of a command.
+
+The result is only used to order, group and describe findings. It never hides one.
+"""
 
 from __future__ import annotations
 
@@ -6,38 +9,42 @@ import re
 from collections.abc import Collection, Sequence
 from typing import Final
 
-_OF_TRACE: Final = re.compile(r"\s|$|[}\]]|Node\.js v")
+_STACK_TRACE_LINE: Final = re.compile(r"\s|$|[}\]]|Node\.js v")
 """Matches the lines that Node and Java print after an error."""
-_ERROR: Final = re.compile(r"(?:Error|Exception)\b.*: \S")
-_MESSAGE: Final = re.compile(r"(?i)\b(?:message|error|err|panic):\s+\S")
-_OF_CONNECTION: Final = re.compile(r"(?i)connect|econn|time(?:d ?)?out|socket|e?pipe\b|loading")
-_CLASS: Final = re.compile(r"\w+(?:Error|Exception)\b")
-_BASES: Final = {"MovedError": "AskError", "LockNotOwnedError": "LockError"}
-"""The base classes in redis-py for which there is advice."""
-_BY_CODE: Final = {
+_EXCEPTION_LINE: Final = re.compile(r"(?:Error|Exception)\b.*: \S")
+_ERROR_MESSAGE_LINE: Final = re.compile(r"(?i)\b(?:message|error|err|panic):\s+\S")
+_CONNECTION_WORDS: Final = re.compile(r"(?i)connect|econn|time(?:d ?)?out|socket|e?pipe\b|loading")
+_EXCEPTION_CLASS: Final = re.compile(r"\w+(?:Error|Exception)\b")
+_BASE_CLASSES: Final = {"MovedError": "AskError", "LockNotOwnedError": "LockError"}
+"""Maps exceptions of redis-py to their base classes, where the report has advice for the base class."""
+_CLASS_BY_ERROR_CODE: Final = {
     "NOSCRIPT": "NoScriptError",
     "READONLY": "ReadOnlyError",
     "MOVED": "MovedError",
     "ASK": "AskError",
 }
-"""redis-py's classes for the codes that other clients leave in the text of an error."""
+"""Maps an error code, which other clients leave in their message, to redis-py's exception for it."""
 
 
 def last_error(lines: Sequence[str]) -> str:
     """Return the error line that ends the output, ignoring a stack trace, or "" if there is none.
 
-    An error that other output follows was only logged.
+    If other output follows an error, the command has only logged that error and has gone on.
     """
-    last = next((line for line in reversed(lines) if not _OF_TRACE.match(line)), "")
-    return last if _ERROR.search(last) else ""
+    last = next((line for line in reversed(lines) if not _STACK_TRACE_LINE.match(line)), "")
+    return last if _EXCEPTION_LINE.search(last) else ""
 
 
 def last_exception(lines: Sequence[str], codes: Collection[str]) -> str:
-    """Return the last line that has one of the error `codes`, or else any error. Return "" if none has."""
-    quoting = [line for line in lines if any(f"{code} " in line for code in codes)]
-    if quoting:
-        return quoting[-1]
-    for pattern in (_ERROR, _MESSAGE):
+    """Return the line of the output that best explains a failure, or "" if no line looks like an error.
+
+    That is the last line with one of the error `codes` that the server has sent, such as NOSCRIPT. Without
+    one, it is the last line that names an exception, or else the last error message.
+    """
+    lines_with_code = [line for line in lines if any(f"{code} " in line for code in codes)]
+    if lines_with_code:
+        return lines_with_code[-1]
+    for pattern in (_EXCEPTION_LINE, _ERROR_MESSAGE_LINE):
         for line in reversed(lines):
             if pattern.search(line):
                 return line
@@ -46,12 +53,12 @@ def last_exception(lines: Sequence[str], codes: Collection[str]) -> str:
 
 def exception_class_names(error: str) -> frozenset[str]:
     """Return the exception classes that an error line names, with their known base classes."""
-    names = set(_CLASS.findall(error))
-    names.update(_BY_CODE[word] for word in error.split() if word in _BY_CODE)
-    bases = {_BASES[name] for name in names if name in _BASES}
+    names = set(_EXCEPTION_CLASS.findall(error))
+    names.update(_CLASS_BY_ERROR_CODE[word] for word in error.split() if word in _CLASS_BY_ERROR_CODE)
+    bases = {_BASE_CLASSES[name] for name in names if name in _BASE_CLASSES}
     return frozenset(names | bases)
 
 
 def mentions_connection_error(error: str) -> bool:
     """Return whether an error line mentions a lost connection or a timeout."""
-    return "Assertion" not in error and bool(_OF_CONNECTION.search(error))
+    return "Assertion" not in error and bool(_CONNECTION_WORDS.search(error))

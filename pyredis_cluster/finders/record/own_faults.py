@@ -41,6 +41,7 @@ class OwnFaultWatch:
         timeline.listeners.append(listener)
 
     def _note_event(self, deployment: Deployment[Any], event: Event) -> None:
+        """Set `has_seen_fault` if an event shows a fault or a change of the topology."""
         if deployment.has_ended:  # The end of a `with` block stops the nodes, too.
             return
         if event.fields.get("channel", event.kind) in _FAULT_EVENTS:
@@ -49,5 +50,5 @@ class OwnFaultWatch:
     def stop(self) -> None:
         """Stop listening to all timelines."""
         for timeline, listener in self._listeners.items():
-            if listener in timeline.listeners:  # `run` removes all of them when it stops the nodes.
+            if listener in timeline.listeners:  # `pyredis-cluster run` clears them when it stops the nodes.
                 timeline.listeners.remove(listener)

@@ -22,10 +22,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.record.arrival import IncomingRequest
     from pyredis_cluster.keyspace.database import Database
 
-_KEPT: Final = 64
-"""A record keeps so many requests of a transaction, words of a request, and bytes of a word."""
+_MAX_RECORDED: Final = 64
+"""A record keeps at most this many requests of a transaction, words of a request, and bytes of a word."""
 _REFUSALS: Final = frozenset(map(ErrorReply, ("MOVED", "ASK", "LOADING", "TRYAGAIN")))
-"""After these replies, the node's data says nothing about the keys."""
+"""The errors of a node that does not serve the keys right now. Its copies of them are not recorded."""
 
 
 class _Running(NamedTuple):
@@ -38,7 +38,10 @@ class _Running(NamedTuple):
 
 
 class Recorder:
-    """Runs and records requests in the servers' loop. `is_detailed` adds replies and key states."""
+    """Executes the requests of one run in the servers' event loop, and keeps a `SentRequest` for each.
+
+    With `is_detailed`, it also records each reply, and the states of the keys before and after the request.
+    """
 
     def __init__(self, *, is_detailed: bool) -> None:
         self.is_detailed = is_detailed
@@ -47,29 +50,29 @@ class Recorder:
         self._queued: dict[object, list[tuple[int, IncomingRequest]]] = {}
         """The numbers and requests in the open transaction of each connection."""
         self._running: _Running | None = None
-        """The request whose `after` is still missing. A script may go on after its handler has returned."""
+        """The request whose `after` states are still missing, since a script may outlast its handler."""
 
-    def add(self, arrival: IncomingRequest, faults: Iterable[Fault] = ()) -> SentRequest:
-        """Number and record a request that has not run yet. `faults` are those that are possible at it."""
-        command = arrival.entry.command.name.lower().replace("|", "-")
-        requests = arrival.requests
+    def add(self, incoming: IncomingRequest, faults: Iterable[Fault] = ()) -> SentRequest:
+        """Number and record a request that has not run yet. `faults` can be injected at this request."""
+        command = incoming.entry.command.name.lower().replace("|", "-")
+        requests = incoming.requests
         sent = SentRequest(
             number=len(self.requests) + 1,
-            moment=self._next_moment(command),
-            words=tuple(map(_truncate_request, requests[:_KEPT])),
+            moment=self._next_position(command),
+            words=tuple(map(_truncate_request, requests[:_MAX_RECORDED])),
             digest=hash(tuple(map(_retry_identity, requests))),
-            keys=arrival.keys,
+            keys=incoming.keys,
             faults=tuple(faults),
-            connection=arrival.connection,
-            exact=self._next_moment(f"{command}@{arrival.variant_checksum}"),
-            is_claim=arrival.is_claim,
-            is_pipelined=bool(arrival.session.out),
+            connection=incoming.connection,
+            exact=self._next_position(f"{command}@{incoming.variant_checksum}"),
+            is_claim=incoming.is_claim,
+            is_pipelined=bool(incoming.session.out),
         )
         self.requests.append(sent)
         return sent
 
-    def _next_moment(self, name: str) -> RequestPosition:
-        """Count one more request with this name, and return its moment, such as `incr:2`."""
+    def _next_position(self, name: str) -> RequestPosition:
+        """Count one more request with this name, and return its position, such as `incr:2`."""
         self._occurrences[name] += 1
         return RequestPosition(name, self._occurrences[name])
 
@@ -83,43 +86,43 @@ class Recorder:
         """Replace the record of a request by a copy with these fields."""
         self.requests[number - 1] = replace(self.requests[number - 1], **fields)
 
-    def execute(self, arrival: IncomingRequest, number: int, *, is_exact: bool) -> None:
+    def execute(self, incoming: IncomingRequest, number: int, *, is_exact: bool) -> None:
         """Run a request that `add` has recorded, and record what it does.
 
         With `is_exact`, the keys of a write are copied in full, even if they are large.
         """
         self.finish()
-        session = arrival.session
-        is_queued = arrival.is_queued
+        session = incoming.session
+        is_queued = incoming.is_queued
         reply_start = len(session.out)
         if self.is_detailed and not is_queued:
             self._running = _Running(
-                number, session.call.db, is_exact=is_exact and arrival.may_write, before={}
+                number, session.call.db, is_exact=is_exact and incoming.may_write, before={}
             )
-            self.note_keys(arrival.keys)
-        has_written = arrival.run()
-        self.update(number, has_written=has_written, ending=arrival.ending)
+            self.note_keys(incoming.keys)
+        has_written = incoming.run()
+        self.update(number, has_written=has_written, ending=incoming.ending)
         if self.is_detailed:
             if is_queued:
-                self._queued.setdefault(arrival.connection, []).append((number, arrival))
+                self._queued.setdefault(incoming.connection, []).append((number, incoming))
             elif reply_chunks := session.out[reply_start:]:
-                self._note_reply(number, arrival, _parse_reply(reply_chunks), has_written)
+                self._note_reply(number, incoming, _parse_reply(reply_chunks), has_written)
         # A client that is blocked, but not on keys, may be running a script that changes more keys.
         if session.blocked is None or session.blocked.places:
             self.finish()
 
-    def _note_reply(self, number: int, arrival: IncomingRequest, reply: Value, has_written: bool) -> None:
+    def _note_reply(self, number: int, incoming: IncomingRequest, reply: Value, has_written: bool) -> None:
         """Record the reply and effect of a request, and after EXEC those of its queued requests."""
         running = self._running
         if running is not None and reply in _REFUSALS:
             running.before.clear()
-        self.update(number, reply=reply, effect=_classify_effect(arrival, reply, has_written))
-        queued = self._queued.pop(arrival.connection, None)
+        self.update(number, reply=reply, effect=_classify_effect(incoming, reply, has_written))
+        queued = self._queued.pop(incoming.connection, None)
         if queued is None:
             return
         replies = _split_exec_reply(reply, len(queued))
-        for (queued_number, queued_arrival), queued_reply in zip(queued, replies, strict=False):
-            self._note_reply(queued_number, queued_arrival, queued_reply, has_written)
+        for (queued_number, queued_request), queued_reply in zip(queued, replies, strict=False):
+            self._note_reply(queued_number, queued_request, queued_reply, has_written)
 
     def note_keys(self, keys: list[bytes]) -> None:
         """Save the current state of keys that the running request, or its script, is about to use."""
@@ -142,15 +145,15 @@ class Recorder:
         self.update(running.number, before=running.before, after=after)
 
 
-def _classify_effect(arrival: IncomingRequest, reply: Value, has_written: bool) -> Effect:
+def _classify_effect(incoming: IncomingRequest, reply: Value, has_written: bool) -> Effect:
     """Return whether a request has read data, changed it, tried to change it, or none of these.
 
     For a request in a transaction, `has_written` refers to the whole transaction.
     """
-    command = arrival.entry.command
+    command = incoming.entry.command
     if isinstance(reply, ErrorReply) or command.group == "transactions":
         return Effect.NONE
-    if has_written and arrival.may_write:
+    if has_written and incoming.may_write:
         return Effect.CHANGE
     if command.flags & WRITE:
         return Effect.NO_CHANGE
@@ -168,7 +171,7 @@ def _split_exec_reply(reply: Value, count: int) -> Sequence[Value]:
 
 def _truncate_request(argv: list[bytes]) -> tuple[bytes, ...]:
     """Return the first bytes of the first words of a request."""
-    return tuple(word[:_KEPT] for word in argv[:_KEPT])
+    return tuple(word[:_MAX_RECORDED] for word in argv[:_MAX_RECORDED])
 
 
 def _retry_identity(argv: list[bytes]) -> tuple[bytes, ...]:

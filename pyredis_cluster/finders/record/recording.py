@@ -31,18 +31,19 @@ class Recording:
         self._began_s = real_time.monotonic()
         self._run: Run | None = None
 
-    def note_context(self, arrival: IncomingRequest, sent: SentRequest, *, is_hit: bool) -> None:
-        """Note the caller and database of a new request, and the passwords of its server.
+    def note_context(self, incoming: IncomingRequest, sent: SentRequest, *, is_hit: bool) -> None:
+        """Record the call site and database of a new request, and the passwords of its server.
 
-        `is_hit` tells that the request is to get the fault, so that a report will show it.
+        `is_hit` means that this request will get the fault. A report will then show it, so its call site is
+        always looked up.
         """
-        if is_hit or self._callers.should_find(arrival, sent):
+        if is_hit or self._callers.should_find(incoming, sent):
             previous = self.recorder.request_before(sent)
-            caller = self._callers.find(arrival, sent, previous, self.tracer)
+            caller = self._callers.find(incoming, sent, previous, self.tracer)
             self.recorder.update(sent.number, caller=caller)
         if is_hit or sent.number == 1:
-            self.passwords.read_config(arrival.session.server.config)
-        self.expiries.note_use(sent.keys, arrival.session.call.db)
+            self.passwords.read_config(incoming.session.server.config)
+        self.expiries.note_use(sent.keys, incoming.session.call.db)
 
     def before_fault(self) -> None:
         """Record the key states and expiry times that the fault may change."""
@@ -50,13 +51,13 @@ class Recording:
         self.expiries.watch_all()
 
     def execute(
-        self, arrival: IncomingRequest, sent: SentRequest, faulted_request: SentRequest | None
+        self, incoming: IncomingRequest, sent: SentRequest, faulted_request: SentRequest | None
     ) -> None:
         """Execute a request and record its effect. `faulted_request` got the fault, if any."""
         if sent is not faulted_request:
-            self.expiries.collect_expired(arrival.session.server.keyspace.now_ms)
-        is_hit_or_retry = faulted_request is not None and faulted_request.digest == sent.digest
-        self.recorder.execute(arrival, sent.number, is_exact=is_hit_or_retry)
+            self.expiries.collect_expired(incoming.session.server.keyspace.now_ms)
+        is_faulted_or_retry = faulted_request is not None and faulted_request.digest == sent.digest
+        self.recorder.execute(incoming, sent.number, is_exact=is_faulted_or_retry)
         if sent is faulted_request:  # The request may have set a TTL, and the fault may come after it.
             self.expiries.watch(sent.keys)
 

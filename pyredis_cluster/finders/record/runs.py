@@ -1,4 +1,4 @@
-"""The immutable record of a run. Plans, rules and reports read nothing else."""
+"""The immutable record of one run of a test. Plans, rules and reports read nothing else."""
 
 from __future__ import annotations
 
@@ -23,12 +23,17 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event
 
 Words = tuple[bytes, ...]
+"""A request as its command and arguments, such as `(b"GET", b"cart:1")`."""
 
 
 class Effect(Enum):
-    """What a command has done to its keys. In a transaction, each command has an effect, and EXEC none."""
+    """What a command has done to its keys.
+
+    In a transaction, each queued command has its own effect, and EXEC has `NONE`.
+    """
 
     NONE = auto()
+    """The command got an error, only controls a transaction, or has no recorded reply."""
     READ = auto()
     NO_CHANGE = auto()
     """A write has found nothing to do, as SET NX does if the key exists."""
@@ -41,29 +46,31 @@ class SentRequest:
 
     number: int
     moment: RequestPosition
+    """Its command and count, such as `incr:2` for the second INCR of the run."""
     words: tuple[Words, ...]
-    """The beginning of the request, or for EXEC of each request in its transaction."""
+    """The request, cut off if it is long. For EXEC, all requests of the transaction, starting with MULTI."""
     digest: int
-    """A hash of all its words."""
+    """A hash of the whole request. A retry has the same hash."""
     keys: Sequence[bytes]
     faults: Collection[Fault] = ()
-    """The faults that are possible at it, whatever the other requests are."""
+    """The faults that can be injected at this request, without regard to the other requests of the run."""
     has_written: bool = False
     """Whether data has changed while it ran. For a transaction, that happens at EXEC."""
     connection: object = None
     caller: Caller = UNKNOWN
     ending: When | None = None
-    """`WAITING` if the client waits afterwards, `AFTER` if it has its reply, and None within MULTI."""
+    """The client's state afterwards: `WAITING` if blocked or subscribed, None within MULTI, else `AFTER`."""
     exact: RequestPosition | None = None
+    """Like `moment`, but counts only requests with the same script and key pattern: `eval@9f2c:1`."""
     is_claim: bool = False
-    """Whether it sets a key only if that is missing, which is how locks are taken."""
+    """Whether it is SET NX or SETNX, which is how locks are taken."""
     is_pipelined: bool = False
     """Whether the client has sent it without waiting for the previous reply."""
     effect: Effect = Effect.NONE
     reply: Value = None
     before: States = field(default_factory=dict)
     after: States = field(default_factory=dict)
-    """The keys that it has used. Only the search records these, the reply and the effect."""
+    """The states of its keys afterwards. Only the bug search records key states, `reply` and `effect`."""
 
     @property
     def command(self) -> str:
@@ -77,12 +84,12 @@ class SentRequest:
 
     @property
     def arguments(self) -> Words:
-        """The recorded words after the first."""
+        """The arguments of the command, as far as they are recorded."""
         return self.words[0][1:]
 
     @property
     def shape(self) -> tuple[str, ...]:
-        """The command, and the pattern of its first key, such as `cart:*`."""
+        """The command and the pattern of its first key, such as `("get", "cart:*")`."""
         return self.command, *map(shape_of, self.keys[:1])
 
     @property
@@ -92,13 +99,16 @@ class SentRequest:
 
     @property
     def overwrites(self) -> bool:
-        """Whether it has replaced a string, which removes any TTL, without an explicit PERSIST."""
+        """Whether it has changed data with SET, MSET or GETSET, which by default remove a key's TTL.
+
+        A transaction that also contains PERSIST does not count, because it removes the TTL on purpose.
+        """
         if not self.has_written or "persist" in self.commands:
             return False
         return bool(self.commands & {"set", "mset", "getset"})
 
     def is_at(self, point: Point) -> bool:
-        """Return whether this is the request that gets the fault of a point."""
+        """Return whether this is the request at which an injection point places its fault."""
         is_named = (point.exact or point.at) in (self.moment, self.exact)
         return is_named and (point.fault in self.faults or point.fault.has(Trait.OF_CALL))
 
@@ -114,17 +124,17 @@ def keys_written_by(requests: Iterable[SentRequest]) -> set[bytes]:
 
 
 def filter_reads(requests: Iterable[SentRequest]) -> list[SentRequest]:
-    """Return the commands that have only read data."""
+    """Return the requests that have only read data."""
     return [sent for sent in requests if sent.effect is Effect.READ]
 
 
 def filter_changes(requests: Iterable[SentRequest]) -> list[SentRequest]:
-    """Return the commands that have changed data."""
+    """Return the requests that have changed data."""
     return [sent for sent in requests if sent.effect is Effect.CHANGE]
 
 
 def filter_writes_to(keys: set[bytes], requests: Iterable[SentRequest]) -> list[SentRequest]:
-    """Return the commands that have changed one of these keys, or have tried to."""
+    """Return the requests that have changed one of these keys, or have tried to."""
     return [sent for sent in requests if sent.is_write and keys.intersection(sent.keys)]
 
 
@@ -140,20 +150,21 @@ class Call:
     requests: tuple[SentRequest, ...] = ()
     operations: tuple[Call, ...] = ()
     result: Value = None
-    """What the caller has got; for a generator, all that it has yielded."""
+    """The return value. For a generator, a tuple of the values that it has yielded."""
     error: Failure | None = None
+    """The exception that the call has raised."""
     view_error: Failure | None = None
-    """The exception that the project's code has raised into a framework."""
+    """The exception of a function that a framework has called, such as a view of a web application."""
     role: Role = Role.APPLICATION
     location: SourceLocation | None = None
     occurrence: int = 0
     """Identifies the call across runs: 2 for the second call of its function."""
     began: float = 0
     ended: float = 0
-    """The order in which the calls of a run have begun and ended. Infinite if this one has not ended."""
+    """With `began`, a counter that orders the starts and ends of all calls. Infinite if it has not ended."""
     duration_s: float = 0.0
     is_root: bool = False
-    """Whether a thread or task begins with it."""
+    """Whether it is the outermost traced function of its thread or task."""
     is_detached: bool = False
     """Whether the application has started that thread or task, and has not waited for it."""
     is_async: bool = False
@@ -185,12 +196,13 @@ class Call:
 
     @property
     def crash(self) -> Failure | None:
-        """The error of the call or its view, if that is an unintended one such as TypeError."""
-        return next((each for each in (self.error, self.view_error) if each and each.crash_location), None)
+        """The exception of the call or its view, if that looks like an accident, as a TypeError does."""
+        errors = (self.error, self.view_error)
+        return next((error for error in errors if error and error.crash_location), None)
 
     @property
     def has_crashed(self) -> bool:
-        """Whether it has a `crash`, or a framework's response shows one."""
+        """Whether it has raised an accidental exception, or a framework's response shows that a view has."""
         return self.crash is not None or (isinstance(self.result, Response) and self.result.is_crash)
 
     @property
@@ -208,11 +220,11 @@ class ConnectionFailure(NamedTuple):
     call: Call
     error: Failure
     handler: SourceLocation | None = None
-    """The outermost line of the application that the error has reached."""
+    """The outermost line of the application that the error has reached, usually where it was caught."""
     missed_handler: SourceLocation | None = None
-    """An `except` clause on its way that names a built-in class in place of the client's."""
+    """An `except ConnectionError` that the error has passed, because it names Python's built-in class."""
     is_fatal: bool = False
-    """Whether a thread or task has ended with this error, or right after it."""
+    """Whether a thread or task has stopped because of this error, or right after it."""
 
     @property
     def may_yet_be_raised(self) -> bool:
@@ -252,14 +264,14 @@ class Injection(NamedTuple):
     faulted_request: SentRequest | None = None
     obstacle: Obstacle | None = None
     is_void: bool = False
-    """Whether a failed attempt to inject the fault has disturbed the run, so that a failure is ignored."""
+    """Whether a failed attempt to inject the fault has disturbed the run. A test failure is then ignored."""
     when: When = When.BEFORE
     events: tuple[Event, ...] = ()
     listeners: tuple[Listener, ...] = ()
     expired: frozenset[bytes] = frozenset()
     """The keys that expired while the fault lasted."""
     was_only_slow: bool = False
-    """Whether the client has simply waited for a late reply."""
+    """Whether the client has simply waited for a delayed reply, without giving up on it."""
 
 
 class SecondCall(NamedTuple):
@@ -267,14 +279,16 @@ class SecondCall(NamedTuple):
 
     failure: Failure | None = None
     has_lost_listener: bool = False
+    """Whether a subscriber or blocked client has still not reconnected."""
     keeps_connections: bool = False
+    """Whether the second call has used a connection of the first call again."""
 
 
 class PairEvidence(NamedTuple):
     """The runs of two calls that are needed to decide whether they race.
 
-    In each of `runs`, the call number `paused` stops once while the other call runs. `serial[n]` has the runs
-    without overlap in which call n ran first.
+    The calls have the numbers 0 and 1. In each of `runs`, call number `paused` is paused once while the other
+    call runs. `serial[n]` has the runs in which the calls ran one after the other, with call n first.
     """
 
     paused: int
@@ -291,25 +305,30 @@ class PairEvidence(NamedTuple):
 
 @dataclass(frozen=True, eq=False)
 class Run:
-    """One run of a test, or of a pair of its calls. Only a traced run has `calls` and `breaks`."""
+    """The record of one run of a test, or of a pair of its calls.
+
+    Only a traced run has `calls` and `breaks`.
+    """
 
     requests: tuple[SentRequest, ...] = ()
     calls: tuple[Call, ...] = ()
     breaks: tuple[ConnectionFailure, ...] = ()
+    """The connection errors that the Redis client has raised."""
     injection: Injection = Injection()  # noqa: RUF009 - a tuple
     failure: Failure | None = None
     is_allowed: bool = False
-    """Whether the user accepts that failure."""
+    """Whether the user's options allow `failure`."""
     duration_s: float = 0.0
     passwords: frozenset[bytes] = frozenset()
     has_own_faults: bool = False
     """In a normal run, whether the test itself has injected a fault, caused a failover or moved a slot."""
     second_call: SecondCall = SecondCall()  # noqa: RUF009
     overlaps: tuple[PairEvidence, ...] = ()
+    """For a race search, the records of the overlaps to judge. Each has the runs for one pause."""
 
     @property
     def faulted_request(self) -> SentRequest | None:
-        """The request that has got the fault."""
+        """The request that got the fault, or None if no fault was injected."""
         return self.injection.faulted_request
 
     @cached_property
@@ -330,7 +349,7 @@ class Run:
         )
 
     def request_at(self, point: Point) -> SentRequest | None:
-        """Return the request that a point names."""
+        """Return the request at which an injection point places its fault, or None if it was not sent."""
         return next((sent for sent in self.requests if sent.is_at(point)), None)
 
     def call_of(self, sent: SentRequest | None) -> Call | None:
@@ -338,7 +357,10 @@ class Run:
         return self._call_by_request.get(sent)
 
     def operation_of(self, sent: SentRequest) -> Call | None:
-        """Return the operation that has sent a request, if that is known."""
+        """Return the call of a Redis client's method that has sent a request.
+
+        If that was not traced, return the application's call, or None if that is unknown, too.
+        """
         return self._operation_by_request.get(sent)
 
     @cached_property
@@ -363,7 +385,7 @@ class Run:
     def with_failure(self, error: BaseException, allowed: AllowedErrors) -> Run:
         """Return a copy of this run that failed with `error`, and note whether `allowed` accepts it."""
         if self.failure is not None and not isinstance(error, TookTooLong):
-            return self  # The time limit has ended the fault, which has caused this exception.
+            return self  # The run has failed already. The time limit stopped the fault, causing `error`.
         failure = Failure.from_exception(error)
         if isinstance(allowed, bool):
             is_allowed = allowed and failure.verdict is Verdict.CLIENT_ERROR

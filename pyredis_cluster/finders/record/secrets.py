@@ -13,10 +13,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
 _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
-_IN_URL: Final = re.compile(r"(://[^\s:/@]*:)(?:[^\s/@]+(?=@)|[^\s/@\d][^\s/@]*(?=\.\.\.))")
-"""pytest shortens long texts, so the `@` may be missing."""
-_MIN_UNIQUE: Final = 8
-"""A shorter password is only masked as a whole word."""
+_PASSWORD_IN_URL: Final = re.compile(r"(://[^\s:/@]*:)(?:[^\s/@]+(?=@)|[^\s/@\d][^\s/@]*(?=\.\.\.))")
+"""Matches `://user:password`. pytest shortens long texts, so `...` may follow in place of the `@`."""
+_MIN_UNIQUE_LENGTH: Final = 8
+"""A shorter alphanumeric password may be a part of other words, so it is only masked as a whole word."""
 
 
 def config_passwords(config: Config) -> Iterator[bytes]:
@@ -58,7 +58,7 @@ class PasswordCollector:
 def sanitize(text: str, passwords: Iterable[bytes]) -> str:
     """Mask the passwords in a text, and remove its terminal escape sequences."""
     text = _COLOUR.sub("", text)
-    text = _IN_URL.sub(r"\1***", text)
+    text = _PASSWORD_IN_URL.sub(r"\1***", text)
     for password in passwords:
         if password:
             text = _mask_password(text, password)
@@ -66,12 +66,12 @@ def sanitize(text: str, passwords: Iterable[bytes]) -> str:
 
 
 def _mask_password(text: str, password: bytes) -> str:
-    """Return the text with `***` for each spelling of a password."""
+    """Replace a password with `***`, also where it is escaped in a Python literal or a URL."""
     plain = password.decode(errors="replace")
     in_str_literal = repr(plain)[1:-1]
     in_bytes_literal = repr(password)[2:-1]
     in_url = quote(password, safe="")
-    is_short_word = password.isalnum() and len(password) < _MIN_UNIQUE
+    is_short_word = password.isalnum() and len(password) < _MIN_UNIQUE_LENGTH
     for spelling in (plain, in_str_literal, in_bytes_literal, in_url):
         pattern = re.escape(spelling)
         if is_short_word:

@@ -13,7 +13,8 @@ from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.handlers import find_handlers
 from pyredis_cluster.finders.record.runs import Call, ConnectionFailure, SentRequest
 
-_AT_ONCE_S: Final = 0.1
+_FATAL_WITHIN_S: Final = 0.1
+"""A thread or task that stops within this time after a connection error has stopped because of it."""
 
 
 @dataclass(eq=False, slots=True)
@@ -33,8 +34,12 @@ class Span:
     parent: Span | None
     """The span that has called it, or has started its thread or task."""
     during: Span | None
-    """The test's call that was running when it began. That may have caused it through a socket or a queue."""
+    """The test's call that was running when this span began.
+
+    That call may have caused the span indirectly, through a socket or a queue.
+    """
     ended: float = math.inf
+    """The value of `Tracer.ticks` at its end. `ended_s` is the time. Both are infinite while it runs."""
     ended_s: float = math.inf
 
     @property
@@ -55,7 +60,8 @@ class Span:
     def operation(self) -> Span:
         """Return the span of the Redis client's method that this span is a part of.
 
-        That is the span itself, unless it is a task that the client has started and awaited internally.
+        This is usually the span itself. For a task that the client has started and awaited internally, it is
+        the method that has started the task.
         """
         parent = self.parent
         if parent is None or not self.is_root:
@@ -97,7 +103,11 @@ class Span:
 def assemble_calls(
     senders: Mapping[SentRequest, Span], errors: Sequence[tuple[Span, BaseException]]
 ) -> tuple[tuple[Call, ...], tuple[ConnectionFailure, ...]]:
-    """Build the calls and the connection errors of a run from its traced spans."""
+    """Build the calls and the connection errors of a run from its traced spans.
+
+    `senders` maps each request to the span that has sent it. `errors` has the connection errors of the Redis
+    client and the exceptions of views, each with the span that has raised it.
+    """
     requests: dict[Span, list[SentRequest]] = defaultdict(list)
     operations: dict[Span, list[Span]] = defaultdict(list)
     for sent, span in senders.items():
@@ -127,12 +137,14 @@ def assemble_calls(
             view_error=view_errors.get(call),
             blocks_loop=any(record.blocks_loop for record in records),
         )
-    breaks = tuple(_build_break(span, error, calls[span.call()]) for span, error in connection_errors)
-    return tuple(calls.values()), breaks
+    connection_failures = tuple(
+        _build_connection_failure(span, error, calls[span.call()]) for span, error in connection_errors
+    )
+    return tuple(calls.values()), connection_failures
 
 
 def _build_call(span: Span, requests: Sequence[SentRequest]) -> Call:
-    """Return the record of a call or operation, without any inner operations."""
+    """Return the `Call` for a span, without its `operations`."""
     is_detached = span.is_root and span.parent is not None and span.parent.role >= span.role
     return Call(
         tuple(requests),
@@ -145,8 +157,8 @@ def _build_call(span: Span, requests: Sequence[SentRequest]) -> Call:
     )
 
 
-def _build_break(operation: Span, error: BaseException, call: Call) -> ConnectionFailure:
-    """Return the record of a connection error that an operation of `call` has raised."""
+def _build_connection_failure(operation: Span, error: BaseException, call: Call) -> ConnectionFailure:
+    """Return the record of a connection error that `operation`, a client's method, raised during `call`."""
     handler, missed_handler = find_handlers(error, call.role)
     return ConnectionFailure(
         call,
@@ -158,7 +170,7 @@ def _build_break(operation: Span, error: BaseException, call: Call) -> Connectio
 
 
 def _is_fatal(operation: Span) -> bool:
-    """Return whether this operation's connection error has ended its thread or task."""
+    """Return whether the connection error of `operation`, a client's method, stopped its thread or task."""
     if operation.is_root:
         return True
     call = operation.call()
@@ -166,4 +178,4 @@ def _is_fatal(operation: Span) -> bool:
         return False
     if "error" in call.facts and call.facts["error"].is_connection_error:
         return True
-    return call.ended_s < operation.ended_s + _AT_ONCE_S
+    return call.ended_s < operation.ended_s + _FATAL_WITHIN_S

@@ -30,16 +30,18 @@ from pyredis_cluster.finders.senders import Stack, frames_from
 from pyredis_cluster.finders.values import freeze_value
 from pyredis_cluster.server import real_time
 
-_CURRENT: Final[ContextVar[_Watch | None]] = ContextVar("span", default=None)
-"""The innermost watched frame. Tasks inherit it, and so do the threads of anyio and asgiref."""
+_CURRENT: Final[ContextVar[_FrameTracer | None]] = ContextVar("span", default=None)
+"""The tracer of the innermost traced frame. Tasks inherit it, and so do the threads of anyio and asgiref."""
 _GENERATOR: Final = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
 _MAX_YIELDS: Final = 200
+"""At most this many of a generator's values are recorded."""
 
 
 class Tracer:
     """Traces a test with `sys.settrace`, to learn which call sends each request, and how each call ends.
 
-    It records a `Span` wherever control passes between the test, the application and the Redis client.
+    It records a `Span` for each function call that passes control between the test, the application and the
+    Redis client. A call of a Redis client's method is an *operation*.
     """
 
     def __init__(self, on_swallowed: Callable[[], object] = lambda: None) -> None:
@@ -48,36 +50,39 @@ class Tracer:
         self.is_on = False
         self._thread = threading.get_ident()
         self.ticks = itertools.count(1)
+        """A counter that orders the starts and ends of all spans."""
         self.errors: list[tuple[Span, BaseException]] = []
-        """The connection errors of operations, and the exceptions of views."""
+        """The connection errors that the Redis client has raised, and the exceptions of web views."""
         self.notes_errors = True
+        """Whether new exceptions are added to `errors`."""
         self.senders: dict[int, Span] = {}
-        """The sender of each request, by the request's number."""
+        """The span that has sent each request, by the request's number."""
         self.running: list[Span] = []
-        """The test's calls that have not ended."""
+        """The calls from the test into the application that are still running."""
         self._occurrences: Counter[SourceLocation] = Counter()
-        self._starters: WeakKeyDictionary[Thread, _Watch | None] = WeakKeyDictionary()
-        """The watched frame that has started each thread."""
+        self._starters: WeakKeyDictionary[Thread, _FrameTracer | None] = WeakKeyDictionary()
+        """For each thread, the tracer of the frame that has started it."""
 
     @contextlib.contextmanager
     def trace(self) -> Iterator[None]:
         """Trace this thread, new threads and executors during the block, replacing any other tracer."""
-        usual_trace = sys.gettrace()
-        usual_thread_trace = threading.gettrace()
-        usual_start = Thread.start
-        usual_submit = ThreadPoolExecutor.submit
+        original_trace = sys.gettrace()
+        original_thread_trace = threading.gettrace()
+        original_start = Thread.start
+        original_submit = ThreadPoolExecutor.submit
 
-        @wraps(usual_start)
+        @wraps(original_start)
         def start(thread: Thread) -> None:
             if thread.ident is None:
                 # A thread that a fault leaves behind must not block the exit, or print after the report.
                 thread.daemon = True
                 vars(thread)["_invoke_excepthook"] = lambda thread: None
-                self._starters[thread] = self._current_watch()
-            usual_start(thread)
+                self._starters[thread] = self._current_frame_tracer()
+            original_start(thread)
 
         def submit(pool: ThreadPoolExecutor, /, *args: Any, **options: Any) -> Any:
-            return usual_submit(pool, self._run_submitted_work, self._current_watch(), *args, **options)
+            submitter = self._current_frame_tracer()
+            return original_submit(pool, self._run_submitted_work, submitter, *args, **options)
 
         with (
             install_gates(self),
@@ -91,8 +96,8 @@ class Tracer:
                 yield
             finally:
                 self.is_on = False
-                sys.settrace(usual_trace)
-                threading.settrace(usual_thread_trace)
+                sys.settrace(original_trace)
+                threading.settrace(original_thread_trace)
 
     def note_sender(self, number: int, stacks: Iterable[Stack]) -> None:
         """Record which traced client call has sent the request with this number.
@@ -108,11 +113,11 @@ class Tracer:
             self.senders[number] = operations.pop()
 
     def _innermost_span(self, stack: Stack) -> Span | None:
-        """Return the span of the innermost frame that this tracer watches."""
+        """Return the span of the innermost frame in `stack` that this tracer follows, or None."""
         for frame in stack:
-            watch = frame.f_trace
-            if type(watch) is _Watch and watch.tracer is self:
-                return watch.span
+            frame_tracer = frame.f_trace
+            if type(frame_tracer) is _FrameTracer and frame_tracer.tracer is self:
+                return frame_tracer.span
         return None
 
     def calls(
@@ -143,31 +148,33 @@ class Tracer:
         """Like `wait`, for an asyncio client. It never suspends."""
         self.wait()
 
-    def _run_submitted_work(self, submitter: _Watch | None, work: Any, /, *args: Any, **options: Any) -> Any:
+    def _run_submitted_work(
+        self, submitter: _FrameTracer | None, work: Any, /, *args: Any, **options: Any
+    ) -> Any:
         """Run `work` in an executor's thread, and trace it as part of the frame that submitted it."""
         _CURRENT.set(submitter)
         if self.is_on:
             sys.settrace(self._on_call)
         return work(*args, **options)
 
-    def _current_watch(self) -> _Watch | None:
-        """Return the `_Watch` of the innermost traced function in this thread or task.
+    def _current_frame_tracer(self) -> _FrameTracer | None:
+        """Return the `_FrameTracer` of the innermost traced function in this thread or task.
 
-        If there is none, return that of the function which has started this thread.
+        If there is none, return the one of the function that has started this thread.
         """
-        watch = _CURRENT.get()
-        if watch is not None and watch.tracer is self:
-            return watch
+        frame_tracer = _CURRENT.get()
+        if frame_tracer is not None and frame_tracer.tracer is self:
+            return frame_tracer
         return self._starters.get(threading.current_thread())
 
     def _on_call(self, frame: FrameType, event: str = "", argument: object = None) -> Any:
         """Decide whether to follow a frame that starts or resumes.
 
-        This is the function for `sys.settrace`. Returns a `_Watch` as the frame's local trace function, or
-        None. Python calls this for every frame, so the common cases return first.
+        This is the function for `sys.settrace`. Returns a `_FrameTracer` as the frame's local trace function,
+        or None. Python calls this for every frame, so the common cases return first.
         """
         if frame.f_trace is not None:  # A coroutine or generator is resumed.
-            return frame.f_trace.enter() if type(frame.f_trace) is _Watch else None
+            return frame.f_trace.enter() if type(frame.f_trace) is _FrameTracer else None
         file = PROJECT.file_of(frame)
         if file.role is Role.MACHINERY:
             return None
@@ -176,7 +183,7 @@ class Tracer:
                 sys.settrace(None)  # This thread has outlived its test.
             return None
         outer = frame.f_back
-        # A test file has both tests and helpers, so the role can change within it.
+        # Skip calls within one kind of code, but not in a test file, which has both tests and helpers.
         if outer is not None and file.role is not Role.HELPER:
             outer_file = PROJECT.file_of(outer)
             is_same_kind = outer_file.role is file.role and outer_file.is_project_code == file.is_project_code
@@ -188,24 +195,27 @@ class Tracer:
         return self.watch(span, frame)
 
     def _start_span(self, frame: FrameType) -> Span | None:
-        """Create a `Span` if a starting frame begins a new call, client operation, view, thread or task.
+        """Create a `Span` if a frame that starts is a boundary that the tracer records.
 
-        Return None if the frame is just a part of the current span.
+        That is a call from the test into the application, from there into the Redis client, or from a
+        framework into a view, and the first function of a thread or task. Return None if the frame is just a
+        part of the current span.
         """
         if frame.f_code.co_qualname in frameworks.TRANSPARENT:
             return None
         file = PROJECT.file_of(frame)
         role = PROJECT.role_of(frame)
-        runner = _current_runner()
-        watch = self._current_watch()
-        parent = watch.span if watch is not None else None
+        runner = _thread_and_task_ids()
+        frame_tracer = self._current_frame_tracer()
+        parent = frame_tracer.span if frame_tracer is not None else None
         if role is Role.TEST:
             if self.running and file.role is Role.TEST:
-                role = Role.HELPER  # A view in conftest.py is a part of its call.
+                role = Role.HELPER  # Such as a view in conftest.py, which belongs to the running call.
             elif parent is not None and parent.parent is None:
-                parent.role = Role.TEST  # It only runs the test, as Django's TestCase does.
+                parent.role = Role.TEST  # The parent only runs the test, as Django's TestCase does.
         if parent is not None and Role.TEST < role <= parent.role:
-            # Control comes no closer to Redis here. Only a thread, task, view or wrapped command gets a span.
+            # This call leads no closer to the Redis client, as when the application calls itself. It gets a
+            # span only if it is a new thread or task, a view, or a command that a wrapper sends.
             is_view = file.is_project_code and not parent.is_project_code and parent.role is Role.APPLICATION
             if runner == parent.runner and not is_view and not _is_wrapped_command(frame):
                 return None
@@ -245,13 +255,13 @@ class Tracer:
         frame.f_trace_lines = False
         if span.is_from_test and span.role is Role.APPLICATION and not span.facts["is_generator"]:
             self.running.append(span)
-        return _Watch(self, span).enter()
+        return _FrameTracer(self, span).enter()
 
     def note_end(self, span: Span, frame: FrameType) -> None:
         """Do nothing. Subclasses override this to learn that a traced function has returned or raised."""
 
 
-def _current_runner() -> tuple[int, int | None]:
+def _thread_and_task_ids() -> tuple[int, int | None]:
     """Return the ids of the current thread and task."""
     loop = asyncio._get_running_loop()
     task_id = id(asyncio.current_task(loop)) if loop else None
@@ -261,7 +271,7 @@ def _current_runner() -> tuple[int, int | None]:
 def _is_wrapped_command(frame: FrameType) -> bool:
     """Return whether a frame is the client's `execute_command`, called by a wrapper outside the client.
 
-    It needs a span of its own, because that wrapper may catch its errors.
+    Such a frame needs a span of its own, because the wrapper may catch its errors.
     """
     if frame.f_code.co_name != "execute_command" or PROJECT.role_of(frame) is not Role.CLIENT:
         return False
@@ -271,26 +281,26 @@ def _is_wrapped_command(frame: FrameType) -> bool:
     return outer is not None and PROJECT.role_of(outer) is not Role.CLIENT
 
 
-class _Watch:
-    """The local trace function of a span's frame, which records how the frame ends."""
+class _FrameTracer:
+    """The local trace function of one frame. It records the frame's result or exception in its `Span`."""
 
     def __init__(self, tracer: Tracer, span: Span) -> None:
         self.tracer = tracer
         self.span = span
         self._outer = _CURRENT.get()
         self._began_s = real_time.monotonic()
-        self._first_activity = self._activity
+        self._event_count_at_start = self._event_count
         self._error: BaseException | None = None
         self._raised_at = -1
         """The offset of the instruction at which `_error` was raised."""
         self._has_yielded = False
 
     @property
-    def _activity(self) -> int:
+    def _event_count(self) -> int:
         """The number of requests and errors that the tracer has noted so far."""
         return len(self.tracer.senders) + len(self.tracer.errors)
 
-    def enter(self) -> _Watch:
+    def enter(self) -> _FrameTracer:
         """Make this the current span, when its frame begins or is resumed."""
         if self._has_yielded:  # A generator may be resumed by another caller each time.
             self._outer = _CURRENT.get()
@@ -311,11 +321,13 @@ class _Watch:
         return self
 
     def _leave(self, frame: FrameType, value: object) -> None:
-        """Record that the frame returns, raises or yields. An `await` changes nothing.
+        """Handle the trace event "return", and record the end of the span if the frame has finished.
 
-        Python reports all four as a return. The last instruction tells them apart.
+        Python sends this event for a return, an exception, a `yield` and an `await`. The frame's last
+        instruction tells them apart.
         """
         instruction = dis.opname[frame.f_code.co_code[frame.f_lasti]]
+        # An exception that is thrown into a generator leaves the frame at its `yield`, too.
         is_thrown_in = value is None and frame.f_lasti == self._raised_at
         is_suspended = instruction in ("YIELD_VALUE", "RESUME") and not is_thrown_in
         if is_suspended:
@@ -330,7 +342,10 @@ class _Watch:
             self.tracer.note_end(self.span, frame)
 
     def _suspend(self, value: object) -> None:
-        """Handle a `yield`: restore the outer span, and record the value of a synchronous generator."""
+        """Handle a `yield`: restore the outer span, and record the value of a synchronous generator.
+
+        Do nothing for an `await`.
+        """
         facts = self.span.facts
         is_await = facts["is_async"] and type(value).__name__ != "async_generator_wrapped_value"
         if is_await:
@@ -347,14 +362,14 @@ class _Watch:
     def _is_result_needed(self) -> bool:
         """Whether the function's return value must be recorded, because a rule may compare it.
 
-        That is so if Redis was used while it ran, and it is not just a client method that the application has
-        called.
+        It is needed only if Redis was used while the function ran. The result of a Redis client's method is
+        not needed if the application has called that method.
         """
-        if self._activity == self._first_activity:
+        if self._event_count == self._event_count_at_start:
             return False
         if self.span.role is not Role.CLIENT:
             return True
-        # An operation is a call of its own only if no application code has made it.
+        # A client's method counts as a call of its own only if no application code has called it.
         parent = self.span.parent
         return parent is None or parent.role is Role.TEST
 
@@ -375,13 +390,17 @@ class _Watch:
             self.tracer.on_swallowed()
 
     def _has_met_connection_error(self) -> bool:
-        """Return whether this span is a call in which an operation has raised a connection error."""
+        """Return whether this span is a call during which the Redis client has raised a connection error."""
         return any(
             failed.role is Role.CLIENT and failed.call() is self.span for failed, _ in self.tracer.errors
         )
 
     def _note_error(self, error: BaseException) -> None:
-        """Record the span's exception. Pass it to the tracer if it is a view's or a connection error."""
+        """Record the span's exception.
+
+        A connection error of the Redis client, or the exception of a view, is also added to the tracer's
+        `errors`.
+        """
         span = self.span
         if span.role is Role.TEST or isinstance(error, GeneratorExit):
             return
