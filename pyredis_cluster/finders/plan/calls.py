@@ -1,4 +1,4 @@
-"""Chooses the tests to trace, and finds the points of `app_crash` and `no_fault` in their calls."""
+"""Chooses the tests to trace, and finds the injection points of `app_crash` and `no_fault` in them."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.runs import Run, SentRequest
 
-_MAX_TESTS: Final = 3
+_MAX_TESTS_PER_PATH: Final = 3
 """This many tests are traced for each path through the application."""
 
 
 def select_tests_to_trace(tests: Iterable[Test]) -> Iterator[Test]:
     """Yield the tests that are worth repeating under the tracer, to look for races, crashes and lost TTLs.
 
-    Such a test writes data, and has a line that sends several requests or overwrites a key with a TTL. Only
-    the few shortest tests are chosen for each path through the application.
+    Such a test writes data. It also has a line that sends several requests, or that overwrites a key which
+    has a TTL. Only the few shortest tests are chosen for each path through the application.
     """
     test_counts: Counter[object] = Counter()
     for test in sorted(tests, key=lambda test: len(test.run.requests)):
@@ -34,7 +34,7 @@ def select_tests_to_trace(tests: Iterable[Test]) -> Iterator[Test]:
             continue
         paths = {(test.allows_pairs, code_path_key(call), any(map(_may_remove_ttl, call))) for call in calls}
         test_counts.update(paths)
-        if any(test_counts[path] <= _MAX_TESTS for path in paths):
+        if any(test_counts[path] <= _MAX_TESTS_PER_PATH for path in paths):
             yield test
 
 
@@ -62,12 +62,16 @@ def overwrite_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
 
 def _may_remove_ttl(sent: SentRequest) -> bool:
     """Return whether the application overwrites a key that has a TTL."""
-    has_ttl = Fault.EXPIRY in sent.faults  # The first run of a test records no key states.
+    # The first run of a test records no key states, but only a key with a TTL can get the fault `expiry`.
+    has_ttl = Fault.EXPIRY in sent.faults
     return has_ttl and sent.overwrites and not sent.caller.is_sent_by_test
 
 
 def crash_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
-    """Yield an `app_crash` step between each two writes of a call, without duplicates."""
+    """Yield a step in which the application dies between two successive writes, for each such pair.
+
+    Writes in one pipeline are left out, and so are repetitions of the same situation.
+    """
     seen = set()
     for test, run in runs:
         for previous, write in _successive_writes(run):
@@ -78,7 +82,7 @@ def crash_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
 
 
 def _successive_writes(run: Run) -> Iterator[tuple[SentRequest, SentRequest]]:
-    """Yield each two successive writes of a call or, where the call is unknown, of a connection."""
+    """Yield each pair of successive writes of one call or, if the call is unknown, of one connection."""
     last_writes: dict[object, SentRequest] = {}
     for sent in application_requests(run):
         if not sent.has_written:
@@ -97,6 +101,6 @@ def _are_sent_together(run: Run, first: SentRequest, second: SentRequest) -> boo
 
 
 def _situation_key(sent: SentRequest) -> object:
-    """Return a value for dropping duplicates: the request's code, and its keys' types and use of TTLs."""
+    """Return a key that is equal for requests from the same code whose keys are alike in type and TTL."""
     states = frozenset((state.type, state.has_ttl) if state else None for state in sent.before.values())
     return sent.caller.called, sent.caller.source or sent.shape, states

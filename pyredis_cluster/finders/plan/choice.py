@@ -11,11 +11,14 @@ from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, Trait, kinds_with, r
 from pyredis_cluster.finders.points import Point
 
 BUDGET: Final = 100
+"""The default number of injection points to try."""
 
 
 @dataclass(slots=True)
 class FaultChoice:
-    """The user's options: try at most `budget` points with faults of these `kinds`, sampled with `seed`.
+    """The user's options for which faults to try, and for how long.
+
+    At most `budget` injection points with faults of these `kinds` are tried. They are sampled with `seed`.
 
     A run with a fault is aborted after `timeout_s`. The default is 30 s plus five times the duration of the
     run without a fault. An outage lasts `outage_s`, which is added to that limit. Raises ValueError for a bad
@@ -38,14 +41,14 @@ class FaultChoice:
             raise ValueError(f"outage_s {self.outage_s!r}: must be a number of seconds above 0")
 
     def waiting_s(self, point: Point | None) -> float:
-        """Return the seconds that a point's fault adds to the time limit of a run."""
+        """Return the seconds to add to a run's time limit because its fault lasts a while, as outages do."""
         if point is not None and point.fault.has(Trait.TIMED):
             return self.outage_s
         return 0.0
 
     @property
     def has_slow_kinds(self) -> bool:
-        """Whether any of the chosen kinds waits in real time."""
+        """Whether any of the chosen kinds of faults makes a run wait in real time, as an outage does."""
         return any(kind in self.kinds for kind in kinds_with(Trait.SLOW))
 
 

@@ -1,4 +1,7 @@
-"""Orders the points of a whole suite, so that a small budget reaches every line of the application."""
+"""Orders the injection points of a suite, so that a small budget reaches every line of the application.
+
+A *step* is one injection point in one test, and a *plan* is an ordered list of steps.
+"""
 
 from __future__ import annotations
 
@@ -14,32 +17,32 @@ from pyredis_cluster.finders.plan.sampling import enumerate_in_groups, interleav
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.record.runs import Run, SentRequest
 
-_MOMENTS: Final = (When.WAITING, When.BEFORE, When.AFTER)
-_MAX_QUICK: Final = 6
-_MAX_SLOW: Final = 2
-_MAX_ALIKE: Final = 3
-"""One fault is tried so often at requests that are alike, in different tests if possible."""
+_PREFERRED_TIMINGS: Final = (When.WAITING, When.BEFORE, When.AFTER)
+_MAX_RUNS_PER_QUICK_FAULT: Final = 6
+_MAX_RUNS_PER_SLOW_FAULT: Final = 2
+_MAX_SIMILAR_STEPS: Final = 3
+"""How often one fault is tried at similar requests, in different tests if possible."""
 
 
 def list_steps(test: Test, kinds: Collection[str]) -> Iterator[Step]:
     """Yield a step for each fault that can be tried at a request that the application sends in this test.
 
-    A transaction counts as one request, its EXEC. Flushes get no faults.
+    A transaction counts as one request, its EXEC. FLUSHDB and FLUSHALL get no faults.
     """
     requests = test.run.requests
-    of_application = {sent.number for sent in application_requests(test.run)}
-    located_shapes = {sent.shape for sent in requests if sent.caller.source}
+    application_numbers = {sent.number for sent in application_requests(test.run)}
+    shapes_with_call_site = {sent.shape for sent in requests if sent.caller.source}
     for point, sent in list_points(requests, kinds):
         step = Step(test, point, sent)
         subject = step.subject
         is_queued = sent.ending is None
         if is_queued and point.fault is not Fault.REORDERED:  # That fault concerns a single command's reply.
             continue
-        if subject.number not in of_application or subject.command in FLUSHES:
+        if subject.number not in application_numbers or subject.command in FLUSHES:
             continue
-        # Of equal requests, those with a known call site give the better finding.
-        has_located_counterpart = not subject.caller.source and subject.shape in located_shapes
-        if has_located_counterpart and sent.ending is When.AFTER:
+        # A request with the same command and key pattern gives a better finding if its call site is known.
+        has_better_alternative = not subject.caller.source and subject.shape in shapes_with_call_site
+        if has_better_alternative and sent.ending is When.AFTER:
             continue
         yield step
 
@@ -49,10 +52,10 @@ def application_requests(run: Run) -> list[SentRequest]:
 
     If there are none, return those of the test's helper functions or, failing that, those of the test itself.
     """
-    deepest = max(
+    max_distance = max(
         (_distance_from_test(sent.caller) for sent in run.requests if sent.caller.source), default=0
     )
-    return [sent for sent in run.requests if _distance_from_test(sent.caller) >= deepest]
+    return [sent for sent in run.requests if _distance_from_test(sent.caller) >= max_distance]
 
 
 def _distance_from_test(caller: Caller) -> int:
@@ -67,13 +70,14 @@ def _distance_from_test(caller: Caller) -> int:
 def build_plan(steps: Iterable[Step], seed: int) -> list[Step]:
     """Order the steps so that even a small budget tries each kind of fault at each call site.
 
-    One step for each call site and kind comes first. Variants follow, such as another timing or another
-    command of the same line, and then a few repetitions of those. Further repetitions are dropped. Ties are
-    broken by a hash, so that a new test changes little of the plan.
+    First comes one step for each call site and kind of fault. Then come the variants of these steps, such as
+    another timing, or another command from the same line. Last come a few repetitions of each variant, and
+    further repetitions are dropped. Ties are broken by a hash, so that adding a test changes little of the
+    plan.
     """
     variants, *repetitions = _split_into_rounds(_sort_by_preference(steps, seed), variant_key)
     rounds = _split_into_rounds(variants, lambda step: (step.site, step.point.fault.kind))
-    rounds += repetitions[: _MAX_ALIKE - 1]
+    rounds += repetitions[: _MAX_SIMILAR_STEPS - 1]
     return [step for steps_in_round in rounds for step in steps_in_round]
 
 
@@ -96,28 +100,37 @@ def _sort_by_preference(steps: Iterable[Step], seed: int) -> list[Step]:
     cost_of = cache(_estimate_cost)
 
     def preference(step: Step) -> tuple[int, bool, tuple[int, int], int]:
-        """Return a sort key: the order of `_MOMENTS`, then writes before reads, and then cheap tests."""
+        """Return a sort key: by timing, then writes before reads, and then cheap tests first."""
         tie_breaker = zlib.crc32(f"{seed} {step.test.name} {step.point.at}".encode(errors="replace"))
-        return _MOMENTS.index(step.point.when), not step.sent.has_written, cost_of(step.test), tie_breaker
+        return (
+            _PREFERRED_TIMINGS.index(step.point.when),
+            not step.sent.has_written,
+            cost_of(step.test),
+            tie_breaker,
+        )
 
     rounds = _split_into_rounds(steps, lambda step: (step.test, variant_key(step)))
     preferred = []
-    for steps_in_round in rounds[:_MAX_ALIKE]:
+    for steps_in_round in rounds[:_MAX_SIMILAR_STEPS]:
         preferred += sorted(steps_in_round, key=preference)
     return preferred
 
 
 def _estimate_cost(test: Test) -> tuple[int, int]:
-    """Estimate a test's duration by its number of waits, and the magnitude of its number of requests."""
+    """Return a sort key that estimates how long a test takes.
+
+    It is the number of requests that block or subscribe, and then the magnitude of the number of all
+    requests.
+    """
     requests = test.run.requests
     waits = [sent for sent in requests if sent.ending is When.WAITING]
     return len(waits), len(requests).bit_length()
 
 
 def interleave_faults(steps: Sequence[Step]) -> list[Step]:
-    """Reorder the steps so that the kinds of faults take turns, and each gets a part of any budget.
+    """Reorder the steps so that the kinds of faults take turns, and even a small budget tries each.
 
-    Steps that need no run come first. After those, every second step is a search for a race.
+    Steps that need no run of their test come first. After those, every second step is a search for a race.
     """
     by_fault = sorted(steps, key=lambda step: list(Fault).index(step.point.fault))
     mixed = interleave_groups(by_fault, lambda step: step.point.fault)
@@ -130,8 +143,8 @@ def interleave_faults(steps: Sequence[Step]) -> list[Step]:
 def split_command_plan(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:
     """Split the plan of `pyredis-cluster run` into the steps that are worth running, and the rest.
 
-    The calls of an external command cannot be traced, so most steps can only give a warning. A few for each
-    fault are enough for that. Slow faults come last.
+    The calls of an external command cannot be traced, so most steps can only give a warning. A few such steps
+    for each fault are enough. Among the chosen steps, those with slow faults come last.
     """
     chosen = []
     rest = []
@@ -147,16 +160,19 @@ def split_command_plan(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:
 def _is_worth_run(step: Step, position: int) -> bool:
     """Return whether a step is worth a run of the user's command.
 
-    It is if it is among the first few for its fault, or if it is quick and could prove a bug. `position`
-    counts similar steps from 1.
+    The first few steps for each fault are. If the fault is quick, so is every step that could prove a bug.
+    `position` is the step's number among similar steps, from 1.
     """
     if step.point.fault.has(Trait.SLOW):
-        return position <= _MAX_SLOW
-    return position <= _MAX_QUICK or _can_prove_bug(step)
+        return position <= _MAX_RUNS_PER_SLOW_FAULT
+    return position <= _MAX_RUNS_PER_QUICK_FAULT or _can_prove_bug(step)
 
 
 def _can_prove_bug(step: Step) -> bool:
-    """Return whether a step can lead to an error, and not only to a warning, when the calls are unknown."""
+    """Return whether a step could be reported as an error, even though its calls cannot be traced.
+
+    Other steps can only give a warning.
+    """
     fault = step.point.fault
     if not step.needs_run or fault.has(Trait.REFUSES):
         return True
@@ -168,18 +184,20 @@ def _can_prove_bug(step: Step) -> bool:
 def variant_key(step: Step) -> object:
     """Return a key that is equal for steps which probably send the application down the same path."""
     point = step.point
-    if point.fault.has(Trait.OF_CALL):  # Its request is from a control run.
+    if point.fault.has(Trait.OF_CALL):  # `step.sent` is from a repetition, not from `step.test.run`.
         return step.test, point
     sent = step.sent
     caller = sent.caller
+    # The possible faults show whether the server has a replica to take over, and is part of a cluster.
     topology = (Fault.FAILOVER in sent.faults, Fault.RESHARD_MOVED in sent.faults)
     if point.when is When.AFTER and caller.origin != step.subject.caller.origin:
-        return caller.client, point.fault, topology  # Between two calls, only the client meets the fault.
+        # The fault comes between two calls, so only the Redis client has to deal with it.
+        return caller.client, point.fault, topology
     return step.site, caller.called, point.fault, point.when, sent.command, _previous_command(step), topology
 
 
 def _previous_command(step: Step) -> str:
-    """Return the command just before a step's request, if the same caller has sent it; otherwise empty."""
+    """Return the command just before a step's request if the same code has sent both, or else ""."""
     if step.sent.number == 1:
         return ""
     previous = step.test.run.requests[step.sent.number - 2]  # The numbers begin at 1.

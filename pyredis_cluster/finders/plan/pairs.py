@@ -1,4 +1,4 @@
-"""Finds the points of `concurrent_call`: the pairs of calls that may have a race."""
+"""Finds the pairs of calls that may have a race. Each is an injection point of `concurrent_call`."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ from pyredis_cluster.finders.project import Role
 from pyredis_cluster.finders.record.gates import CLIENTS
 from pyredis_cluster.finders.record.runs import Call, Run, filter_reads, keys_of, keys_written_by
 
-_MAX_ALIKE: Final = 3
-_MAX_WITH_ITSELF: Final = 6
-_BY_HAND: Final = "Check them with try_interleavings."
-_EXEMPT: Final = Obstacle("their tests have the marker redis_no_concurrent_calls", _BY_HAND)
-_GENERATOR: Final = Obstacle("they are generators or context managers", _BY_HAND)
-_NOT_ALONE: Final = Obstacle(
+_MAX_SIMILAR: Final = 3
+_MAX_SIMILAR_WITH_ITSELF: Final = 6
+_CHECK_BY_HAND: Final = "Check them with try_interleavings."
+_EXEMPT_BY_MARKER: Final = Obstacle("their tests have the marker redis_no_concurrent_calls", _CHECK_BY_HAND)
+_GENERATOR: Final = Obstacle("they are generators or context managers", _CHECK_BY_HAND)
+_RUNS_CONCURRENTLY: Final = Obstacle(
     "they run in the background, or overlap with other calls", "Add a test that calls them directly."
 )
-_UNKNOWN: Final = Obstacle(
+_NOT_TRACED: Final = Obstacle(
     "their calls cannot be followed", "Call them in the test's process, with redis-py or valkey-py."
 )
 
@@ -38,10 +38,15 @@ def race_steps(runs: Sequence[tuple[Test, Run]]) -> list[Step]:
         for test, run in runs
         for call, earlier in _find_conflicting_pairs(test, run)
     ]
-    steps = [step for turn, step in enumerate_in_groups(steps, _code_paths_key) if turn <= _MAX_ALIKE]
+    # Keep a few steps for each pair of code paths, and then a few for each pair of functions.
+    steps = [
+        step for position, step in enumerate_in_groups(steps, _code_paths_key) if position <= _MAX_SIMILAR
+    ]
     steps = interleave_groups(steps, _code_paths_key)
     steps = [
-        step for turn, step in enumerate_in_groups(steps, _functions_key) if turn <= _max_similar_steps(step)
+        step
+        for position, step in enumerate_in_groups(steps, _functions_key)
+        if position <= _max_similar_steps(step)
     ]
     steps.sort(key=_is_paired_with_itself, reverse=True)
     return interleave_groups(steps, _functions_key)
@@ -54,7 +59,7 @@ def _is_paired_with_itself(step: Step) -> bool:
 
 def _max_similar_steps(step: Step) -> int:
     """Return the number of steps that are tried for the same pair of functions."""
-    return _MAX_WITH_ITSELF if _is_paired_with_itself(step) else _MAX_ALIKE
+    return _MAX_SIMILAR_WITH_ITSELF if _is_paired_with_itself(step) else _MAX_SIMILAR
 
 
 def _functions_key(step: Step) -> object:
@@ -73,7 +78,7 @@ def _code_paths_key(step: Step) -> object:
 
 
 def pair_step(test: Test, call: Call, earlier: Call) -> Step:
-    """Return the step in which a call overlaps with an earlier one, or with itself."""
+    """Return the step that runs `call` concurrently with `earlier`, which may be the same call."""
     first = call.requests[0]
     since = None if earlier is call else earlier.requests[0].moment
     return Step(test, Point(Fault.CONCURRENT_CALL, first.moment, since), first, (call, earlier))
@@ -85,11 +90,13 @@ def find_unpairable_calls(test: Test, run: Run) -> Iterator[tuple[Step, Obstacle
     Each comes as a step with the reason, so that the report can list it as not checked.
     """
     obstacles = {call: _find_pairing_obstacle(call, test, run) for call in _distinct_calls(run)}
-    without_call = tuple(sent for sent in application_requests(run) if sent.keys and not run.call_of(sent))
-    obstacles[Call(without_call)] = _UNKNOWN
+    untraced_requests = tuple(
+        sent for sent in application_requests(run) if sent.keys and not run.call_of(sent)
+    )
+    obstacles[Call(untraced_requests)] = _NOT_TRACED
     for call, obstacle in obstacles.items():
-        footprint = _Footprint(call)
-        if obstacle is not None and footprint.is_disturbed_by(footprint):
+        usage = _KeyUsage(call)
+        if obstacle is not None and usage.may_be_disturbed_by(usage):
             yield pair_step(test, call, call), obstacle
 
 
@@ -98,17 +105,15 @@ def _find_conflicting_pairs(test: Test, run: Run) -> Iterator[tuple[Call, Call]]
 
     A call is also paired with itself.
     """
-    footprints = [
-        _Footprint(call) for call in _distinct_calls(run) if not _find_pairing_obstacle(call, test, run)
-    ]
-    for count, later in enumerate(footprints, 1):
-        for earlier in reversed(footprints[:count]):
+    usages = [_KeyUsage(call) for call in _distinct_calls(run) if not _find_pairing_obstacle(call, test, run)]
+    for count, later in enumerate(usages, 1):
+        for earlier in reversed(usages[:count]):
             if later.call.is_async != earlier.call.is_async:
                 continue
             if (
-                later.is_disturbed_by(earlier)
-                or earlier.is_disturbed_by(later)
-                or later.is_preempted_by(earlier)
+                later.may_be_disturbed_by(earlier)
+                or earlier.may_be_disturbed_by(later)
+                or later.may_have_skipped_write_after(earlier)
             ):
                 yield later.call, earlier.call
 
@@ -133,22 +138,22 @@ def _representatives(calls: list[Call]) -> set[Call]:
         by_keys.setdefault(frozenset(call.after), []).append(call)
     groups = list(by_keys.values())
     chosen: set[Call] = set()
-    for group in (*groups[:_MAX_ALIKE], groups[-1]):
+    for group in (*groups[:_MAX_SIMILAR], groups[-1]):
         chosen.update((group[0], group[-1]))
     return chosen
 
 
 def _find_pairing_obstacle(call: Call, test: Test, run: Run) -> Obstacle | None:
-    """Return why a call cannot be repeated beside another, or None if it can."""
+    """Return why a call cannot be repeated concurrently with another, or None if it can."""
     if not test.allows_pairs:
-        return _EXEMPT
+        return _EXEMPT_BY_MARKER
     if call.is_generator:
         return _GENERATOR
     if _is_background(call) or _overlaps_another(call, run):
-        return _NOT_ALONE
+        return _RUNS_CONCURRENTLY
     functions = [operation.location.function for operation in call.operations if operation.location]
     if not any(function.startswith(CLIENTS) for function in functions):
-        return _UNKNOWN
+        return _NOT_TRACED
     return None
 
 
@@ -158,7 +163,10 @@ def _is_background(call: Call) -> bool:
 
 
 def _overlaps_another(call: Call, run: Run) -> bool:
-    """Return whether the test runs another call at the same time. The helpers around a call do not count."""
+    """Return whether the test runs another call at the same time.
+
+    Background work does not count, nor does a helper function of the test around an application's call.
+    """
     for other in run.calls:
         if other is call or other.role < call.role or _is_background(other):
             continue
@@ -167,37 +175,39 @@ def _overlaps_another(call: Call, run: Run) -> bool:
     return False
 
 
-class _Footprint:
+class _KeyUsage:
     """The keys that a call reads and writes, used to predict whether two calls can race.
 
-    `early_reads` are the keys that it reads before its last round trip, and that another call could therefore
-    change in the middle of it.
+    `early_reads` are the keys that the call reads before its last round trip. Another call could change them
+    while this one is still running.
     """
 
     def __init__(self, call: Call) -> None:
         self.call = call
-        last_trip = max((sent.number for sent in call.requests if not sent.is_pipelined), default=0)
+        last_round_trip_start = max(
+            (sent.number for sent in call.requests if not sent.is_pipelined), default=0
+        )
         reads = filter_reads(call.requests)
         self.reads = keys_of(reads)
-        self.early_reads = keys_of(sent for sent in reads if sent.number < last_trip)
+        self.early_reads = keys_of(sent for sent in reads if sent.number < last_round_trip_start)
         self.writes: dict[bytes, set[Call]] = {}
-        """The operations that have written each key."""
+        """For each key, the calls of the Redis client's methods that have written it."""
         for operation in call.operations or [call]:
             for key in keys_written_by(operation.requests):
                 self.writes.setdefault(key, set()).add(operation)
 
-    def is_disturbed_by(self, other: _Footprint) -> bool:
+    def may_be_disturbed_by(self, other: _KeyUsage) -> bool:
         """Return whether the other call could give this one outdated or half-written data.
 
-        That is so if it writes a key that this call reads before its last round trip, or writes the keys that
-        this call reads in several separate operations.
+        The data may be outdated if the other call writes one of `early_reads`. It may be half-written if the
+        other call needs several calls of the Redis client to write the keys that this call reads.
         """
         if self.early_reads.intersection(other.writes):
             return True
         operations = {operation for key in self.reads for operation in other.writes.get(key, ())}
         return len(operations) > 1
 
-    def is_preempted_by(self, earlier: _Footprint) -> bool:
+    def may_have_skipped_write_after(self, earlier: _KeyUsage) -> bool:
         """Return whether this call may have skipped a write only because the same code ran before it.
 
         An example is "create the key if it is missing". If the two calls overlap, both may write.

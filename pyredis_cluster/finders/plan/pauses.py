@@ -1,4 +1,4 @@
-"""Chooses where to pause a call of a pair, by comparing the pair's two serial orders."""
+"""Chooses where to pause one of two calls, so that the other call runs in between and may cause a race."""
 
 from __future__ import annotations
 
@@ -20,10 +20,11 @@ _MAX_PAUSES: Final = 8
 
 
 def choose_pauses(paused: int, as_first: Run, as_second: Run) -> list[int]:
-    """Return the places at which to pause the call number `paused`, as counts of its round trips.
+    """Return the places at which to pause a call, each as the number of round trips before the pause.
 
     A pause is useful after a read whose reply the other call changes, and between two writes that the other
-    call reads. `as_first` and `as_second` are runs without overlap, in which this call ran first and second.
+    call reads. `paused` is the number of the call, 0 or 1. In `as_first` and `as_second`, the two calls ran
+    one after the other, with this call first and second.
     """
     call = as_first.calls[paused]
     round_trips = [operation.requests for operation in call.operations if operation.requests]
@@ -47,7 +48,7 @@ def _delay_until_write(pause: int, round_trips: Sequence[Sequence[SentRequest]])
 
 
 def _pauses_between_changes(keys: set[bytes], round_trips: Sequence[Sequence[SentRequest]]) -> list[int]:
-    """Return the places between a call's changes to these keys, as counts of its round trips."""
+    """Return a pause before each round trip that changes one of these keys, except for the first."""
     pauses = [count for count, requests in enumerate(round_trips) if keys & keys_of(filter_changes(requests))]
     return pauses[1:]
 
@@ -55,7 +56,7 @@ def _pauses_between_changes(keys: set[bytes], round_trips: Sequence[Sequence[Sen
 def differing_reads(
     requests: Sequence[SentRequest], in_other_run: Sequence[SentRequest]
 ) -> list[SentRequest]:
-    """Return the reads among a call's requests that have got another reply in another run."""
+    """Return the reads among `requests` whose reply differs from that of the same read in another run."""
     counterparts = _index_by_occurrence(in_other_run)
     reads = []
     for occurrence, sent in _index_by_occurrence(requests).items():
@@ -69,7 +70,7 @@ def differing_reads(
 def replies_to(
     read: SentRequest, requests: Sequence[SentRequest], other_runs: Sequence[Sequence[SentRequest]]
 ) -> list[Value]:
-    """Return the replies that the same read got in the other runs."""
+    """Return the replies that `read`, which is one of `requests`, got in each of the other runs."""
     occurrence = next(key for key, sent in _index_by_occurrence(requests).items() if sent is read)
     indexes = [_index_by_occurrence(other_requests) for other_requests in other_runs]
     return [index[occurrence].reply for index in indexes if occurrence in index]

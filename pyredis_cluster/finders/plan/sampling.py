@@ -1,4 +1,4 @@
-"""Lists the points of a test, and samples them. A point is one fault at one request."""
+"""Lists the injection points of a test, and samples them. A point is one fault at one request."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def _similarity_key(point: Point, sent: SentRequest, previous: SentRequest | Non
 def _all_points(
     requests: list[SentRequest], kinds: Collection[str]
 ) -> Iterator[tuple[Point, SentRequest, SentRequest | None]]:
-    """Yield each possible point with its request, and the request before that on the same connection."""
+    """Yield (injection point, its request, the previous request on that connection) for all points."""
     history = History(requests)
     ambiguous_commands = _commands_with_several_uses(requests)
     for sent in requests:
@@ -83,14 +83,14 @@ def _fault_timings(fault: Fault, sent: SentRequest, *, is_last: bool) -> Iterato
 
 
 class _Candidate(NamedTuple):
-    """A point that may be sampled, with its position among all points."""
+    """An injection point that may be sampled, with its position in the list of all points."""
 
     position: int
     point: Point
     sent: SentRequest
 
     def combination(self) -> object:
-        """Return the fault with its time, and the request's command and key pattern."""
+        """Return the key for grouping similar points: the fault, its timing, the command and key pattern."""
         return self.point.fault, self.point.when, self.sent.shape
 
 
@@ -98,10 +98,11 @@ def sample(points: Sequence[tuple[Point, SentRequest]], budget: int, seed: int) 
     """Choose at most `budget` injection points at random, and keep their order.
 
     The same seed gives the same sample. Each combination of fault, command and key pattern (`cart:*`) is
-    chosen once before any is chosen twice, so that a long loop does not crowd out other requests. If
-    non-default kinds are present, each fault also gets an equal share, starting with clients that are blocked
-    or subscribed. That step is skipped for the default kinds, so that their samples stay as in earlier
-    releases.
+    chosen once before any is chosen twice, so that a long loop does not crowd out other requests.
+
+    If any point has a non-default kind of fault, each fault also gets an equal share of the budget, starting
+    with the points at which a client is blocked or subscribed. With only default kinds this is not done, so
+    that their samples stay as in earlier releases.
     """
     candidates = [_Candidate(position, point, sent) for position, (point, sent) in enumerate(points)]
     random.Random(seed).shuffle(candidates)
@@ -115,16 +116,16 @@ def sample(points: Sequence[tuple[Point, SentRequest]], budget: int, seed: int) 
 
 def interleave_groups(items: Sequence[_T], group_of: Callable[[_T], object]) -> list[_T]:
     """Reorder the items: the first of each group, then the second of each, and so on."""
-    items_by_turn: dict[int, list[_T]] = defaultdict(list)
-    for turn, item in enumerate_in_groups(items, group_of):
-        items_by_turn[turn].append(item)
-    return list(chain.from_iterable(items_by_turn.values()))
+    items_by_position: dict[int, list[_T]] = defaultdict(list)
+    for position, item in enumerate_in_groups(items, group_of):
+        items_by_position[position].append(item)
+    return list(chain.from_iterable(items_by_position.values()))
 
 
 def enumerate_in_groups(items: Iterable[_T], group_of: Callable[[_T], object]) -> Iterator[tuple[int, _T]]:
     """Yield (position, item), where the position counts from 1 within the item's group."""
-    taken: Counter[object] = Counter()
+    counts: Counter[object] = Counter()
     for item in items:
         group = group_of(item)
-        taken[group] += 1
-        yield taken[group], item
+        counts[group] += 1
+        yield counts[group], item

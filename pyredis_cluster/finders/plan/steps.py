@@ -20,7 +20,7 @@ class Test:
     name: str
     run: Run
     allows_pairs: bool = True
-    """Whether its calls may be repeated concurrently."""
+    """Whether the search may repeat two of its calls concurrently, to look for a race."""
 
 
 class Step(NamedTuple):
@@ -33,16 +33,20 @@ class Step(NamedTuple):
     point: Point
     sent: SentRequest
     calls: tuple[Call, ...] = ()
-    """For `concurrent_call`, the call of that request and the one with which it overlaps."""
+    """For the fault `concurrent_call`, the two calls to overlap. The first is the one that sends `sent`."""
 
     @property
     def needs_run(self) -> bool:
-        """Whether the test must be repeated for this step."""
+        """Whether the test must run again for this step. Some faults are judged from the normal run alone."""
         return not self.point.fault.has(Trait.DERIVED)
 
     @property
     def subject(self) -> SentRequest:
-        """The request whose code meets the fault. For a fault after a reply, that is the next request."""
+        """The request whose sender has to deal with the fault.
+
+        This is usually `sent`. For a fault after the reply, it is the next request if that uses the same
+        connection.
+        """
         requests = self.test.run.requests
         if self.point.when is not When.AFTER or self.sent.number >= len(requests):
             return self.sent
@@ -53,12 +57,12 @@ class Step(NamedTuple):
 
     @property
     def site(self) -> str:
-        """The call site, or else the shape of the request."""
+        """The call site of `subject` or, if that is unknown, a text such as `GET cart:*`."""
         return self.subject.caller.source or _format_shape(self.subject)
 
     @property
     def function(self) -> str:
-        """The function of the call site, or else the shape of the request."""
+        """The function that sends `subject` or, if that is unknown, a text such as `GET cart:*`."""
         return function_or_shape(self.subject)
 
     @property
@@ -77,7 +81,10 @@ class Step(NamedTuple):
 
     @property
     def subjects(self) -> set[str]:
-        """The names to count as checked: the step's functions, and "f with g" for two different calls."""
+        """The names that the report counts as checked by this step.
+
+        These are its `functions` and, if it overlaps two different calls, a name such as "buy with cancel".
+        """
         if len(set(self.calls)) < 2:
             return self.functions
         names = sorted(function_or_shape(call.requests[-1]) for call in self.calls)
@@ -85,7 +92,7 @@ class Step(NamedTuple):
 
 
 def function_or_shape(sent: SentRequest) -> str:
-    """Return the function that has sent a request, or else the shape of the request."""
+    """Return the function that has sent a request or, if that is unknown, a text such as `GET cart:*`."""
     return sent.caller.function or _format_shape(sent)
 
 

@@ -1,4 +1,7 @@
-"""Stops runs, and kinds of faults, that take too long. The plan itself never depends on time."""
+"""Sets the time limits of a search, and skips steps that take too long. The plan never depends on time.
+
+A *step* is one injection point in one test. Its *share* is the time that all its runs may take together.
+"""
 
 from __future__ import annotations
 
@@ -14,29 +17,30 @@ from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.server import real_time
 
-_LIFT: Final = "Set a fault budget to lift this limit, or search fewer tests at a time."
+_HOW_TO_LIFT_LIMIT: Final = "Set a fault budget to lift this limit, or search fewer tests at a time."
 OUT_OF_TIME: Final = Obstacle(
     "beyond the time limit", "Set a higher find-bugs-time, or search fewer tests at a time."
 )
 OUT_OF_SHARE: Final = Obstacle(
     "they need more than their share of the time", "Set a fault budget to lift this limit."
 )
-_SHARES: Final = 12
-"""With the teardown of its fixtures, a point then stays below a tenth of the search."""
+_MAX_SHARE_COUNT: Final = 12
+"""With many steps, each gets a twelfth of the time. With its fixtures' teardown, that is under a tenth."""
 _MIN_SHARE_S: Final = 5.0
-"""A short search should finish a few points, and not give up on all."""
-_MIN_RUNS: Final = 3
-"""A share has time for so many normal runs, or a slow test could never be searched."""
+"""The smallest share. A short search should finish a few steps, rather than give up on all."""
+_MIN_RUNS_PER_SHARE: Final = 3
+"""A share is long enough for this many runs without a fault, or a slow test could never be searched."""
 _MAX_HANGS: Final = 3
-_RUN_S: Final = 30.0
-_HURRIED_RUN_S: Final = 10.0
-_SILENCE_S: Final = 30.0
-_UNNOTICED_SILENCE_S: Final = 2.0
-_WAIT_S: Final = 0.9
-"""A run has really waited if it takes so much longer than its test may."""
+_RUN_LIMIT_S: Final = 30.0
+_HURRIED_RUN_LIMIT_S: Final = 10.0
+_SILENCE_LIMIT_S: Final = 30.0
+_UNNOTICED_SILENCE_LIMIT_S: Final = 2.0
+"""The time to wait on a silent connection if the client has neither keepalive nor a short timeout."""
+_MIN_WAIT_S: Final = 0.9
+"""A run counts as having waited if it takes this much longer than twice its test's normal duration."""
 _MAX_WAITING_S: Final = 30.0
-"""A hurried search spends so long on the application's own waits, for each kind."""
-_MAX_PLAYS: Final = 100
+"""The time that a hurried search may spend on the application's own waits, for each fault."""
+_PAIR_REPETITIONS: Final = 100
 """About how many times the race search repeats a pair of calls. It is used for the time limit."""
 
 
@@ -51,62 +55,61 @@ class TimeBudget:
         self._choice = choice
         self._is_hurried = is_hurried
         self._end_s = real_time.monotonic() + limit_s
-        self._half_s = limit_s / 2
+        self._half_limit_s = limit_s / 2
         self._limit_s = limit_s
-        self.point_count = _SHARES
-        """The number of points that need a run. If they are few, each gets a larger share."""
-        self._normal_s: dict[Test, float] = {}
-        self._waited_out: set[object] = set()
+        self.point_count = _MAX_SHARE_COUNT
+        """The number of injection points that need a run. If they are few, each gets more time."""
+        self._traced_durations_s: dict[Test, float] = {}
+        self._long_wait_keys: set[object] = set()
         """The `wait_key` of each step that has caused a long wait."""
         self._spent_s: dict[Fault, float] = defaultdict(float)
-        """For each fault, the time that counts against its own limit."""
+        """For each fault, the time spent on waits, race searches and steps that ran out of time."""
 
     def note_normal(self, test: Test, duration_s: float) -> None:
         """Record how long a test took without a fault, while it was traced."""
-        self._normal_s[test] = duration_s
+        self._traced_durations_s[test] = duration_s
 
-    def _usual_s(self, test: Test) -> float:
-        """Return the duration of a test without a fault: the longer of its first and its normal run."""
-        return max(test.run.duration_s, self._normal_s.get(test, 0))
+    def _normal_duration_s(self, test: Test) -> float:
+        """Return the duration of a test without a fault: the longer of its first and its traced run."""
+        return max(test.run.duration_s, self._traced_durations_s.get(test, 0))
 
     def share_s(self, step: Step) -> float:
         """Return the seconds that all runs of one step may take together."""
         if not self._is_hurried or self._choice.timeout_s:
             return math.inf
-        share_count = min(max(self.point_count, 2), _SHARES)
+        share_count = min(max(self.point_count, 2), _MAX_SHARE_COUNT)
         share_s = self._limit_s / share_count
-        least_s = _MIN_RUNS * self._usual_s(step.test) + 2 * self._choice.waiting_s(step.point)
-        return max(share_s, least_s, _MIN_SHARE_S)
+        running_s = _MIN_RUNS_PER_SHARE * self._normal_duration_s(step.test)
+        waiting_s = 2 * self._choice.waiting_s(step.point)
+        return max(share_s, running_s + waiting_s, _MIN_SHARE_S)
 
     def note_cut_short(self, step: Step) -> None:
         """Record that a step ran out of its share of the time, so that similar steps can be skipped."""
         self._spent_s[step.point.fault] += self.share_s(step)
         if not step.calls:
-            self._waited_out.add(wait_key(step))
+            self._long_wait_keys.add(wait_key(step))
 
     def limit_s(self, test: Test, step: Step | None) -> float:
-        """Return the time limit for the run of a step, or with None for a run without a fault."""
+        """Return the time limit for one run of a test. `step` is None for a run without a fault."""
         if step is not None and step.calls and self.share_s(step) < math.inf:
             return self.share_s(step)
         limit_s = self._choice.timeout_s
         if limit_s is None:
-            limit_s = self._allowance_s(step) + 5 * self._usual_s(test)
+            limit_s = self._base_limit_s(step) + 5 * self._normal_duration_s(test)
         if step is not None:
             limit_s += self._choice.waiting_s(step.point)
         return limit_s
 
-    def _allowance_s(self, step: Step | None) -> float:
+    def _base_limit_s(self, step: Step | None) -> float:
         """Return the part of a run's time limit that does not depend on the duration of its test."""
-        base_s = _HURRIED_RUN_S if self._is_hurried else _RUN_S
+        base_s = _HURRIED_RUN_LIMIT_S if self._is_hurried else _RUN_LIMIT_S
         if step is None:
             return base_s
         if step.point.fault.has(Trait.SILENT):
-            return (
-                _SILENCE_S
-                if _may_notice_silence(_caller_with_client_settings(step))
-                else _UNNOTICED_SILENCE_S
-            )
-        return base_s + _MAX_PLAYS * sum(call.duration_s for call in step.calls)
+            if _may_notice_silence(_caller_with_client_settings(step)):
+                return _SILENCE_LIMIT_S
+            return _UNNOTICED_SILENCE_LIMIT_S
+        return base_s + _PAIR_REPETITIONS * sum(call.duration_s for call in step.calls)
 
     @property
     def left_s(self) -> float:
@@ -116,19 +119,19 @@ class TimeBudget:
     @property
     def has_half_left(self) -> bool:
         """Whether less than half of the search's time has passed."""
-        return self.left_s >= self._half_s
+        return self.left_s >= self._half_limit_s
 
     def note(self, step: Step, run: Run) -> None:
         """Record the time that a run has spent on waiting, so that later steps can avoid such waits.
 
-        A wait in the Redis client would be the same at every call site, so it is not repeated. Other waits,
-        and race searches, count against the time limit for their kind of fault.
+        A wait in the Redis client would be the same at every call site, so steps that would repeat it are
+        skipped from now on. Other waits, and race searches, count against the time limit for their fault.
         """
         fault = step.point.fault
         if step.calls:
             self._spent_s[fault] += run.duration_s
-        waited_s = run.duration_s - 2 * self._usual_s(step.test)
-        if not fault.has(Trait.SLOW) or waited_s < _WAIT_S:
+        waited_s = run.duration_s - 2 * self._normal_duration_s(step.test)
+        if not fault.has(Trait.SLOW) or waited_s < _MIN_WAIT_S:
             return
         if run.failure and run.failure.is_timeout:  # Hangs have their own limit.
             return
@@ -136,33 +139,36 @@ class TimeBudget:
             self._spent_s[fault] += waited_s
         elif _caller_with_client_settings(step).client and fault is not Fault.RACE:
             # The client has waited, and would do the same at any other call site.
-            self._waited_out.add(wait_key(step))
+            self._long_wait_keys.add(wait_key(step))
         else:
             # The wait cannot be ascribed to a client's settings, so allow three of them.
             self._spent_s[fault] += _MAX_WAITING_S / 3
 
     def find_obstacle(self, step: Step, hangs: int) -> Obstacle | None:
-        """Return why a step would take too long, or None. `hangs` counts the timeouts of similar steps."""
+        """Return the reason to skip a step for lack of time, or None if it may run.
+
+        `hangs` is the number of similar steps that have timed out.
+        """
         if step.test.run.duration_s > self.left_s:
             return OUT_OF_TIME
-        most_hangs = 1 if self._is_hurried else _MAX_HANGS
-        if hangs >= most_hangs:
+        max_hangs = 1 if self._is_hurried else _MAX_HANGS
+        if hangs >= max_hangs:
             return Obstacle("after a similar hang", "Fix that hang first.")
         if not self._is_hurried:
             return None
-        if wait_key(step) in self._waited_out:
-            return Obstacle("because they would repeat a long wait", _LIFT)
-        share_s = self._half_s if step.calls else _MAX_WAITING_S
-        if self._spent_s[step.point.fault] >= share_s:
-            return Obstacle("because their kinds take long", _LIFT)
+        if wait_key(step) in self._long_wait_keys:
+            return Obstacle("because they would repeat a long wait", _HOW_TO_LIFT_LIMIT)
+        fault_limit_s = self._half_limit_s if step.calls else _MAX_WAITING_S
+        if self._spent_s[step.point.fault] >= fault_limit_s:
+            return Obstacle("because their kinds take long", _HOW_TO_LIFT_LIMIT)
         return None
 
 
 def wait_key(step: Step) -> object:
     """Return a value that is equal for steps that would cause the same wait.
 
-    For a slow fault, that depends on the client's class and timeouts. For others, it depends on the call
-    site.
+    With a slow fault, such as an outage, the wait depends on the client's class and timeouts. With other
+    faults, it depends on the call site.
     """
     fault = step.point.fault
     if not fault.has(Trait.SLOW):
@@ -185,15 +191,18 @@ def _caller_with_client_settings(step: Step) -> Caller:
 
 
 def _may_notice_silence(caller: Caller) -> bool:
-    """Return whether the caller's client may time out on a silent connection, or is unknown."""
+    """Return whether the caller's client may time out on a silent connection. An unknown client may."""
     if not caller.client or caller.has_keepalive:
         return True
-    return caller.timeout_s is not None and 0 < caller.timeout_s < _SILENCE_S
+    return caller.timeout_s is not None and 0 < caller.timeout_s < _SILENCE_LIMIT_S
 
 
 def _has_application_waited(run: Run) -> bool:
-    """Return whether the client failed quickly, so that any wait was the application's."""
+    """Return whether a slow run has waited in the application, and not in the Redis client.
+
+    That is assumed if the client has raised a connection error, and is not known to have taken long.
+    """
     if not run.breaks:
         return False
     operation = run.operation_of(run.faulted_request) if run.faulted_request else None
-    return operation is None or operation.duration_s <= _WAIT_S
+    return operation is None or operation.duration_s <= _MIN_WAIT_S
