@@ -1,4 +1,4 @@
-"""The advice for failures whose cause no rule names."""
+"""Chooses the advice for a test failure that no rule explains by a specific bug."""
 
 from __future__ import annotations
 
@@ -9,14 +9,16 @@ from pyredis_cluster.finders.faults import BROKEN, Fault
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.record.last_error import mentions_connection_error
 
-_LEASE: Final = "Give the lock a lease that outlasts a failover, and expect to lose it all the same."
-_WATCHED: Final = (
+_EXPIRED_LOCK_ADVICE: Final = (
+    "Give the lock a lease that outlasts a failover, and expect to lose it all the same."
+)
+_REPEATED_TRANSACTION_ADVICE: Final = (
     "The transaction ran twice. A WATCH loop also retries if the reply to EXEC is lost, so store an id for"
     " the operation in the transaction, and check it first."
 )
 POPPED: Final = "A popped element is lost with its reply. Keep it until it is done, as LMOVE and XACK allow."
 
-_BY_ERROR: Final = {
+_ADVICE_BY_ERROR: Final = {
     "NoScriptError": (
         "Send the script with EVAL after NOSCRIPT: a restart or a failover loses even one that was just"
         " loaded. If the script is a library's, repeat the call."
@@ -25,7 +27,9 @@ _BY_ERROR: Final = {
     "LockNotOwnedError": "A repeated release finds the lock gone, so catch this error there.",
     "ReadOnlyError": Fault.READONLY.advice,
 }
-_IDLE: Final = "The server was back before the next request. Check an idle connection before use, or retry."
+_IDLE_CONNECTION_ADVICE: Final = (
+    "The server was back before the next request. Check an idle connection before use, or retry."
+)
 
 
 def choose_advice(evidence: Evidence) -> str:
@@ -35,14 +39,14 @@ def choose_advice(evidence: Evidence) -> str:
     if evidence.has_lost_element:
         return POPPED
     if evidence.has_lock_expired and failure.classes & {"AssertionError", "LockError"}:
-        return _LEASE
-    for name, advice in _BY_ERROR.items():
+        return _EXPIRED_LOCK_ADVICE
+    for name, advice in _ADVICE_BY_ERROR.items():
         if name in failure.classes:
             return advice
     if evidence.has_restarted_between_requests and mentions_connection_error(failure.last_error):
-        return _IDLE
+        return _IDLE_CONNECTION_ADVICE
     if _has_committed_again(evidence):
-        return _WATCHED
+        return _REPEATED_TRANSACTION_ADVICE
     return _adapt_fault_advice(evidence)
 
 
@@ -51,8 +55,8 @@ def _has_committed_again(evidence: Evidence) -> bool:
     if not evidence.has_unanswered_write or evidence.faulted_request.command != "exec":
         return False
     commands = [sent.command for sent in evidence.call.requests]
-    usual_commands = [sent.command for sent in evidence.normal_call.requests]
-    return "watch" in commands and commands.count("exec") > usual_commands.count("exec")
+    normal_commands = [sent.command for sent in evidence.normal_call.requests]
+    return "watch" in commands and commands.count("exec") > normal_commands.count("exec")
 
 
 def _adapt_fault_advice(evidence: Evidence) -> str:
@@ -63,7 +67,7 @@ def _adapt_fault_advice(evidence: Evidence) -> str:
     fault = evidence.fault
     has_repeated_write = evidence.faulted_request.has_written and evidence.is_resent
     if fault is Fault.LOST_REPLY and not has_repeated_write:
-        return BROKEN  # An idempotent write, which the fault advises, would not help.
+        return BROKEN  # The standard advice, to make the write idempotent, would not help.
     sentences = []
     if fault is Fault.RESTART:
         commands = {sent.command for sent in evidence.normal.requests}

@@ -8,12 +8,12 @@ from itertools import groupby
 from typing import Final
 
 _CONTROL_BYTE: Final = re.compile(rb"[\x00-\x08\x0e-\x1a\x1c-\x1f]")
-"""Text may have white space, and the escape sequences of a terminal."""
+"""Matches the control characters that text does not have. White space and ESC are not among them."""
 _WORD_BYTES: Final = re.compile(rb"[\w.:+-]+")
 
 
 def is_binary(data: bytes) -> bool:
-    """Return whether these bytes are not a text in UTF-8."""
+    """Return whether these bytes are binary data: invalid UTF-8, or with unusual control characters."""
     try:
         data.decode()
     except UnicodeDecodeError:
@@ -24,11 +24,12 @@ def is_binary(data: bytes) -> bool:
 def has_fixed_layout(samples: Sequence[bytes]) -> bool:
     """Return whether the samples are binary records of one length that agree in at least half of their bytes.
 
-    Encrypted records agree in less, and the few bytes that they share say nothing about their content.
+    Encrypted records agree in fewer bytes, and those few say nothing about their content.
     """
     if not any(map(is_binary, samples)) or len(set(map(len, samples))) > 1:
         return False
-    return 2 * len(list(_fixed_positions(samples))) >= len(samples[0])
+    fixed_count = len(list(_fixed_positions(samples)))
+    return 2 * fixed_count >= len(samples[0])
 
 
 def matches_fixed_bytes(data: bytes, samples: Sequence[bytes]) -> bool:
@@ -41,8 +42,8 @@ def matches_fixed_bytes(data: bytes, samples: Sequence[bytes]) -> bool:
 def _fixed_positions(samples: Sequence[bytes]) -> Iterator[int]:
     """Yield the byte offsets at which all samples are equal.
 
-    A run of text characters, such as an id or a date, is left out entirely if any of them varies, because the
-    others often agree by chance.
+    A word, such as an id or a date, is left out entirely if any of its characters varies, because its other
+    characters often agree by chance.
     """
     columns = [bytes(column) for column in zip(*samples, strict=True)]
     for is_word, group in groupby(range(len(columns)), lambda at: bool(_WORD_BYTES.fullmatch(columns[at]))):

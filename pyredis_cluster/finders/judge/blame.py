@@ -1,4 +1,4 @@
-"""Finds the line to change when two requests should have been one."""
+"""Finds the line to report when two requests should have been one atomic operation."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ _Path = Sequence[tuple[str, str]]
 
 
 def common_call_site(first: Caller, second: Caller) -> SourceLocation | None:
-    """Return the innermost project function that sends both requests, at the first one's line."""
+    """Return the innermost project function that leads to both requests, at its line for the first.
+
+    If there is no such function, return the call site of the first request.
+    """
     return _last_common_function(first.path, second.path) or first.location
 
 
@@ -30,7 +33,10 @@ def line_to_change(first: Caller, second: Caller) -> SourceLocation | None:
 
 
 def _location_in_package(first: Caller, second: Caller) -> SourceLocation | None:
-    """Return the line of the first request, if one function of a package sends both from different lines."""
+    """Return the first request's line in an installed package, if one function there sends both requests.
+
+    Return None if both come from the same line of that function, or from different lines of the project.
+    """
     if first.path != second.path:
         return None
     location = _last_common_function(first.in_packages, second.in_packages)

@@ -16,8 +16,8 @@ from pyredis_cluster.finders.values import Value
 def looks_like_cache_fill(paused: PausedCall) -> bool:
     """Return whether both overlapping calls seem to have missed a cache and filled it.
 
-    That only duplicates work, and is not a bug. A lock or an idempotency key sends the same requests, but
-    there a call behaves differently when it runs second.
+    That only duplicates work, and is not a bug. A lock or an idempotency key sends the same requests. It is
+    recognized by the call behaving differently when it runs after the other call.
     """
     if not all(is_miss(read) for read in paused.stale_reads):
         return False
@@ -26,22 +26,22 @@ def looks_like_cache_fill(paused: PausedCall) -> bool:
     second_call = paused.when_second[0]
     if success_indicator(second_call) != success_indicator(paused.when_first[0]):
         return False  # A lock refuses the second caller.
-    other_keys = set(paused.outcome.damaged) - paused.stale_keys
-    if _returns_stored_value(second_call, paused.stale_keys) or filter_writes_to(
-        other_keys, second_call.requests
-    ):
+    other_damaged_keys = set(paused.outcome.damaged) - paused.stale_keys
+    returns_cached_value = _returns_stored_value(second_call, paused.stale_keys)
+    if returns_cached_value or filter_writes_to(other_damaged_keys, second_call.requests):
         # A cache may count its hits and misses.
-        return all(_increments_by_one(write) for write in filter_writes_to(other_keys, paused.run.requests))
-    if other_keys:
+        other_writes = filter_writes_to(other_damaged_keys, paused.run.requests)
+        return all(_increments_by_one(write) for write in other_writes)
+    if other_damaged_keys:
         return False  # An idempotency key guards other writes.
-    return matches_samples(second_call.result, [miss.result for miss in paused.when_first])
+    return matches_samples(second_call.result, [first_call.result for first_call in paused.when_first])
 
 
 def is_surely_cache_fill(paused: PausedCall) -> bool:
-    """Return whether the calls certainly just filled a cache twice, and did not, say, pay twice.
+    """Return whether the two calls have certainly only filled a cache twice, and have not, say, paid twice.
 
-    In addition to `looks_like_cache_fill`, both calls must return the same, or the keys must be named or
-    declared as caches.
+    This is stricter than `looks_like_cache_fill`. Both calls must also return the same value, or the keys
+    must have "cache" in their names or be declared as caches.
     """
     if not looks_like_cache_fill(paused):
         return False
@@ -51,7 +51,7 @@ def is_surely_cache_fill(paused: PausedCall) -> bool:
 
 
 def _ends_as_cache_entry(paused: PausedCall, key: bytes) -> bool:
-    """Return whether the key looks like a cache entry, and has the same final value as in a serial order."""
+    """Return whether a key looks like a cache entry, and ends as if the calls had run one after the other."""
     state = paused.outcome.final_state(key)
     return paused.caches.is_cache(key, state) and paused.outcome.has_serial_value(key)
 
@@ -63,7 +63,7 @@ def _returns_stored_value(call: Call, keys: set[bytes]) -> bool:
 
 
 def _distinctive_parts(value: Value) -> set[Value]:
-    """Return the numbers and strings in a value, without empty ones and booleans."""
+    """Return the numbers and strings in a value, without zeros, empty strings and booleans."""
     return {leaf for leaf in iter_leaves(value) if leaf and leaf is not True}
 
 

@@ -1,4 +1,4 @@
-"""Tells which keys the application can rebuild."""
+"""Decides which keys are caches, which the application can rebuild if they are lost."""
 
 from __future__ import annotations
 
@@ -10,8 +10,10 @@ from typing import Final, NamedTuple
 from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.protocol.glob import glob_match
 
-_PART: Final = re.compile(r"""(["'`])(?P<quoted>.+?)\1|(?:\\.|\[[^]]*\]|[^\s,])+""")
-_LIST: Final = re.compile(r"""\[\s*(["'].*["'])[\s,]*\]""")
+_ONE_PATTERN: Final = re.compile(r"""(["'`])(?P<quoted>.+?)\1|(?:\\.|\[[^]]*\]|[^\s,])+""")
+"""Matches a quoted pattern, or else a pattern up to the next comma or space outside of brackets."""
+_LIST_LITERAL: Final = re.compile(r"""\[\s*(["'].*["'])[\s,]*\]""")
+"""Matches a list of quoted patterns, such as `["page:*", "user:*"]`."""
 _DJANGO_VERSION: Final = re.compile(rb"^:\d+:")
 """Django stores the key `page` as `:1:page`. With a KEY_PREFIX, its keys look like any others."""
 
@@ -32,7 +34,8 @@ class Caches(NamedTuple):
     def patterns_matching(self, keys: Collection[bytes]) -> set[str]:
         """Return the user's cache patterns that match at least one of these keys.
 
-        If a declaration matches a key as a whole, before it is split, all its patterns count as matching.
+        One value of the option may hold several patterns, such as `page:*,user:*`. The whole value is also
+        tried as one pattern. If that matches, all patterns in the value are returned.
         """
         matching: set[str] = set()
         for declaration in self.declarations:
@@ -63,10 +66,10 @@ class Caches(NamedTuple):
 
 @lru_cache(maxsize=256)
 def _split_patterns(text: str) -> tuple[str, ...]:
-    """Split a declaration at commas and spaces, and remove quotes."""
-    if in_brackets := _LIST.fullmatch(text):
+    """Split one value of the `cache-keys` option into patterns at commas and spaces, and remove quotes."""
+    if in_brackets := _LIST_LITERAL.fullmatch(text):
         text = in_brackets[1]
-    parts = list(_PART.finditer(text))
+    parts = list(_ONE_PATTERN.finditer(text))
     patterns = tuple(part["quoted"] or part[0] for part in parts)
     if len(parts) == 1 or any(part["quoted"] for part in parts):
         return patterns

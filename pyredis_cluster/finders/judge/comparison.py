@@ -19,9 +19,10 @@ _WORD: Final = re.compile(r"[^\s<>,]+")
 _PICKLE_START: Final = b"\x80"
 _COMPRESSED_STARTS: Final = (b"\x78\x01", b"\x78\x5e", b"\x78\x9c", b"\x78\xda", b"\x1f\x8b")
 """The headers of zlib and gzip."""
-_SPREADS: Final = 20
+_MARGIN_FACTOR: Final = 20
+"""A number that varies may differ from the first sample by this many times the range of all samples."""
 _MIN_MARGIN: Final = 0.5
-"""A number that varies may lie outside its samples by `_SPREADS` times their range, and at least by this."""
+"""A number that varies may always differ by this much, however close together the samples are."""
 
 
 def matches_samples(value: Value, samples: Sequence[Value]) -> bool:
@@ -33,10 +34,10 @@ def matches_samples(value: Value, samples: Sequence[Value]) -> bool:
         return True
     parsed = _split_into_parts(value)
     parsed_samples: list[Any] = [_split_into_parts(sample) for sample in samples]
-    forms = {_type_and_size(sample) for sample in parsed_samples}
-    if len(forms) > 1:
+    types_and_sizes = {_type_and_size(sample) for sample in parsed_samples}
+    if len(types_and_sizes) > 1:
         return True  # The samples agree on nothing.
-    if _type_and_size(parsed) in forms:
+    if _type_and_size(parsed) in types_and_sizes:
         return _parts_match(parsed, parsed_samples)
     # A random word, such as a hexadecimal id, may happen to parse as a number.
     are_random_words = isinstance(parsed_samples[0], str | bytes) and len(set(samples)) > 1
@@ -58,7 +59,7 @@ def _parts_match(value: Value, samples: list[Any]) -> bool:
     if len(set(samples)) == 1:
         return value in samples
     if isinstance(value, int | float):
-        margin = max(_SPREADS * (max(samples) - min(samples)), _MIN_MARGIN)
+        margin = max(_MARGIN_FACTOR * (max(samples) - min(samples)), _MIN_MARGIN)
         return bool(abs(value - samples[0]) <= margin)
     if isinstance(value, bytes) and has_fixed_layout(samples):
         return matches_fixed_bytes(value, samples)
@@ -66,7 +67,7 @@ def _parts_match(value: Value, samples: list[Any]) -> bool:
 
 
 def varies_entirely(samples: Sequence[Value]) -> bool:
-    """Return whether the samples have no stable part that could be compared."""
+    """Return whether the samples, the same value in repeated runs, have no stable part to compare."""
     if len(set(samples)) == 1:
         return False
     parsed: list[Any] = [_split_into_parts(sample) for sample in samples]
@@ -82,9 +83,9 @@ def varies_entirely(samples: Sequence[Value]) -> bool:
 
 
 def _fields_match(fields: dict[Value, Value], samples: list[dict[Value, Value]]) -> bool:
-    """Compare the fields of a dict or object with those of the samples.
+    """Return whether the fields of a dict or object match those of the samples.
 
-    Only names that all samples have are compared; the others are taken to be random.
+    Only the names that all samples have are compared. The other names are assumed to be random.
     """
     for name in set(samples[0]).intersection(*samples):
         if name not in fields or not matches_samples(fields[name], [sample[name] for sample in samples]):
@@ -154,7 +155,10 @@ def _split_words(value: str | bytes) -> Value:
 
 
 def _parse_finite_float(text: str) -> float:
-    """Parse a number. Raises ValueError for an id such as `12e999`, as all those would equal infinity."""
+    """Parse a number in JSON. Raises ValueError if it is too large for a float.
+
+    A hexadecimal id such as `12e999` looks like such a number, and all these ids would equal infinity.
+    """
     number = float(text)
     if math.isinf(number):
         raise ValueError(text)
@@ -162,7 +166,7 @@ def _parse_finite_float(text: str) -> float:
 
 
 def iter_leaves(value: Value) -> Iterator[Value]:
-    """Yield the numbers and strings that a value consists of."""
+    """Yield the numbers and words in a value, looking inside responses, JSON, pickles and texts."""
     match _split_into_parts(value):
         case tuple(parts):
             for part in parts:
@@ -176,7 +180,7 @@ def iter_leaves(value: Value) -> Iterator[Value]:
 
 
 def iter_strings(value: Value) -> Iterator[str]:
-    """Yield the strings in a value, each as a whole and without the names of fields."""
+    """Yield the strings in a value. Unlike `iter_leaves`, keep texts whole, and skip the names of fields."""
     match _decode(value):
         case tuple(parts):
             for part in parts:

@@ -25,7 +25,7 @@ def has_error_reached_test(evidence: Evidence) -> bool:
     """Return whether a connection error has reached the test, which may have caught it."""
     if _fails_with_connection_error(evidence):
         return True
-    return any(_has_error_reached_caller(evidence, broken) for broken in evidence.run.breaks)
+    return any(_has_error_reached_caller(evidence, error) for error in evidence.run.breaks)
 
 
 def _fails_with_connection_error(evidence: Evidence) -> bool:
@@ -34,40 +34,40 @@ def _fails_with_connection_error(evidence: Evidence) -> bool:
     if failure is None or not failure.is_connection_error:
         return False
     if failure.is_timeout:
-        return False  # The time limit has interrupted the handler of that error.
+        return False  # The time limit stopped the test while it was handling a connection error.
     if evidence.absent_listeners:
         # A test that gives up waiting for a listener raises TimeoutError, too.
         return evidence.ends_with(Verdict.CLIENT_ERROR)
     return True
 
 
-def _has_error_reached_caller(evidence: Evidence, broken: ConnectionFailure) -> bool:
-    """Return whether the call that met this connection error has told its caller of the failure.
+def _has_error_reached_caller(evidence: Evidence, connection_failure: ConnectionFailure) -> bool:
+    """Return whether the call in which a connection error occurred has told its caller of the failure.
 
-    An exception counts, and so do an error response and a return value that differs from the normal one.
+    It can do so with an exception, an error response, or a return value that differs from the normal one.
     """
-    call = broken.call
+    call = connection_failure.call
     if call.returns_error:
         return True
     if call.view_error is not None and call.view_error.is_connection_error:
         return True
     normal_call = evidence.find_counterpart(call) or Call()
     if call.error is None:
-        return not _is_result_ambiguous(broken, normal_call) and evidence.has_unusual_result(call)
+        return not _is_result_ambiguous(connection_failure, normal_call) and evidence.has_unusual_result(call)
     if "AssertionError" in call.error.classes:
         return False  # A check has failed, which says nothing about the connection.
     return _is_exception_received(evidence, call, normal_call)
 
 
-def _is_result_ambiguous(broken: ConnectionFailure, normal_call: Call) -> bool:
+def _is_result_ambiguous(connection_failure: ConnectionFailure, normal_call: Call) -> bool:
     """Return whether a changed return value could mean "nothing to do", and not "the connection failed".
 
     Examples are None, and the False of a worker whose queue is empty.
     """
-    if broken.call.result is None:
+    if connection_failure.call.result is None:
         return True
-    if "WatchError" in broken.error.classes:
-        return True  # The call takes the lost connection for a conflict with another client.
+    if "WatchError" in connection_failure.error.classes:
+        return True  # The call mistakes the lost connection for a conflict with another client.
     # A worker returns False or 0 if its queue is empty, too.
     return any(sent.command in CONSUMING for sent in normal_call.requests)
 
@@ -75,8 +75,8 @@ def _is_result_ambiguous(broken: ConnectionFailure, normal_call: Call) -> bool:
 def _is_exception_received(evidence: Evidence, call: Call, normal_call: Call) -> bool:
     """Return whether any code sees the exception that a call has raised.
 
-    That is certain unless the call is the top of a thread or task. There, it depends on whether the test
-    waits for a result: nothing waits for a listener or a polling worker.
+    An ordinary call always has a caller that sees it. For the outermost function of a thread or task, the
+    test must wait for the result. Nothing waits for a subscriber, a blocked consumer or a polling worker.
     """
     if not call.is_root:
         return True

@@ -1,4 +1,4 @@
-"""Derives the evidence for the points that need no run of their own from the normal run."""
+"""Builds the evidence for faults that need no run of their own, because the normal run shows their effect."""
 
 from __future__ import annotations
 

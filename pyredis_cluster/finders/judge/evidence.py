@@ -1,4 +1,4 @@
-"""The records of a normal and a faulted run, and the facts that several rules read from them."""
+"""The records of a test's runs with and without a fault, and the facts that several rules read from them."""
 
 from __future__ import annotations
 
@@ -23,19 +23,19 @@ _COMPILED_CLIENTS: Final = ("glide/", "glide_shared/")
 class Evidence:
     """The input of the rules: a `run` with a fault, and the `normal` run of the same test without it.
 
-    `faulted_request` got the fault. The *counterpart* of a request, call or key is the same one in the
-    normal run.
+    The *faulted request* is the one that got the fault. The *counterpart* of a request, call or key is the
+    same one in the normal run.
     """
 
     normal: Run
     run: Run
     follow_up: Run | None = None
-    """The further run that a rule has asked for."""
+    """An additional run of the test that a rule has asked for, to rule out a harmless cause."""
     repetition: Run = Run()  # noqa: RUF009 - immutable
-    """A later normal run, which shows the parts of results that vary."""
+    """A second run without a fault. It shows which parts of the results vary by themselves."""
     caches: Caches = Caches()  # noqa: RUF009
     is_of_command: bool = False
-    """Whether the test is the command of `run`, whose calls are never known."""
+    """Whether the test is the user's command under `pyredis-cluster run`, whose calls are never traced."""
 
     @property
     def point(self) -> Point:
@@ -87,12 +87,15 @@ class Evidence:
 
     @property
     def call(self) -> Call:
-        """The test's call during which the fault has happened."""
+        """The call from the test into the application that has sent the faulted request.
+
+        If it is unknown, all requests of the run stand in for it.
+        """
         return self._calls[0]
 
     @property
     def normal_call(self) -> Call:
-        """The counterpart of `call` in the normal run."""
+        """The same call as `call`, but in the run without a fault."""
         return self._calls[1]
 
     @property
@@ -104,8 +107,8 @@ class Evidence:
     def is_client_traced(self) -> bool:
         """Whether the Redis client is Python code that the tracer has followed, so that its errors are known.
 
-        This refers to the client of the call that met the fault or, if that call is unknown, to all clients
-        of the test.
+        This refers to the client that sent the faulted request or, if that request's call is unknown, to all
+        clients of the test.
         """
         calls = [self.normal_call] if self.knows_calls else self.normal.calls
         operations = [operation for call in calls for operation in call.operations or [call]]
@@ -114,7 +117,7 @@ class Evidence:
 
     @property
     def operation(self) -> Call | None:
-        """The call of the Redis client that has met the fault."""
+        """The call of the Redis client's method that has sent the faulted request, if it is known."""
         return self.run.operation_of(self.faulted_request)
 
     @property
@@ -145,14 +148,14 @@ class Evidence:
 
     @property
     def absent_listeners(self) -> list[Listener]:
-        """The clients that waited for messages or elements before the fault, and have not done so again."""
+        """The subscribers and blocked clients that have not gone back to waiting after the fault."""
         return find_absent_listeners(self.run)
 
     def find_counterpart(self, call: Call) -> Call | None:
         """Return the call of the normal run that corresponds to `call`, or None.
 
-        That is the next call of the same function after the point of the fault, or else the last one before
-        it.
+        Among the normal run's calls of the same function, that is the first one after the injection point, or
+        else the last one before it.
         """
         if call is self.call:
             return self.normal_call
@@ -165,7 +168,7 @@ class Evidence:
         return None
 
     def counterpart_key(self, key: bytes) -> bytes:
-        """Return the name that a key of `call` has in the normal run. Only random names differ."""
+        """Return the name that a key of `self.call` has in the normal run. Only random names differ."""
         if key in self.normal_call.after:
             return key
         for sent, counterpart in zip(self.call.requests, self.normal_call.requests, strict=False):
@@ -175,15 +178,15 @@ class Evidence:
         return key
 
     def has_unusual_result(self, call: Call) -> bool:
-        """Return whether a call has returned something else than it does in normal runs."""
+        """Return whether a call has returned a different value than in the runs without a fault."""
         counterpart = self.find_counterpart(call)
         if counterpart is None or not call.has_ended:
             return False
-        usual_results = [counterpart.result]
+        normal_results = [counterpart.result]
         for other in self.repetition.calls:
             if (other.location, other.occurrence) == (counterpart.location, counterpart.occurrence):
-                usual_results.append(other.result)
-        return not matches_samples(call.result, usual_results)
+                normal_results.append(other.result)
+        return not matches_samples(call.result, normal_results)
 
     @cached_property
     def client_repeats(self) -> list[SentRequest]:
@@ -225,35 +228,46 @@ class Evidence:
         return bool(self.client_repeats or self.application_repeats)
 
     def is_applied_twice(self, repeats: Sequence[SentRequest]) -> bool:
-        """Return whether the faulted request has changed data, and its last retry has changed it again."""
+        """Return whether the faulted request has changed data, and its last retry has changed it again.
+
+        `repeats` are the retries to consider: `client_repeats` or `application_repeats`.
+        """
         if not repeats or not self.faulted_request.has_written:
             return False
-        last = repeats[-1]
-        return last.after not in (last.before, self.faulted_request.after)
+        last_retry = repeats[-1]
+        return last_retry.after not in (last_retry.before, self.faulted_request.after)
 
 
 def find_absent_listeners(run: Run) -> list[Listener]:
-    """Return the listeners that did not reconnect, or whose thread or task died of an error."""
+    """Return the subscribers and blocked clients that have stopped waiting since the fault.
+
+    These are the clients that did not reconnect. If a thread or task has died of a connection error, all
+    subscribers count, too.
+    """
     # redis-py subscribes again before it raises the error, so the server sees such a listener come back.
-    has_quit = any(broken.is_fatal for broken in run.breaks)
-    return [each for each in run.injection.listeners if each.is_absent or (has_quit and each.is_subscriber)]
+    has_fatal_error = any(failure.is_fatal for failure in run.breaks)
+    return [
+        listener
+        for listener in run.injection.listeners
+        if listener.is_absent or (has_fatal_error and listener.is_subscriber)
+    ]
 
 
 def is_resent(run: Run, normal: Run) -> bool:
     """Return whether the faulted request was retried, judging only by the list of requests.
 
-    It was if an identical request follows more often than in the normal run, or directly follows it only in
-    this run.
+    A retry is assumed if more identical requests follow it than in the normal run. It is also assumed if the
+    very next request is identical in this run, but not in the normal run.
     """
     if run.injection.was_only_slow:
         return False  # The client has got its reply, so a copy is a new request.
     assert run.injection.point is not None
     distances = _distances_to_copies(run.faulted_request, run)
-    usual_distances = _distances_to_copies(normal.request_at(run.injection.point), normal)
-    if len(distances) > len(usual_distances):
+    normal_distances = _distances_to_copies(normal.request_at(run.injection.point), normal)
+    if len(distances) > len(normal_distances):
         return True
-    # A test that fails after the retry never gets to its usual copies.
-    return 1 in distances and 1 not in usual_distances
+    # A test that fails after the retry stops early, so it may send no more copies than the normal run.
+    return 1 in distances and 1 not in normal_distances
 
 
 def _distances_to_copies(request: SentRequest | None, run: Run) -> list[int]:

@@ -26,14 +26,14 @@ def _is_lasting(sent: SentRequest, lasting_keys: set[bytes], caches: Caches) -> 
 
 
 def _lasting_keys(call: Call, caches: Caches) -> set[bytes]:
-    """Return the keys of a call that hold real data.
+    """Return the keys of a call whose data the application could not rebuild.
 
-    Caches are left out, and so are keys that exist neither before nor after the call.
+    Caches are left out, and so are temporary keys, which exist neither before nor after the call.
     """
-    looked_up = keys_of(sent for sent in call.requests if sent.command in ("get", "mget"))
+    keys_read_with_get = keys_of(sent for sent in call.requests if sent.command in ("get", "mget"))
     keys = set()
     for key, final_state in call.after.items():
-        if key in looked_up and call.before[key] is None:
+        if key in keys_read_with_get and call.before[key] is None:
             continue  # The call has filled it after a miss, and the next call will do that again.
         state = final_state or call.before[key]
         if state is not None and not caches.is_cache(key, state):

@@ -13,10 +13,10 @@ from pyredis_cluster.finders.record.runs import SentRequest
 from pyredis_cluster.finders.values import Value
 
 _READABLE_TYPES: Final = ("string", "list", "set", "zset", "hash")
-_MIN_VALUE: Final = 4
-"""A shorter value, such as that of a flag, may well be equal to another by chance."""
-_MIN_PART: Final = 8
-"""An element of this length is also recognized within a longer one, as an id is within a message."""
+_MIN_VALUE_LENGTH: Final = 4
+"""Shorter values, such as flags, are ignored, because two of them may well be equal by chance."""
+_MIN_SUBSTRING_LENGTH: Final = 8
+"""An element of at least this length is also recognized inside a longer one, such as an id in a message."""
 _MIN_SIMILARITY: Final = 0.7
 _MAX_COMPARED_BYTES: Final = 500
 
@@ -45,14 +45,14 @@ class CrashAnalysis:
         self._at_crash = {**self._before, **evidence.call.after}
         self._after = evidence.normal_call.after
         writes = [sent for sent in evidence.normal_call.requests if sent.has_written]
-        self._done = [sent for sent in writes if sent.number < evidence.faulted_request.number]
-        self._pending = writes[len(self._done) :]
+        self._writes_before_crash = [sent for sent in writes if sent.number < evidence.faulted_request.number]
+        self._writes_after_crash = writes[len(self._writes_before_crash) :]
 
     def losses(self) -> Iterator[Loss]:
         """Yield the keys and elements that the crash loses, except for caches."""
-        last_writes = {key: sent for sent in self._done for key in sent.after}
+        last_writes = {key: sent for sent in self._writes_before_crash for key in sent.after}
         if any(_has_unrecorded_elements(self._at_crash[key]) for key in last_writes):
-            return  # The data may be in that key.
+            return  # The data may have moved into a key whose elements were not recorded.
         for key, remover in last_writes.items():
             old_state = self._before[key]
             if old_state is not None and not self._evidence.caches.is_cache(key, old_state):
@@ -62,25 +62,25 @@ class CrashAnalysis:
     def _lost_key(self, key: bytes, remover: SentRequest) -> Iterator[Loss]:
         """Yield a loss if the call deleted a key, and crashed before writing it again."""
         if not self._evidence.knows_calls:
-            return  # This is most likely the set-up of a test.
+            return  # Without traced calls, a delete and a write are most likely the set-up of a test.
         if self._at_crash[key] is not None or self._after[key] is None:
             return
         if remover.commands.isdisjoint(DELETES | {"getdel"}):
-            return  # The key is gone only because its last element is.
-        for storer in self._pending:
+            return  # The key was not deleted. It is gone because its last element was removed.
+        for storer in self._writes_after_crash:
             if storer.after.get(key) is not None:
                 yield Loss(remover, storer, key)
 
     def _lost_elements(self, key: bytes, old_state: KeyState, remover: SentRequest) -> Iterator[Loss]:
         """Yield a loss for each element that was removed from a key, but not yet stored elsewhere."""
-        present = {element for state in self._at_crash.values() for element in _all_elements(state)}
+        elements_at_crash = {element for state in self._at_crash.values() for element in _all_elements(state)}
         for element in sorted(_removed_elements(old_state, self._at_crash[key])):
-            if _contains(present, element):
+            if _contains(elements_at_crash, element):
                 continue
             destinations = {name for name in self._after if self._would_add(name, element)}
             if not self._evidence.knows_calls:
                 destinations.discard(key)  # The next test may simply add the same element.
-            for storer in self._pending:
+            for storer in self._writes_after_crash:
                 if destinations.intersection(storer.after):
                     yield Loss(remover, storer, key, element)
 
@@ -114,13 +114,13 @@ def _removed_elements(old: KeyState, new: KeyState | None) -> set[bytes]:
     if old.type == "string":
         if new is not None:
             return set()
-        return {value for value in _all_elements(old) if len(value) >= _MIN_VALUE}
+        return {value for value in _all_elements(old) if len(value) >= _MIN_VALUE_LENGTH}
     kept = _recorded_items(new)
     removed = set()
     for name, value in _recorded_items(old).items():
         if isinstance(name, bytes) and name not in kept:
             removed.add(name)
-            if isinstance(value, bytes) and len(value) >= _MIN_VALUE:
+            if isinstance(value, bytes) and len(value) >= _MIN_VALUE_LENGTH:
                 removed.add(value)
     return removed - {b""}
 
@@ -134,13 +134,16 @@ def _recorded_items(state: KeyState | None) -> dict[Value, Value]:
 
 def _contains(elements: set[bytes], element: bytes) -> bool:
     """Return whether an element is one of these or, if it is long enough, a part of one."""
-    if len(element) < _MIN_PART:
+    if len(element) < _MIN_SUBSTRING_LENGTH:
         return element in elements
     return any(element in candidate for candidate in elements)
 
 
 def _is_edited_copy(element: bytes, candidate: bytes) -> bool:
-    """Return whether `candidate` is a slightly changed copy of a JSON object, such as a retried job."""
+    """Return whether `candidate` is a slightly changed copy of the JSON object `element`.
+
+    An example is a job that is queued again with a higher number of attempts.
+    """
     if not element.startswith(b"{"):
         return False  # Two ids, such as job:17 and job:18, are similar, too.
     matcher = SequenceMatcher(None, element[:_MAX_COMPARED_BYTES], candidate[:_MAX_COMPARED_BYTES])

@@ -54,8 +54,8 @@ class Outcome:
     def damaged(self) -> list[bytes]:
         """The keys that end in a state that is impossible when the calls run one after the other.
 
-        If there are none, these are the keys whose state fits only one of the two orders, since their
-        combination may be wrong.
+        Each key may be possible by itself, and only their combination wrong. In that case, these are the keys
+        whose state fits only one of the two orders, "A, then B" and "B, then A".
         """
         keys = self._initial_states
         if wrong_keys := [key for key in keys if not self.has_serial_value(key)]:
@@ -67,6 +67,7 @@ class Outcome:
         return self._state_after(self._run, key)
 
     def _state_after(self, run: Run, key: bytes) -> KeyState | None:
+        """Return the state of a key after a run, which is its initial state if the run did not write it."""
         return run.writes.after.get(key, self._initial_states.get(key))
 
     def _results_match(self, order: _Repetitions) -> bool:
@@ -87,7 +88,7 @@ class Outcome:
         return state_matches_samples(state, [self._state_after(run, key) for run in order])
 
     def _is_refilled_cache(self, run: Run, key: bytes) -> bool:
-        """Return whether a run has found a key missing, and the key then looks like a cache entry."""
+        """Return whether a run has found a key missing, and has left it looking like a cache entry."""
         missed_keys = keys_of(sent for sent in run.requests if is_miss(sent))
         return key in missed_keys and self._caches.is_cache(key, self._state_after(run, key))
 
@@ -105,7 +106,8 @@ class Outcome:
 def _initial_states(overlap: PairEvidence) -> States:
     """Return the state that each written key had before the two calls.
 
-    Keys with random names are left out: a key counts only if all repetitions of some order write it.
+    A key counts only if every repetition writes it, in the overlap or in one of the two orders without
+    overlap. This leaves out keys with random names.
     """
     states = {}
     for repetitions in (overlap.runs, *overlap.serial):
@@ -121,7 +123,11 @@ def result_or_error(call: Call) -> Value:
 
 
 def success_indicator(call: Call) -> Value:
-    """Return the part of a result that shows success: a status, exception class, boolean or None."""
+    """Return the part of a call's outcome that tells success from failure.
+
+    That is the status of a response, the class of an exception, or a result of True, False or None. All other
+    results give the same constant.
+    """
     if isinstance(call.result, Response):
         return call.result.status
     if isinstance(call.result, bool | None):
@@ -130,9 +136,9 @@ def success_indicator(call: Call) -> Value:
 
 
 def _comparable_results(run: Run) -> Value:
-    """Return the results of both calls, and whether they are equal.
+    """Return (result of the first call, result of the second call, whether they are equal).
 
-    The last part can be compared between runs even if the results are random, such as two ids that must
+    The last item can be compared between runs even if the results are random, such as two ids that must
     differ.
     """
     first, second = map(result_or_error, run.calls)
@@ -140,7 +146,7 @@ def _comparable_results(run: Run) -> Value:
 
 
 def is_miss(sent: SentRequest) -> bool:
-    """Return whether a read has found a value missing."""
+    """Return whether a request is a read whose reply is nil, an empty array, or an array with a nil."""
     if sent.effect is not Effect.READ:
         return False
     if isinstance(sent.reply, tuple):

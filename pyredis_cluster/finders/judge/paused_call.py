@@ -26,9 +26,9 @@ class PausedCall:
         self.call = run.calls[overlap.paused]
         self.other = run.calls[overlap.other]
         """The call that ran during the pause."""
-        pause = min((sent.number for sent in self.other.requests), default=0)
-        self.before_pause = [sent for sent in self.call.requests if sent.number < pause]
-        self.after_pause = [sent for sent in self.call.requests if sent.number > pause]
+        other_call_start = min((sent.number for sent in self.other.requests), default=0)
+        self.before_pause = [sent for sent in self.call.requests if sent.number < other_call_start]
+        self.after_pause = [sent for sent in self.call.requests if sent.number > other_call_start]
 
     @property
     def when_first(self) -> Sequence[Call]:
@@ -49,18 +49,21 @@ class PausedCall:
     def stale_reads(self) -> list[SentRequest]:
         """The reads before the pause whose replies the other call has made outdated.
 
-        The other call wrote their keys, and they get another reply when this call runs second.
+        A read counts if the other call wrote one of its keys during the pause, and if it gets a different
+        reply when this call runs after the other.
         """
-        resumed = self.after_pause[0].number
+        first_after_pause = self.after_pause[0].number
         # The other call may wait for a lock, and then writes only after the pause.
-        changed_keys = keys_written_by(sent for sent in self.other.requests if sent.number < resumed)
+        changed_keys = keys_written_by(
+            sent for sent in self.other.requests if sent.number < first_after_pause
+        )
         reads = differing_reads(self.before_pause, self.when_second[0].requests)
-        # A reply may also differ by itself, as that to TTL or SRANDMEMBER does.
+        # Some replies differ even without a write, such as those to TTL and SRANDMEMBER.
         return [read for read in reads if changed_keys.intersection(read.keys)]
 
     @property
     def stale_keys(self) -> set[bytes]:
-        """The keys of the stale reads."""
+        """The keys that this call read before the pause, with replies that the other call made outdated."""
         return keys_of(self.stale_reads)
 
     def fresh_replies(self, read: SentRequest) -> list[Value]:
@@ -69,5 +72,6 @@ class PausedCall:
 
     def crashes_only_when_overlapped(self, call: Call) -> bool:
         """Return whether `call` has crashed, although neither call does when they run one after the other."""
-        serial_calls = [each for runs in self.overlap.serial for run in runs for each in run.calls]
-        return call.has_crashed and not any(each.has_crashed for each in serial_calls)
+        serial_runs = [run for repetitions in self.overlap.serial for run in repetitions]
+        serial_calls = [serial_call for run in serial_runs for serial_call in run.calls]
+        return call.has_crashed and not any(serial_call.has_crashed for serial_call in serial_calls)

@@ -8,23 +8,23 @@ from pyredis_cluster.finders.command_sets import DELETES
 from pyredis_cluster.finders.judge.races import Pattern, Race
 from pyredis_cluster.finders.record.runs import SentRequest
 
-_ATOMIC: Final = "WATCH the key before you read it and write with MULTI, or do both in a script."
+_GENERAL_ADVICE: Final = "WATCH the key before you read it and write with MULTI, or do both in a script."
 _STRING_SETS: Final = frozenset({"set", "setex", "psetex"})
 _HASH_SETS: Final = frozenset({"hset", "hmset"})
 _LIST_REMOVALS: Final = DELETES | {"lrem", "ltrim", "lpop", "rpop"}
 _COUNTING_WRITES: Final = frozenset({"sadd", "srem", "zrem", "hdel"})
-"""The reply to these is the number of elements that they have changed."""
+"""The commands that reply with the number of elements that they have changed."""
 
 
 def choose_race_advice(race: Race) -> str:
-    """Return the advice for a race."""
+    """Return the advice for fixing a race, naming a single atomic command if one fits."""
     if race.pattern is Pattern.HALF_WRITTEN:
         return "Do both writes in one command, MULTI or script."
     if race.pattern is Pattern.TORN_READ:
         return "Read everything in one command or MULTI, and expect that a value may be missing."
     if advice := _suggest_single_command(race.first, race.second):
-        return f"{advice} Or {_ATOMIC}"
-    return _ATOMIC
+        return f"{advice} Or {_GENERAL_ADVICE}"
+    return _GENERAL_ADVICE
 
 
 def _suggest_single_command(read: SentRequest, write: SentRequest) -> str:

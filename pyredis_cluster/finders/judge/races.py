@@ -47,12 +47,18 @@ class Pattern(Enum):
     """The kinds of races."""
 
     STALE_WRITE = auto()
+    """A call writes based on a read that the other call has made outdated."""
     TORN_READ = auto()
+    """A call mixes data that it read before and after the other call's changes."""
     HALF_WRITTEN = auto()
+    """The other call crashes on data that the paused call has only partly written."""
 
 
 class Race(NamedTuple):
-    """A race: the other call ran between the requests `first` and `second`, and left `damaged` keys wrong."""
+    """A race that was found: the other call ran between the paused call's requests `first` and `second`.
+
+    `damaged` are the keys that ended up wrong. `overlap` has the runs that show the race.
+    """
 
     pattern: Pattern
     first: SentRequest
@@ -60,7 +66,7 @@ class Race(NamedTuple):
     damaged: Sequence[bytes]
     overlap: PairEvidence
     is_harmful: bool = True
-    """False if the same requests also occur in code that is correct, such as a cache."""
+    """False if correct code, such as a cache, could behave the same. The race is then only a warning."""
 
     @property
     def identity(self) -> object:
@@ -71,7 +77,10 @@ class Race(NamedTuple):
 
 
 def find_race(overlap: PairEvidence, caches: Caches) -> Race | None:
-    """Return the race in the first overlapping run, or None unless every repetition shows one."""
+    """Return the race that two overlapping calls show, or None.
+
+    The overlap was run several times, and every repetition must show a race. The first one's is returned.
+    """
     races = [_match_race_pattern(PausedCall(overlap, run, caches)) for run in overlap.runs]
     return races[0] if all(races) else None
 
@@ -131,10 +140,10 @@ def _find_stale_write(paused: PausedCall) -> Race | None:
     A: SET stock 4
     """
     pairs = list(_writes_after_stale_reads(paused))
-    if not pairs or _has_adopted_winner(paused):
+    if not pairs or _has_used_winners_value(paused):
         return None
     damaged = paused.outcome.damaged
-    read, write = max(pairs, key=lambda pair: _relevance(*pair, damaged=damaged))
+    read, write = max(pairs, key=lambda pair: _relevance_score(*pair, damaged=damaged))
     is_harmful = not _may_be_intended(paused, read, write)
     return Race(Pattern.STALE_WRITE, read, write, damaged, paused.overlap, is_harmful)
 
@@ -178,24 +187,26 @@ def _writes_after_stale_reads(paused: PausedCall) -> Iterator[tuple[SentRequest,
 
     A read no longer counts once the call has repeated it.
     """
-    stale = {command_and_keys(read): read for read in paused.stale_reads}
-    # A write that changes nothing tells the call that it came too late. That helps only if the call reacts.
+    stale_reads_by_request = {command_and_keys(read): read for read in paused.stale_reads}
+    # The reply to a write that changes nothing tells the call that it came too late. If the call still
+    # returns the same as when it runs first, it has ignored that reply.
     ignores_replies = matches_samples(
         result_or_error(paused.call), [result_or_error(call) for call in paused.when_first]
     )
     for sent in paused.after_pause:
         if sent.command in WAITING:
-            return  # The call has waited for news, and so knows of the other.
-        stale.pop(command_and_keys(sent), None)  # A repeated read is up to date.
+            return  # The call has waited in a blocking command, and so may know of the other call.
+        stale_reads_by_request.pop(command_and_keys(sent), None)  # A repeated read is up to date.
         if sent.effect is Effect.CHANGE or (sent.is_write and ignores_replies):
-            for read in reversed(stale.values()):
+            for read in reversed(stale_reads_by_request.values()):
                 yield read, sent
 
 
-def _has_adopted_winner(paused: PausedCall) -> bool:
-    """Return whether the call has handled the race correctly, by using the other call's value.
+def _has_used_winners_value(paused: PausedCall) -> bool:
+    """Return whether the paused call has handled the race correctly, by using the other call's value.
 
-    That is, its conditional write, such as SET NX, changed nothing, and it then repeated its outdated reads.
+    For example, its SET NX changed nothing, and it then read the key again. All its writes to the outdated
+    keys must be such conditional writes, and it must repeat all its outdated reads.
     """
     writes = filter_writes_to(paused.stale_keys, paused.after_pause)
     if not writes or filter_changes(writes):
@@ -206,7 +217,7 @@ def _has_adopted_winner(paused: PausedCall) -> bool:
     return repeated.issuperset(command_and_keys(read) for read in paused.stale_reads)
 
 
-def _relevance(read: SentRequest, write: SentRequest, *, damaged: Sequence[bytes]) -> int:
+def _relevance_score(read: SentRequest, write: SentRequest, *, damaged: Sequence[bytes]) -> int:
     """Score a read and a write, to choose the pair that the report shows.
 
     The score is 2 if they share a key that ends up wrong, 1 if they share another key, and otherwise 0.
@@ -220,29 +231,30 @@ def _relevance(read: SentRequest, write: SentRequest, *, damaged: Sequence[bytes
 def _has_impossible_result(paused: PausedCall) -> bool:
     """Return whether a read-only call returns a value that it never returns without the overlap.
 
-    The value must have a part that appears in every overlapping run, and in no other run.
+    To rule out random values, some part of the result must appear in every run with the overlap, and in no
+    run without it.
     """
     call = paused.call
-    if any(sent.is_write for each in (call, *paused.when_first) for sent in each.requests):
+    if any(sent.is_write for record in (call, *paused.when_first) for sent in record.requests):
         return False
     if call.error is not None:
         return False
     if isinstance(call.result, tuple | Composite):
         return False  # A collection may mix old and new parts.
-    known_parts: set[Value] = set()
+    serial_parts: set[Value] = set()
     for serial_calls in (paused.when_first, paused.when_second):
-        results = tuple(each.result for each in serial_calls)
+        results = tuple(serial_call.result for serial_call in serial_calls)
         if matches_samples(call.result, results):
             return False
-        known_parts.update(iter_leaves(results))
-    new_parts = set(iter_leaves(call.result)) - known_parts
+        serial_parts.update(iter_leaves(results))
+    new_parts = set(iter_leaves(call.result)) - serial_parts
     for run in paused.overlap.runs:  # A part that is not in each repetition is merely random.
         new_parts.intersection_update(iter_leaves(run.calls[paused.overlap.paused].result))
     return bool(new_parts)
 
 
 def _concerns_only_caches(paused: PausedCall, race: Race) -> bool:
-    """Return whether a stale write affects only caches, and so is not reported."""
+    """Return whether a write after an outdated read affects only caches, and so is not reported."""
     keys = [*race.first.keys, *race.second.keys, *race.damaged]
     return all(paused.caches.is_declared(key) for key in keys) or is_surely_cache_fill(paused)
 
@@ -256,7 +268,7 @@ def _may_be_intended(paused: PausedCall, read: SentRequest, write: SentRequest) 
         return True
     if _lost_race_harmlessly(paused) or _has_only_repeated_cleanup(paused):
         return True
-    if not _has_damage(paused):
+    if not _has_visible_damage(paused):
         return True
     # Different operations may be meant to overlap, as a cancellation may come too late for a running job.
     return not (
@@ -270,8 +282,8 @@ def _may_be_intended(paused: PausedCall, read: SentRequest, write: SentRequest) 
 def _lost_race_harmlessly(paused: PausedCall) -> bool:
     """Return whether the paused call came too late, but did no harm.
 
-    The final data must be correct. In addition, the call either raises a deliberate error, or changes nothing
-    after the pause and returns no data to its caller.
+    The final data must be as if the calls had run one after the other. In addition, the call either raises a
+    deliberate error, or changes nothing after the pause and returns no data to its caller.
     """
     call = paused.call
     if not paused.outcome.has_serial_data():
@@ -282,7 +294,8 @@ def _lost_race_harmlessly(paused: PausedCall) -> bool:
         return False
     if call.result is None or _succeeds_without_printing_reads(call):
         return True
-    # A second delete may answer 204 or redirect, in place of 404. With 200, it may hand something out.
+    # A late HTTP delete may answer 204 or redirect, where a second delete normally gets 404. That is
+    # harmless, but an answer with 200 may hand out the deleted data a second time.
     return (
         success_indicator(paused.when_second[0]) == HTTPStatus.NOT_FOUND
         and success_indicator(call) != HTTPStatus.OK
@@ -301,31 +314,30 @@ def _succeeds_without_printing_reads(call: Call) -> bool:
 
 
 def _has_only_repeated_cleanup(paused: PausedCall) -> bool:
-    """Return whether the overlap's only consequence is that some keys are gone that the call deletes anyway.
+    """Return whether the overlap's only effect is that keys are gone which the call deletes anyway.
 
-    When the calls run one after the other, the second leaves those keys behind. Here, the other call's
-    cleanup came later and removed them.
+    The paused call deletes these keys when it runs first. When the calls run one after the other, the second
+    call leaves them behind. In the overlap, the other call's cleanup came later and removed them.
     """
     outcome = paused.outcome
     if not outcome.damaged or filter_changes(paused.after_pause):
         return False
     if not (outcome.has_serial_results() and outcome.has_serial_key_count()):
         return False
-    sent_here = {command_and_keys(sent) for sent in paused.call.requests}
-    if not sent_here.issuperset(
-        command_and_keys(sent) for sent in filter_changes(paused.when_second[0].requests)
-    ):
-        return False  # The stale read has cost a write.
+    sent_in_overlap = {command_and_keys(sent) for sent in paused.call.requests}
+    changes_when_second = filter_changes(paused.when_second[0].requests)
+    if not sent_in_overlap.issuperset(command_and_keys(sent) for sent in changes_when_second):
+        return False  # The outdated read has made the call skip a write.
     deleted = {key for key, state in paused.when_first[0].after.items() if state is None}
     return all(key in deleted and outcome.final_state(key) is None for key in outcome.damaged)
 
 
-def _has_damage(paused: PausedCall) -> bool:
+def _has_visible_damage(paused: PausedCall) -> bool:
     """Return whether the overlap has visibly broken something.
 
-    That is so if the paused call overwrote a key that the other call had changed. It is also so if the final
-    value of any key, the calls' results or the number of new keys is impossible when the calls run one after
-    the other.
+    One sign is a key that the paused call overwrote after an outdated read, and that now has a wrong value.
+    The other is an outcome that is impossible when the calls run one after the other: in the final value of a
+    key, in the calls' results, or in the number of randomly named keys.
     """
     outcome = paused.outcome
     if any(outcome.final_state(key) is not None for key in _overwritten_keys(paused)):
@@ -343,7 +355,7 @@ def _races_with_itself(paused: PausedCall, read: SentRequest, write: SentRequest
 
 
 def _relies_on_watch(paused: PausedCall, read: SentRequest, write: SentRequest) -> bool:
-    """Return whether the writing connection had sent WATCH before the read."""
+    """Return whether the connection of `write` had an active WATCH when the call sent `read`."""
     is_watching = False
     for sent in paused.before_pause[: paused.before_pause.index(read)]:
         if sent.connection == write.connection and sent.command in ("watch", "unwatch", "exec"):

@@ -1,4 +1,4 @@
-"""The rules that decide whether a faulted run shows a bug."""
+"""The rules that decide whether a run with a fault shows a bug."""
 
 from __future__ import annotations
 
@@ -21,14 +21,15 @@ from pyredis_cluster.finders.judge.rules.rule import FollowUp, Match, Rule
 
 
 def _collect_rules(*modules: ModuleType) -> list[Rule]:
-    return [each for module in modules for each in vars(module).values() if isinstance(each, Rule)]
+    """Return the rules of these modules, in the order in which they are defined."""
+    return [member for module in modules for member in vars(module).values() if isinstance(member, Rule)]
 
 
-_DEFECTS: Final = _collect_rules(atomicity, ttls, handlers, refusals, recovery, scans)
+_BUG_RULES: Final = _collect_rules(atomicity, ttls, handlers, refusals, recovery, scans)
 """The rules that name a specific bug in the application, such as a lost TTL."""
-_EXPLANATIONS: Final = _collect_rules(risks, dismissals, failures)
+_FALLBACK_RULES: Final = _collect_rules(risks, dismissals, failures)
 """The fallback rules: general risks, failures that the fault is expected to cause, and all others."""
-RULES: Final = {rule.name: rule for rule in (*_DEFECTS, *_EXPLANATIONS)}
+RULES: Final = {rule.name: rule for rule in (*_BUG_RULES, *_FALLBACK_RULES)}
 """All rules by name, in the order in which they are tried."""
 
 
@@ -41,15 +42,15 @@ def find_follow_up(evidence: Evidence) -> FollowUp | None:
 
 
 def judge(evidence: Evidence) -> list[tuple[Rule, Match]]:
-    """Apply the rules to a run, and return each matching rule with its match.
+    """Apply the rules to a run, and return a (rule, match) pair for each thing that they find.
 
-    All matches of the rules for specific bugs are returned. If there are none, return only the first match of
-    a fallback rule, which gives a general warning, or classifies the failure as an expected result of the
-    fault.
+    The rules for specific bugs, such as a lost TTL, come first, and all their matches are returned. If they
+    find nothing, the fallback rules are tried, and only the first match is returned. A fallback rule gives a
+    general warning, or says that the fault was expected to make the test fail.
     """
-    if defects := [(rule, match) for rule in _DEFECTS for match in rule.matches(evidence)]:
-        return defects
-    for rule in _EXPLANATIONS:
+    if bugs := [(rule, match) for rule in _BUG_RULES for match in rule.matches(evidence)]:
+        return bugs
+    for rule in _FALLBACK_RULES:
         if matches := rule.matches(evidence):
             return [(rule, matches[0])]
     return []

@@ -1,4 +1,4 @@
-"""The rules for requests that should have been one."""
+"""The rules for two requests that should have been one atomic operation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The test failures that are the expected result of their fault."""
+"""The rules for test failures that the fault is expected to cause. These are counted, but not reported."""
 
 from __future__ import annotations
 
@@ -36,11 +36,11 @@ def slow_listener(evidence: Evidence) -> bool:
 @rule(Level.DISMISSED, "the application did without its cache")
 def degraded(evidence: Evidence) -> bool:
     """A call handles a connection error, and loses no data except cached values."""
-    calls = [broken.call for broken in swallowed_errors(evidence)]
+    calls = [connection_failure.call for connection_failure in swallowed_errors(evidence)]
     if not calls or not evidence.ends_with(Verdict.WRONG_RESULT):
         return False
     if evidence.has_unanswered_write and not evidence.is_resent:
-        return True  # The call has stored everything without knowing it.
+        return True  # The write has run, and only its reply was lost.
     counterparts = [
         counterpart for counterpart in map(evidence.find_counterpart, calls) if counterpart is not None
     ]
@@ -61,10 +61,12 @@ def key_expired(evidence: Evidence) -> bool:
         return True
     if evidence.has_lock_expired or evidence.ends_with(Verdict.CLIENT_ERROR):
         return False
-    return any(_would_see(sent, key) for key in evidence.run.injection.expired for sent in evidence.later)
+    return any(
+        _depends_on_key(sent, key) for key in evidence.run.injection.expired for sent in evidence.later
+    )
 
 
-def _would_see(sent: SentRequest, key: bytes) -> bool:
+def _depends_on_key(sent: SentRequest, key: bytes) -> bool:
     """Return whether a request uses a key, or lists or counts all keys."""
     return key in sent.before or sent.command in ("keys", "scan", "dbsize")
 
@@ -75,10 +77,12 @@ def delay(evidence: Evidence) -> bool:
     if not evidence.ends_with(Verdict.WRONG_RESULT) or _has_application_crashed(evidence):
         return False
     breaks = evidence.run.breaks
-    if any(not broken.call.has_ended for broken in breaks):
+    if any(not connection_failure.call.has_ended for connection_failure in breaks):
         return True  # The application was still retrying.
     if evidence.fault is Fault.RACE:
-        return bool(breaks)  # The held request has timed out. Otherwise, its new order is the cause.
+        # A connection error means that the delayed request has timed out. Without one, the test has failed
+        # because of the new order of the requests.
+        return bool(breaks)
     if not evidence.fault.has(Trait.SLOW):
         return False
     if evidence.run.injection.was_only_slow or evidence.is_resent:

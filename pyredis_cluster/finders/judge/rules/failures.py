@@ -15,7 +15,7 @@ def wrong_result(evidence: Evidence) -> Match | None:
     if not evidence.ends_with(Verdict.WRONG_RESULT):
         return None
     if evidence.fault is Fault.REORDERED and evidence.follow_up is not None:
-        # The follow-up of a scan has no duplicate, and so shows the effect of the order alone.
+        # The scan was run again without a duplicate. That run shows the effect of the order alone.
         return Match(advice=choose_advice(evidence), failure=evidence.follow_up.failure)
     return Match(advice=choose_advice(evidence))
 

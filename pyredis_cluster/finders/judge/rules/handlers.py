@@ -23,9 +23,11 @@ from pyredis_cluster.finders.record.runs import Call, ConnectionFailure, SentReq
 )
 def wrong_except(evidence: Evidence) -> Match | None:
     """`except ConnectionError` misses the client's error, because it names Python's built-in class."""
-    for broken in evidence.run.breaks:
-        if broken.missed_handler is not None:
-            return Match("`except ConnectionError` did not catch the error", location=broken.missed_handler)
+    for connection_failure in evidence.run.breaks:
+        if connection_failure.missed_handler is not None:
+            return Match(
+                "`except ConnectionError` did not catch the error", location=connection_failure.missed_handler
+            )
     return None
 
 
@@ -36,8 +38,8 @@ def broken_handler(evidence: Evidence) -> Match | None:
     """After a connection error, the application crashes with an error such as AttributeError or TypeError."""
     if evidence.run.is_allowed:
         return None
-    for broken in evidence.run.breaks:
-        if crash := broken.call.crash:
+    for connection_failure in evidence.run.breaks:
+        if crash := connection_failure.call.crash:
             return Match("the call raised {}", (crash,), location=crash.crash_location)
     return None
 
@@ -47,10 +49,10 @@ def applied_twice(evidence: Evidence) -> Match | None:
     """The application repeats a write whose reply was lost, and both attempts change the data."""
     if not evidence.has_unanswered_write or not evidence.is_applied_twice(evidence.application_repeats):
         return None
-    handlers = (broken.handler.function for broken in evidence.run.breaks if broken.handler)
+    handler_functions = (error.handler.function for error in evidence.run.breaks if error.handler)
     return Match(
         "the application sent the request again, and it changed the data again",
-        cause=next(handlers, ""),  # One retry loop may serve many call sites.
+        cause=next(handler_functions, ""),  # One retry loop may serve many call sites.
         advice=POPPED if evidence.has_lost_element else "",
     )
 
@@ -62,43 +64,44 @@ def swallowed_error(evidence: Evidence) -> Match | None:
     The test must notice the loss. Logging the error does not tell the caller. Writes to a cache do not count.
     It is an error if a queue loses an element and the call returns its usual result, and otherwise a warning.
     """
-    for broken in swallowed_errors(evidence):
-        if match := _match_lost_work(evidence, broken):
-            return match._replace(location=broken.handler or broken.call.location)
+    for connection_failure in swallowed_errors(evidence):
+        if match := _match_lost_work(evidence, connection_failure):
+            return match._replace(location=connection_failure.handler or connection_failure.call.location)
     return None
 
 
-def _match_lost_work(evidence: Evidence, broken: ConnectionFailure) -> Match | None:
+def _match_lost_work(evidence: Evidence, connection_failure: ConnectionFailure) -> Match | None:
     """Return a match if a call hid a connection error, and lost a popped element or skipped a write."""
-    call = broken.call
+    call = connection_failure.call
     normal_call = evidence.find_counterpart(call)
     if normal_call is None:
         return None
     if not call.has_ended and not evidence.ends_with(Verdict.NO_END):
         return None  # The test has not waited for the call, which may still do its work.
-    is_silent = not evidence.has_unusual_result(call) and not broken.may_yet_be_raised
+    hides_error = not evidence.has_unusual_result(call) and not connection_failure.may_yet_be_raised
     if call is evidence.call and evidence.has_lost_element:
         return Match(
-            "the element of {} is lost", (evidence.faulted_request,), advice=POPPED, is_proven=is_silent
+            "the element of {} is lost", (evidence.faulted_request,), advice=POPPED, is_proven=hides_error
         )
     if write := _find_missing_write(evidence, call, normal_call):
-        is_proven = is_silent and _queues_work(write, normal_call)
+        is_proven = hides_error and _queues_work(write, normal_call)
         return Match("no error reached the caller, but {} did not run", (write,), is_proven=is_proven)
     return None
 
 
 def _find_missing_write(evidence: Evidence, call: Call, normal_call: Call) -> SentRequest | None:
-    """Return the first write that `normal_call` makes, but the faulted `call` does not.
+    """Return the first write that `normal_call` makes without a fault, but `call` does not make with it.
 
     Writes to caches do not count. Writes are compared only by command, because their keys and values may be
     random.
     """
-    done = Counter(sent.command for sent in call.requests if _has_taken_effect(evidence, sent))
-    lasting = lasting_writes(normal_call, evidence.caches)
+    # Each write of the normal call uses up one write of the faulted call with the same command.
+    unmatched_writes = Counter(sent.command for sent in call.requests if _has_taken_effect(evidence, sent))
+    writes_that_matter = lasting_writes(normal_call, evidence.caches)
     for sent in normal_call.requests:
         if sent.has_written or sent.command in PUBLISHES:
-            done[sent.command] -= 1
-        if sent in lasting and done[sent.command] < 0:
+            unmatched_writes[sent.command] -= 1
+        if sent in writes_that_matter and unmatched_writes[sent.command] < 0:
             return sent
     return None
 

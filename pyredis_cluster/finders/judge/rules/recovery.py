@@ -1,4 +1,7 @@
-"""The rules for clients that do not get back to work after a fault."""
+"""The rules for clients that do not get back to work after a fault.
+
+A *listener* is a client that is subscribed, or blocked in a command such as BLPOP.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from pyredis_cluster.protocol.glob import glob_match
 
 
 def _request_reconnect_run(evidence: Evidence) -> FollowUp | None:
-    """If a listener seems to have stopped, request another run in which it gets more time to reconnect."""
+    """If a subscriber or blocked client seems to have stopped, request a run with more time to reconnect."""
     if match := _match_stopped_listeners(evidence, evidence.run):
         return FollowUp((evidence.fault, match.location), has_fault=True)
     return None
@@ -45,23 +48,27 @@ def _match_stopped_listeners(evidence: Evidence, latest_run: Run) -> Match | Non
 
     `latest_run` is the run with the fault, or its repetition with more time to reconnect.
     """
-    absent = evidence.absent_listeners
-    if not absent or not _may_be_failure_of_listener(evidence):
+    stopped_listeners = evidence.absent_listeners
+    if not stopped_listeners or not _may_have_failed_because_of_listener(evidence):
         return None
-    if not evidence.normal.calls and not _has_missed_anything(latest_run):
+    if not evidence.normal.calls and not _has_listener_missed_anything(latest_run):
         return None  # The listener may be gone only because its test has ended.
     # The same fault may have broken other connections, whose handlers are not to blame.
-    broken = max(evidence.run.breaks, key=lambda each: (each.is_fatal, each.call.is_root), default=None)
-    template = "\n".join("the client that waited in {} has stopped listening" for _ in absent)
-    if broken is None:
-        command = absent[0].request[0].decode().upper()
+    connection_failure = max(
+        evidence.run.breaks, key=lambda error: (error.is_fatal, error.call.is_root), default=None
+    )
+    template = "\n".join("the client that waited in {} has stopped listening" for _ in stopped_listeners)
+    if connection_failure is None:
+        command = stopped_listeners[0].request[0].decode().upper()
         # A forked process may have reported the error by exiting, which is not recorded.
-        return Match(template, tuple(absent), cause=command, is_proven=not _is_partly_traced(evidence.normal))
-    location = broken.handler or broken.call.location
-    return Match(template, tuple(absent), location=location, is_proven=_has_given_up(broken))
+        is_proven = not _is_partly_traced(evidence.normal)
+        return Match(template, tuple(stopped_listeners), cause=command, is_proven=is_proven)
+    location = connection_failure.handler or connection_failure.call.location
+    is_proven = _has_given_up(connection_failure)
+    return Match(template, tuple(stopped_listeners), location=location, is_proven=is_proven)
 
 
-def _may_be_failure_of_listener(evidence: Evidence) -> bool:
+def _may_have_failed_because_of_listener(evidence: Evidence) -> bool:
     """Return whether the test has failed, and a listener that did not reconnect may be the cause.
 
     Failures with another explanation, such as a connection error that reached the test, do not count.
@@ -77,8 +84,8 @@ def _may_be_failure_of_listener(evidence: Evidence) -> bool:
     return _second_call_failure(evidence) is None  # Otherwise, `no_recovery` decides.
 
 
-def _has_missed_anything(run: Run) -> bool:
-    """Return whether a message or an element was sent to an absent listener after the fault."""
+def _has_listener_missed_anything(run: Run) -> bool:
+    """Return whether a channel or key that a stopped listener had waited on got new data after the fault."""
     if run.faulted_request is None:
         return False
     later = run.requests[run.faulted_request.number :]
@@ -99,13 +106,13 @@ def _is_partly_traced(run: Run) -> bool:
     return bool(run.calls) and any(run.call_of(sent) is None for sent in run.requests if sent.keys)
 
 
-def _has_given_up(broken: ConnectionFailure) -> bool:
-    """Return whether a listener will neither reconnect after this error nor report it."""
-    if broken.is_fatal:
+def _has_given_up(connection_failure: ConnectionFailure) -> bool:
+    """Return whether a subscriber or blocked client will neither reconnect after this error nor report it."""
+    if connection_failure.is_fatal:
         return True
-    if broken.call.is_root:
+    if connection_failure.call.is_root:
         return False  # A thread that survives the error may just pause for longer than the search waits.
-    return not broken.may_yet_be_raised
+    return not connection_failure.may_yet_be_raised
 
 
 def _request_second_call_run(evidence: Evidence) -> FollowUp | None:
@@ -141,7 +148,8 @@ def no_recovery(evidence: Evidence) -> Match | None:
 def _second_call_failure(evidence: Evidence) -> Failure | None:
     """Return how the test failed when it was called again after the fault, or None.
 
-    Failures that do not suggest a broken client, such as a plain failed assertion, give None, too.
+    The result is also None if the first call passed, or if the second failure does not suggest a broken
+    client, as with a plain failed assertion.
     """
     second_call = evidence.run.second_call
     second_failure = second_call.failure

@@ -14,7 +14,8 @@ from pyredis_cluster.finders.values import ErrorReply
 
 _NOSCRIPT: Final = ErrorReply("NOSCRIPT")
 _READONLY: Final = ErrorReply("READONLY")
-_UNEXPLAINED: Final = ("unexpected_error", "wrong_result", "command_failed", "no_recovery")
+_FORMER_RULES: Final = ("unexpected_error", "wrong_result", "command_failed", "no_recovery")
+"""The rules under which earlier versions reported the bugs of this module."""
 
 
 @rule(
@@ -22,7 +23,7 @@ _UNEXPLAINED: Final = ("unexpected_error", "wrong_result", "command_failed", "no
     "a script is not loaded again",
     advice=Fault.SCRIPT_FLUSH.advice,
     outcome="error",
-    formerly=_UNEXPLAINED,
+    formerly=_FORMER_RULES,
     suits_any_client=True,
 )
 def lost_script(evidence: Evidence) -> Match | None:
@@ -49,30 +50,30 @@ def lost_script(evidence: Evidence) -> Match | None:
 
 
 def _find_refused_script(evidence: Evidence) -> SentRequest | None:
-    """Return the first request that has got NOSCRIPT because of the fault, outside a transaction."""
+    """Return the first request that got NOSCRIPT because of the fault, outside a transaction, or None."""
     if evidence.fault.has(Trait.OF_CALL):
         return None  # Nothing has happened to the server.
     if evidence.counterpart is not None and evidence.counterpart.reply == _NOSCRIPT:
-        return None
+        return None  # The request gets NOSCRIPT even without the fault.
     return next((sent for sent in evidence.later if sent.reply == _NOSCRIPT and sent.ending), None)
 
 
 def _is_loaded_nearby(refused: SentRequest, run: Run) -> bool:
     """Return whether the code that got NOSCRIPT also sends SCRIPT LOAD or SCRIPT EXISTS for that script.
 
-    It then handles missing scripts, and the fault only came between the load and the call.
+    Such code does handle missing scripts. The fault has only come between loading the script and calling it.
     """
     if call := run.call_of(refused):
         nearby = list(call.requests)
     else:  # Other connections do not count, because a later test may load the script for its own client.
-        of_connection = [sent for sent in run.requests if sent.connection == refused.connection]
-        nearby = of_connection[max(of_connection.index(refused) - 1, 0) :]
+        on_same_connection = [sent for sent in run.requests if sent.connection == refused.connection]
+        nearby = on_same_connection[max(on_same_connection.index(refused) - 1, 0) :]
     sha = refused.arguments[0].lower()
     return any(sent.command in SCRIPT_LOADING and sha in (sent.reply, *sent.arguments) for sent in nearby)
 
 
 def _innermost_location(sent: SentRequest) -> SourceLocation | None:
-    """Return the last line before the Redis client, which may be in an installed package."""
+    """Return the line that has called the Redis client for a request, even if it is in a package."""
     if sent.caller.in_packages:
         return SourceLocation(*sent.caller.in_packages[-1])
     return sent.caller.location
@@ -83,7 +84,7 @@ def _innermost_location(sent: SentRequest) -> SourceLocation | None:
     "writes keep going to a demoted primary",
     advice=Fault.READONLY.advice,
     outcome="error",
-    formerly=_UNEXPLAINED,
+    formerly=_FORMER_RULES,
     suits_any_client=True,
 )
 def demoted_primary(evidence: Evidence) -> Match | None:
@@ -102,6 +103,6 @@ def demoted_primary(evidence: Evidence) -> Match | None:
 
 
 def _is_accepted_later(refused: SentRequest, run: Run) -> bool:
-    """Return whether the client has repeated a refused request, and has got another reply."""
+    """Return whether the client has sent a refused request again, and got a different reply."""
     later = run.requests[refused.number :]
     return any(sent.digest == refused.digest and sent.reply != refused.reply for sent in later)

@@ -1,4 +1,4 @@
-"""The warnings: risks that come with the client or its settings, and that all its users share."""
+"""The rules that warn of risks in the Redis client or its settings, which all users of that client share."""
 
 from __future__ import annotations
 
@@ -56,12 +56,13 @@ def script_reload(evidence: Evidence) -> bool:
     if evidence.failure is None:
         return False
     run = evidence.run
-    hit_and_previous = run.requests[: evidence.faulted_request.number][-2:]
-    if evidence.fault is Fault.SCRIPT_FLUSH and hit_and_previous[0].command in SCRIPT_LOADING:
+    previous_and_faulted = run.requests[: evidence.faulted_request.number][-2:]
+    if evidence.fault is Fault.SCRIPT_FLUSH and previous_and_faulted[0].command in SCRIPT_LOADING:
         return True
     senders = [*map(run.operation_of, evidence.later), *map(run.call_of, evidence.later)]
-    if calls := {call for call in senders if call is not None}:
-        return any(_is_failed_reload(call.requests, call.error) for call in calls)
+    if known_senders := {call for call in senders if call is not None}:
+        return any(_is_failed_reload(call.requests, call.error) for call in known_senders)
+    # No calls were traced, so look at the faulted request, the two before it and the one after it.
     around_fault = run.requests[: evidence.faulted_request.number + 1][-4:]
     return _is_failed_reload(around_fault, evidence.failure)
 
@@ -104,23 +105,28 @@ def _has_locked_itself_out(evidence: Evidence) -> bool:
     if not (faulted_request.is_claim and faulted_request.has_written and evidence.client_repeats):
         return False
     (lock,) = faulted_request.keys
-    is_usually_released = evidence.normal_call.after.get(evidence.counterpart_key(lock)) is None
-    return is_usually_released and evidence.call.after.get(lock) is not None
+    is_normally_released = evidence.normal_call.after.get(evidence.counterpart_key(lock)) is None
+    return is_normally_released and evidence.call.after.get(lock) is not None
 
 
 def _resent_by_client(evidence: Evidence) -> list[SentRequest]:
-    """Return the requests of the broken connection that the client resent, such as a pipeline."""
+    """Return the requests that the client sent on the broken connection, and again on another one.
+
+    With a pipeline, there may be several.
+    """
     faulted_request = evidence.faulted_request
     if evidence.operation is None:
         return [faulted_request] if evidence.client_repeats else []
     requests = evidence.operation.requests
-    resent = {
+    resent_digests = {
         sent.digest
         for sent in requests
         if sent.connection != faulted_request.connection and sent.number > faulted_request.number
     }
     return [
-        sent for sent in requests if sent.connection == faulted_request.connection and sent.digest in resent
+        sent
+        for sent in requests
+        if sent.connection == faulted_request.connection and sent.digest in resent_digests
     ]
 
 
@@ -173,10 +179,10 @@ def reply_order(evidence: Evidence) -> bool:
         return False  # A sorted set has an order, on which callers may rely.
     run_without_duplicate = evidence.follow_up or evidence.run
     call = run_without_duplicate.call_of(run_without_duplicate.faulted_request)
-    usual_result = evidence.normal_call.result
-    if call is None or call.result == usual_result:
+    normal_result = evidence.normal_call.result
+    if call is None or call.result == normal_result:
         return False
-    return Counter(iter_leaves(call.result)) == Counter(iter_leaves(usual_result))
+    return Counter(iter_leaves(call.result)) == Counter(iter_leaves(normal_result))
 
 
 @rule(

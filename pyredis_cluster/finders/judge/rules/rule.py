@@ -1,4 +1,4 @@
-"""The declaration of a rule."""
+"""The `@rule` decorator, and the types that describe a rule and its matches."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Level(Enum):
     """The severity of a rule's match."""
 
     ERROR = "error"
-    """A defect whose damage or mistake the rule can name. It fails the run."""
+    """A bug for which the rule can name the damage or the mistake. It fails the run."""
     WARNING = "warning"
     """A risk, or a failure that may or may not be a bug."""
     DISMISSED = "dismissed"
@@ -30,11 +30,13 @@ class Level(Enum):
 class Match(NamedTuple):
     """What a rule has found in one run, with the details for the report.
 
-    `location` is the code to blame; by default, it is the call site that met the fault. Matches of one rule
-    are grouped into one finding if they have the same `cause` or, without one, are in the same function.
+    `location` is the code to blame; by default, it is the call site at which the fault happened. The report
+    groups matches of one rule into one finding if they have the same `cause`. Matches without a `cause` are
+    grouped by function.
     """
 
     template: str = ""
+    """The description for the report, with `{}` for each of `facts`."""
     facts: tuple[object, ...] = ()
     """The keys, requests and other records that the report puts into `template`."""
     location: SourceLocation | None = None
@@ -47,7 +49,7 @@ class Match(NamedTuple):
     later_site: SourceLocation | None = None
     """The line of the second of two requests. An ignore comment applies there, too."""
     is_proven: bool = True
-    """False if the code may be meant to behave so. An error is then only a warning."""
+    """False if the behaviour may be intended, or the evidence is incomplete. An error is then a warning."""
 
     def blame_requests(self, first: SentRequest, second: SentRequest) -> Match:
         """Return a copy of this match that points to the code which should have made both requests atomic."""
@@ -71,7 +73,7 @@ class FollowUp(NamedTuple):
     """
 
     question: object
-    """Identifies what the run is to find out. Requests with an equal value share one run in each test."""
+    """Identifies what the run should find out. Within a test, equal questions share one run."""
     has_fault: bool
 
 
@@ -90,19 +92,19 @@ class Rule:
     outcome: str = ""
     """The `outcome` in the JSON report, if the rule determines it."""
     shows_in_test: bool = True
-    """Whether the failure of the test is the bug, so that a replay needs no search."""
+    """Whether the bug makes the test itself fail, so that repeating the fault shows it without a search."""
     is_general: bool = False
-    """Whether it concerns no particular line, so that its matches are listed together."""
+    """Whether the problem belongs to no particular line, so that the report lists all matches together."""
     is_routine: bool = False
     """Whether most projects get this warning, and it is rarely a bug. The report gives it one line."""
     formerly: tuple[str, ...] = ()
-    """The rules under which the baselines of earlier versions may list its findings."""
+    """The rule names under which a baseline file from an earlier version may list this rule's findings."""
     alias: str = ""
-    """The rule that an ignore comment may name instead, because an earlier version reported that."""
+    """Another rule name that an ignore comment may use, because an earlier version reported that name."""
     suits_any_client: bool = False
-    """Whether it can prove a bug even if the search cannot follow the client, as with GLIDE or `run`."""
+    """Whether it can prove a bug without tracing the client, as with GLIDE or `pyredis-cluster run`."""
     follow_up: Callable[[Evidence], FollowUp | None] | None = None
-    """Says which further run the rule needs, if any. `check` then finds it in `Evidence.follow_up`."""
+    """Returns the additional run that the rule needs, if any. `check` gets it as `Evidence.follow_up`."""
 
     @property
     def name(self) -> str:
@@ -111,13 +113,13 @@ class Rule:
 
     @property
     def description(self) -> str:
-        """The text for the manual."""
+        """The docstring of the rule's function, which the manual prints."""
         return inspect.getdoc(self.check) or ""
 
     def matches(self, evidence: Evidence) -> list[Match]:
         """Apply the rule to a run, and return its matches.
 
-        If the rule depends on tracing the Redis client, and that was not possible, the matches are marked as
+        Most rules depend on tracing the Redis client. If that was not possible, their matches are marked as
         unproven, so that they are only warnings.
         """
         match self.check(evidence):
@@ -131,10 +133,10 @@ class Rule:
                 matches = list(several)
         if self.suits_any_client or evidence.is_client_traced:
             return matches
-        return [each._replace(is_proven=False) for each in matches]
+        return [match._replace(is_proven=False) for match in matches]
 
     def level_of(self, match: Match) -> Level:
-        """Return the level of one of this rule's matches."""
+        """Return the level of a match: the rule's own level, except that an unproven error is a warning."""
         if self.level is Level.ERROR and not match.is_proven:
             return Level.WARNING
         return self.level

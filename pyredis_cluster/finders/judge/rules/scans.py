@@ -47,7 +47,7 @@ def _next_cursor(sent: SentRequest) -> bytes | None:
 
 
 def _is_sent_later(evidence: Evidence, cursor: bytes) -> bool:
-    """Return whether the scan goes on, or its cursor is stored for a later batch."""
+    """Return whether a later request contains the cursor, to continue the scan or to store the cursor."""
     for sent in evidence.later[1:]:
         if any(cursor in word for word in sent.arguments):
             return True
@@ -66,6 +66,6 @@ def _may_hide_cursor(call: Call, normal_call: Call) -> bool:
     if isinstance(call.result, Response):
         return True  # Headers are not recorded.
     if isinstance(call.result, Composite) and call.result.kind not in ("dict", "set"):
-        return True  # Nor are the objects within an object.
+        return True  # The objects within an object are not recorded.
     new_parts = set(iter_leaves(call.result)) - set(iter_leaves(normal_call.result))
     return any(isinstance(part, str) for part in new_parts)  # It may be an encoded page token.

@@ -13,8 +13,8 @@ from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.finders.record.runs import Effect, SentRequest, filter_reads, filter_writes_to, keys_of
 
-_RECREATED: Final = "after {}, {} is created again without a TTL"
-_NEAR: Final = 3
+_RECREATED_TEMPLATE: Final = "after {}, {} is created again without a TTL"
+_MAX_DISTANCE: Final = 3
 """If calls are unknown, a write and its EXPIRE must be within this many requests of the fault."""
 
 
@@ -60,7 +60,7 @@ def _find_late_ttls(evidence: Evidence) -> dict[bytes, tuple[SentRequest, SentRe
                 writes[key] = sent
             elif _has_ttl(state) and key in writes:
                 write = writes.pop(key)
-                if _completes_write(evidence, write, sent, key):
+                if _are_parts_of_one_write(evidence, write, sent, key):
                     late_ttls[key] = write, sent
     return late_ttls
 
@@ -75,13 +75,13 @@ def _normal_requests_near_fault(evidence: Evidence) -> Sequence[SentRequest]:
         return requests
     if evidence.counterpart is None:
         return []
-    return [sent for sent in requests if abs(sent.number - evidence.counterpart.number) <= _NEAR]
+    return [sent for sent in requests if abs(sent.number - evidence.counterpart.number) <= _MAX_DISTANCE]
 
 
-def _completes_write(evidence: Evidence, write: SentRequest, expire: SentRequest, key: bytes) -> bool:
-    """Return whether `write` and the later request `expire` are two steps of storing one value with a TTL.
+def _are_parts_of_one_write(evidence: Evidence, write: SentRequest, expire: SentRequest, key: bytes) -> bool:
+    """Return whether `write` and the later request `expire` belong together, to store a value with a TTL.
 
-    They are not if, for example, a test writes the key, and a worker later gives it a TTL.
+    They do not if, for example, a test writes the key, and a worker later gives it a TTL.
     """
     known_origins = {write.caller.origin, expire.caller.origin} - {""}
     has_other_origin = len(known_origins) > 1
@@ -134,14 +134,13 @@ def _is_ttl_checked(evidence: Evidence, key: bytes) -> bool:
 
 
 def _removes_ttl_permanently(evidence: Evidence, key: bytes) -> bool:
-    """Return whether the examined request removes the TTL of a key, and its call sets no new one."""
+    """Return whether the request at the injection point removes a key's TTL, and its call sets no new one."""
     if evidence.knows_calls and not _has_ttl(evidence.call.before[key]):
-        return False  # The call replaces its own placeholder.
+        return False  # The call has set that TTL itself, as on a placeholder that it now replaces.
     if not _is_permanent(evidence.call.after[key]):
         return False
-    return _has_ttl(evidence.faulted_request.before[key]) and _is_permanent(
-        evidence.faulted_request.after[key]
-    )
+    request = evidence.faulted_request
+    return _has_ttl(request.before[key]) and _is_permanent(request.after[key])
 
 
 def _is_read_modify_write(evidence: Evidence, key: bytes) -> bool:
@@ -178,20 +177,20 @@ def expiry_race(evidence: Evidence) -> Match | None:
 
 
 def _match_write_after_missed_renewal(evidence: Evidence) -> Match | None:
-    """Match a call whose EXPIRE finds the key expired, and which then creates the key again."""
-    for renewal in _commands_of_hit(evidence):
+    """Return a match if a call's EXPIRE finds the key expired, and the call recreates it without a TTL."""
+    for renewal in _faulted_commands(evidence):
         if renewal.command not in EXPIRES:
             continue
         (key,) = renewal.keys
-        if _is_permanent(evidence.call.after.get(key)) and _usually_updates_with_ttl(evidence, key):
+        if _is_permanent(evidence.call.after.get(key)) and _normally_updates_with_ttl(evidence, key):
             advice = "Write first, and then send EXPIRE, both in one MULTI."
-            match = Match(_RECREATED, (renewal, key), advice=advice, is_proven=evidence.knows_calls)
+            match = Match(_RECREATED_TEMPLATE, (renewal, key), advice=advice, is_proven=evidence.knows_calls)
             return match.blame_requests(renewal, renewal)
     return None
 
 
-def _commands_of_hit(evidence: Evidence) -> list[SentRequest]:
-    """Return the request with the fault, or for EXEC all requests of its transaction."""
+def _faulted_commands(evidence: Evidence) -> list[SentRequest]:
+    """Return the request that got the fault or, if that is EXEC, the requests that it executes."""
     faulted_request = evidence.faulted_request
     if faulted_request.command != "exec":
         return [faulted_request]
@@ -201,8 +200,8 @@ def _commands_of_hit(evidence: Evidence) -> list[SentRequest]:
     return list(takewhile(lambda sent: sent.command != "multi", reversed(earlier)))
 
 
-def _usually_updates_with_ttl(evidence: Evidence, key: bytes) -> bool:
-    """Return whether the normal call also writes this key, and leaves it with a TTL."""
+def _normally_updates_with_ttl(evidence: Evidence, key: bytes) -> bool:
+    """Return whether the call also writes this key in the run without a fault, and leaves it with a TTL."""
     counterpart_key = evidence.counterpart_key(key)
     updates = [
         sent
@@ -213,9 +212,10 @@ def _usually_updates_with_ttl(evidence: Evidence, key: bytes) -> bool:
 
 
 def _find_preceding_read(evidence: Evidence) -> SentRequest | None:
-    """Return the read of a key with a TTL that the faulted request relies on, or None.
+    """Return the earlier read on which the faulted request relies, or None.
 
-    That is the call's last request for one of the same keys, or else its last request for any key.
+    The candidate is the call's previous request for one of the same keys, or else its previous request for
+    any key. It counts only if it has read a key with a TTL.
     """
     earlier = [sent for sent in _requests_before_fault(evidence) if sent.before]
     if not earlier:
@@ -231,19 +231,19 @@ def _match_write_after_outdated_check(evidence: Evidence, check: SentRequest) ->
     """Return a match if a key expired after the read `check`, and was then recreated without a TTL."""
     faulted_request = evidence.faulted_request
     for key in check.before:
-        if _is_permanent(faulted_request.after.get(key)) and _has_lost_usual_ttl(evidence, key):
+        if _is_permanent(faulted_request.after.get(key)) and _has_lost_normal_ttl(evidence, key):
             is_proven = evidence.knows_calls and _is_partial_write(evidence, check, key)
-            match = Match(_RECREATED, (check, key), is_proven=is_proven)
+            match = Match(_RECREATED_TEMPLATE, (check, key), is_proven=is_proven)
             return match.blame_requests(check, faulted_request)
     return None
 
 
-def _has_lost_usual_ttl(evidence: Evidence, key: bytes) -> bool:
-    """Return whether the call leaves a key without a TTL, although the normal run has one at this point."""
-    return _is_permanent(evidence.call.after.get(key)) and _has_ttl(_usual_state(evidence, key))
+def _has_lost_normal_ttl(evidence: Evidence, key: bytes) -> bool:
+    """Return whether the call leaves a key without a TTL, although it has one here in the normal run."""
+    return _is_permanent(evidence.call.after.get(key)) and _has_ttl(_state_in_normal_run(evidence, key))
 
 
-def _usual_state(evidence: Evidence, key: bytes) -> KeyState | None:
+def _state_in_normal_run(evidence: Evidence, key: bytes) -> KeyState | None:
     """Return a key's state in the normal run, after the request that gets the fault in this run."""
     if evidence.counterpart is None:
         return None
@@ -256,16 +256,17 @@ def _is_partial_write(evidence: Evidence, check: SentRequest, key: bytes) -> boo
     Such a write relies on the key still existing, unlike one that stores the whole value.
     """
     state = evidence.call.after[key]
-    usual_state = _usual_state(evidence, key)
+    normal_state = _state_in_normal_run(evidence, key)
     assert state is not None
-    assert usual_state is not None
+    assert normal_state is not None
     if state.type == "string":
         return True  # Only a command such as INCR keeps the TTL of a string.
-    # After other work, a record is more likely saved as a whole, even if it lacks some old fields.
+    # If the call has used keys between the check and the write, it more likely saves a whole record, even
+    # if that lacks some old fields.
     has_other_work = any(
         sent.before and sent.number > check.number for sent in _requests_before_fault(evidence)
     )
-    return state.size < usual_state.size and not has_other_work
+    return state.size < normal_state.size and not has_other_work
 
 
 @rule(
@@ -279,19 +280,20 @@ def stuck_lock(evidence: Evidence) -> Match | None:
     """A call keeps a lock that it normally releases, and the lock has no TTL."""
     if evidence.is_cut_short:
         return None
-    usually_released = {key for key, state in evidence.normal_call.after.items() if state is None}
-    for claim in evidence.call.requests:
-        if claim.number > evidence.faulted_request.number:
+    normally_released = {key for key, state in evidence.normal_call.after.items() if state is None}
+    for lock_request in evidence.call.requests:
+        if lock_request.number > evidence.faulted_request.number:
             break
-        if not (claim.is_claim and claim.has_written):
+        if not (lock_request.is_claim and lock_request.has_written):
             continue
-        for key in claim.after:
-            if _is_permanent(evidence.call.after[key]) and evidence.counterpart_key(key) in usually_released:
-                return Match("{} stays taken forever", (key,)).blame_requests(claim, claim)
+        for key in lock_request.after:
+            if _is_permanent(evidence.call.after[key]) and evidence.counterpart_key(key) in normally_released:
+                return Match("{} stays taken forever", (key,)).blame_requests(lock_request, lock_request)
     return None
 
 
 def _requests_before_fault(evidence: Evidence) -> list[SentRequest]:
+    """Return the requests that the call has sent before the one that got the fault."""
     return [sent for sent in evidence.call.requests if sent.number < evidence.faulted_request.number]
 
 
