@@ -1,1 +1,1 @@
-"""The bug finders in a test's process: options and hooks for pytest, and blocks for other tests."""
+"""Connects the bug finders to tests: options and hooks for pytest, and functions for tests without it."""

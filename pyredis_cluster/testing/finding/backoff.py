@@ -1,4 +1,4 @@
-"""Skips the pauses between a client's retries. An outage ends earlier by the time that they would take."""
+"""Skips the pauses between a client's retries, and shortens an injected outage by the skipped time."""
 
 from __future__ import annotations
 
@@ -16,38 +16,42 @@ from pyredis_cluster.finders.inject.injector import Injector
 
 
 class _WithQuickSleep:
-    """A proxy for `time` or `asyncio` in a cluster client, which shortens the sleeps of its retry loops."""
+    """Replaces the module `time` or `asyncio` in a cluster client, to shorten its pauses between retries."""
 
-    def __init__(self, module: Any, quick: Callable[[float], object]) -> None:
+    def __init__(self, module: Any, quick_sleep: Callable[[float], object]) -> None:
         self._module = module
-        self._quick = quick
+        self._quick_sleep = quick_sleep
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._module, name)
 
     def sleep(self, seconds: float) -> object:
-        # Other pauses wait for the real clock, for another client, or for a turn of the event loop.
-        caller = sys._getframe(1).f_code.co_name
-        is_backoff = seconds > 0 and ("execute" in caller or "send_cluster_commands" in caller)
-        return self._quick(seconds) if is_backoff else self._module.sleep(seconds)
+        """Call `quick_sleep` if the caller is one of the client's retry loops, or else the real `sleep`."""
+        # The client's other sleeps must stay: they wait for real time, another client, or the event loop.
+        caller_name = sys._getframe(1).f_code.co_name
+        is_backoff = seconds > 0 and ("execute" in caller_name or "send_cluster_commands" in caller_name)
+        return self._quick_sleep(seconds) if is_backoff else self._module.sleep(seconds)
 
 
 @contextlib.contextmanager
 def skip_backoff(injector: Injector) -> Iterator[None]:
-    """Make redis-py and valkey-py sleep between retries only as long as the servers need."""
+    """Shorten the pauses between the retries of redis-py and valkey-py during the block.
+
+    Once the injector's fault has begun, a client sleeps only while the servers recover.
+    """
     process_id = os.getpid()
 
-    def pauses(seconds: float) -> Iterator[float]:
+    def real_pauses(seconds: float) -> Iterator[float]:
         if os.getpid() != process_id:  # A forked child has only a copy of the injector.
             return iter([seconds])
         return injector.backoff_pauses(seconds)
 
     def sleep(seconds: float) -> None:
-        for pause_s in pauses(seconds):
+        for pause_s in real_pauses(seconds):
             time.sleep(pause_s)
 
     async def sleep_in_task(seconds: float) -> None:
-        for pause_s in pauses(seconds):
+        for pause_s in real_pauses(seconds):
             await asyncio.sleep(pause_s)
 
     with pytest.MonkeyPatch.context() as patches:
@@ -60,9 +64,10 @@ def skip_backoff(injector: Injector) -> Iterator[None]:
 def _replace_sleep(
     patches: pytest.MonkeyPatch, package: str, sleep_module: Any, quick_sleep: Callable[[float], object]
 ) -> None:
-    """Let the retry loops of a client `package` call `quick_sleep` instead of `sleep_module.sleep`.
+    """Make the retry loops of a client `package` call `quick_sleep` instead of `sleep_module.sleep`.
 
-    A module is left alone if it has not been imported, or if the test has patched that name itself.
+    This patches the package's modules `retry` and `cluster`. A module is skipped if it has not been imported,
+    or if the test has already patched its `sleep`, `time` or `asyncio`.
     """
     retry = sys.modules.get(f"{package}.retry")
     if getattr(retry, "sleep", None) is sleep_module.sleep:

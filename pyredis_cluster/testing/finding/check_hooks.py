@@ -1,4 +1,4 @@
-"""The cluster check in a run of pytest. With xdist, each worker checks, and the controller reports."""
+"""The pytest plugin of the cluster check. With xdist, each worker checks, and the controller reports."""
 
 from __future__ import annotations
 
@@ -28,11 +28,15 @@ from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 ALLOW: Final = "redis_cluster_allow"
 """The name of the marker and of the ini option."""
-_OUTPUT: Final = "redis_cluster_check"
+_FINDINGS_KEY: Final = "redis_cluster_check"
+"""The name under which an xdist worker or a forked process sends its findings."""
 
 
 class CheckHooks:
-    """The plugin of `--redis-cluster-check` and `--redis-check-for`. Raises UsageError for wrong options."""
+    """The pytest plugin that checks whether the tests' requests would work on a cluster or a hosted service.
+
+    `--redis-cluster-check` and `--redis-check-for` turn it on. Raises UsageError for invalid options.
+    """
 
     def __init__(self, config: pytest.Config) -> None:
         values = read_option_values(config)
@@ -52,8 +56,8 @@ class CheckHooks:
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, Any, None]:
-        """Count the next requests as those of this test, even if it sends them from a forked process."""
-        with contextlib.suppress(ValueError):  # The setup reports it.
+        """Attribute the following requests to this test, even if it sends them from a forked process."""
+        with contextlib.suppress(ValueError):  # `pytest_runtest_setup` reports an invalid marker.
             self._checker.begin_test(item.nodeid, _read_allow_markers(item))
         yield
 
@@ -72,28 +76,32 @@ class CheckHooks:
         """In a forked process, attach the findings to the last report, which is sent to the parent."""
         outcome = yield
         if call.when == "teardown" and self._forked.is_in_child:
-            vars(outcome.get_result())[_OUTPUT] = self._checker.export()
+            vars(outcome.get_result())[_FINDINGS_KEY] = self._checker.export()
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        """Take over the findings of a forked process, before xdist passes the report on."""
-        if exported := vars(report).pop(_OUTPUT, None):
+        """Merge the findings that a forked process has attached to a report, before xdist forwards it."""
+        if exported := vars(report).pop(_FINDINGS_KEY, None):
             self._checker.merge(exported)
             self._forked.has_seen_test = True
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:
-        """Take over the findings of a worker of xdist."""
-        if exported := getattr(node, "workeroutput", {}).get(_OUTPUT):
+        """Merge the findings of an xdist worker that has exited, or add a note that they are missing."""
+        if exported := getattr(node, "workeroutput", {}).get(_FINDINGS_KEY):
             self._checker.merge(exported)
         else:
             self._notes.append("A worker has crashed, and its findings are missing.")
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        """Write the files, and let the run fail if there are errors or nothing was checked."""
+        """Build the report, write the JSON and baseline files if requested, and set pytest's exit code.
+
+        The session fails if the report has errors, or if no request was checked. An xdist worker only sends
+        its findings to the controller.
+        """
         if hasattr(session.config, "workeroutput"):
-            session.config.workeroutput[_OUTPUT] = self._checker.export()
+            session.config.workeroutput[_FINDINGS_KEY] = self._checker.export()
             return
         if session.config.option.collectonly:
             return
@@ -101,7 +109,7 @@ class CheckHooks:
         self._report = report
         if not report.requests:
             self._notes += fakeredis_hint(session.config)
-        # An update accepts all findings, but a run that has checked nothing still fails.
+        # A baseline update accepts all findings, but a run that has checked nothing still fails.
         updates_baseline = self._baseline.updates and report.requests > 0
         if report.has_failed and not updates_baseline:
             _fail_session(session, pytest.ExitCode.TESTS_FAILED)
@@ -117,7 +125,7 @@ class CheckHooks:
             _fail_session(session, pytest.ExitCode.USAGE_ERROR)
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
-        """Show the report."""
+        """Print the check's report, and count its failures in pytest's last line."""
         if self._report is not None:
             terminalreporter.section(self._checker.title, red=self._report.has_failed)
             terminalreporter.line("\n".join([str(self._report), *self._notes]))
@@ -142,7 +150,7 @@ def _build_checker(config: pytest.Config, values: OptionValues) -> Checker:
 
 
 def _read_allow_markers(item: pytest.Item) -> AllowList:
-    """Return the cases that the markers of a test accept. Raises ValueError."""
+    """Return the findings that a test's `redis_cluster_allow` markers permit. Raises ValueError."""
     entries: list[str] = []
     for marker in item.iter_markers(ALLOW):
         if marker.args:

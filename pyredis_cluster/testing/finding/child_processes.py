@@ -1,8 +1,10 @@
-"""Ends the processes that a run with a fault has left behind. They would take the jobs of later runs.
+"""Kills the child processes that a test leaves behind after a fault, or they would take later runs' jobs.
 
-A forked process, at any depth, appends its id to a file and locks the byte at that offset. So it is found
-after its parent has died, and never mistaken for a later process with the same id. Other processes are found
-through `multiprocessing`, and on Linux in /proc.
+Each forked descendant appends its process id to a shared file, and locks the byte at the offset equal to that
+id. The file lets us find the process even after its parent has died. The lock shows that it is still alive,
+so it is never mistaken for a later process with the same id.
+
+Processes that were not started with `fork` are found through `multiprocessing`, and on Linux in /proc.
 """
 
 from __future__ import annotations
@@ -20,21 +22,23 @@ from typing import Any, ClassVar, Final
 
 import pytest
 
-_MAX_ROUNDS: Final = 5
-"""A process may fork once more before it is killed."""
+_MAX_KILL_ROUNDS: Final = 5
+"""Killing is repeated up to this many times, because a process may fork again just before it is killed."""
 
 
 class ChildProcesses:
     """Tracks the child processes that one run of a test starts, so that they can be killed afterwards.
 
-    Processes that older threads start are not tracked, because those threads may belong to a shared pool.
+    It ignores processes started by threads that existed before the run, because those threads may belong to a
+    pool that other tests share.
     """
 
     newest: ClassVar[ChildProcesses | None] = None
+    """The tracker of the current run, with which newly forked processes register."""
 
     def __init__(self) -> None:
         self._id_file = tempfile.TemporaryFile("a+b", buffering=0)  # noqa: SIM115
-        self._identity = os.fstat(self._id_file.fileno())
+        self._id_file_stat = os.fstat(self._id_file.fileno())
         self._older_threads = {thread.ident for thread in threading.enumerate()} - {threading.get_ident()}
         self._older_children = _own_children()
 
@@ -54,18 +58,18 @@ class ChildProcesses:
         if threading.get_ident() in self._older_threads:
             return False
         try:
-            # A daemon closes all files, and may have opened another one with this number.
-            if not os.path.samestat(self._identity, os.fstat(self._id_file.fileno())):
+            # A daemon closes all files, and may have reused the descriptor of ours for another file.
+            if not os.path.samestat(self._id_file_stat, os.fstat(self._id_file.fileno())):
                 return False
             self._try_lock(os.getpid())
             self._id_file.write(b"%d " % os.getpid())
         except OSError:
             return False
-        self._older_threads = set()  # They do not exist in this process.
+        self._older_threads = set()  # Only the forking thread exists in this process.
         return True
 
     def _try_lock(self, process_id: int) -> bool:
-        """Lock the file's byte for a process id. Returns False if that process is alive and holds it."""
+        """Try to lock the byte at offset `process_id`. Return False if a living process holds that lock."""
         import fcntl
 
         try:
@@ -83,8 +87,11 @@ class ChildProcesses:
         return (forked | new_children) - _pool_workers()
 
     def kill(self, only: set[int] | None = None) -> None:
-        """Kill the processes, or those among `only`, with their descendants. Then `close`."""
-        for _ in range(_MAX_ROUNDS):
+        """Kill the tracked processes and their descendants, and stop tracking.
+
+        If `only` is given, tracked processes whose ids are not in it stay alive.
+        """
+        for _ in range(_MAX_KILL_ROUNDS):
             living = self.living_ids()
             if only is not None:
                 living &= only
@@ -95,15 +102,15 @@ class ChildProcesses:
         self.close()
 
     def close(self) -> None:
-        """Forget the processes."""
+        """Stop tracking the processes, without killing them."""
         self._id_file.close()
 
 
 class ChildProcessHooks:
     """The part of the pytest plugin that kills the child processes which a run with a fault leaves behind."""
 
-    _process_id: int | None = None
-    """The id of pytest's process during a watched run; None between runs."""
+    _pytest_process_id: int | None = None
+    """The id of pytest's process inside `kill_leftover_processes`; None between runs."""
 
     @contextlib.contextmanager
     def kill_leftover_processes(
@@ -113,16 +120,16 @@ class ChildProcessHooks:
 
         If the run passes, later tests may need its processes, so they are killed when pytest exits.
         """
-        outer = ChildProcesses.newest
+        previous_tracker = ChildProcesses.newest
         ChildProcesses.newest = ChildProcesses()
-        self._process_id = os.getpid()
+        self._pytest_process_id = os.getpid()
         try:
             yield
         finally:
             self.exit_if_forked(sys.exception())
             children = ChildProcesses.newest
-            ChildProcesses.newest = outer
-            self._process_id = None
+            ChildProcesses.newest = previous_tracker
+            self._pytest_process_id = None
             if has_failed():
                 children.kill()
             elif living := children.living_ids():
@@ -135,26 +142,27 @@ class ChildProcessHooks:
 
         Otherwise, it would go on to run the rest of the pytest session. `error` determines the exit code.
         """
-        if self._process_id not in (None, os.getpid()):
+        if self._pytest_process_id not in (None, os.getpid()):
             os._exit(_exit_code(error))
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_fixture_setup(self, fixturedef: Any) -> Generator[None, Any, None]:
-        """Stop tracking the processes started so far, after the setup of a class, module or session fixture.
+        """Keep the processes of a class, module or session fixture alive, because later tests need them.
 
-        Later tests still need them. pytest sets such fixtures up before those of the test itself.
+        After the setup of such a fixture, tracking starts afresh. The test's own processes are still tracked,
+        because pytest sets these fixtures up first.
         """
         yield
-        if fixturedef.scope == "function" or self._process_id is None:
+        if fixturedef.scope == "function" or self._pytest_process_id is None:
             return
-        spared = ChildProcesses.newest
-        if spared is not None:
+        old_tracker = ChildProcesses.newest
+        if old_tracker is not None:
             ChildProcesses.newest = ChildProcesses()
-            spared.close()
+            old_tracker.close()
 
 
 def _exit_code(error: BaseException | None) -> int:
-    """Return the exit code of a Python program that ends with this exception, or with none."""
+    """Return the exit code that Python would use after this uncaught exception, or 0 for None."""
     if error is None:
         return 0
     if not isinstance(error, SystemExit):
@@ -164,22 +172,22 @@ def _exit_code(error: BaseException | None) -> int:
     return error.code if isinstance(error.code, int) else 1
 
 
-def _children(process_id: int, thread: int | str = "*") -> set[int]:
-    """Return the ids of the children that one or all threads of a process have started.
+def _read_child_ids(process_id: int, thread: int | str = "*") -> set[int]:
+    """Return the ids of a process's children, read from /proc. The set is empty on systems without /proc.
 
-    Empty without /proc.
+    With a native thread id as `thread`, return only the children that this thread has started.
     """
-    found: set[int] = set()
+    child_ids: set[int] = set()
     with contextlib.suppress(OSError):
         for path in Path(f"/proc/{process_id}/task").glob(f"{thread}/children"):
-            found.update(map(int, path.read_bytes().split()))
-    return found
+            child_ids.update(map(int, path.read_bytes().split()))
+    return child_ids
 
 
 def _pool_workers() -> set[int | None]:
-    """Return the ids of the workers of process pools.
+    """Return the ids of the workers of `multiprocessing.Pool` and `ProcessPoolExecutor` objects.
 
-    A pool would break or hang if one of them were killed.
+    They must not be killed, because their pool would break or hang.
     """
     executors = list(getattr(sys.modules.get("concurrent.futures.process"), "_threads_wakeups", ()))
     workers = {child.pid for child in multiprocessing.active_children() if "PoolWorker-" in child.name}
@@ -187,17 +195,17 @@ def _pool_workers() -> set[int | None]:
 
 
 def _own_children() -> set[int]:
-    """Return the ids of the children of `multiprocessing`, and of any others that this thread has started."""
-    started = {child.pid for child in multiprocessing.active_children() if child.pid}
-    return started | _children(os.getpid(), threading.get_native_id())
+    """Return the ids of all `multiprocessing` children, and of other children started by this thread."""
+    multiprocessing_ids = {child.pid for child in multiprocessing.active_children() if child.pid}
+    return multiprocessing_ids | _read_child_ids(os.getpid(), threading.get_native_id())
 
 
 def _kill_tree(process_id: int) -> None:
     """Kill a process and all its descendants."""
-    children = _children(process_id)
-    known = {child.pid: child for child in multiprocessing.active_children()}
-    with contextlib.suppress(OSError):  # It has ended, or is the child of another process.
-        if process := known.get(process_id):
+    children = _read_child_ids(process_id)
+    multiprocessing_children = {child.pid: child for child in multiprocessing.active_children()}
+    with contextlib.suppress(OSError):  # It has already exited, or is the child of another process.
+        if process := multiprocessing_children.get(process_id):
             process.kill()
             process.join()
         elif sys.platform != "win32":

@@ -1,4 +1,4 @@
-"""Reads the options of pytest for the bug finders. Each function raises UsageError for a wrong value."""
+"""Reads the bug finders' options from pytest's command line and ini file. Invalid ones raise UsageError."""
 
 from __future__ import annotations
 
@@ -33,14 +33,13 @@ _COMMENT_WITH_SPACE: Final = re.compile(r"(?:^|\s)[#;](?:\s.*)?$", re.DOTALL)
 
 
 def read_option_values(config: pytest.Config) -> OptionValues:
-    """Return the options of the command line together with the settings of the ini file."""
+    """Return the bug finders' options. The ini file supplies defaults for those of the command line."""
     values = command_line_values(config)
     try:
         for option in OPTIONS:
             if option.ini_help:
-                values.set_default(
-                    option, _read_ini_setting(config, option), partial(configured_path, config)
-                )
+                setting = _read_ini_setting(config, option)
+                values.set_default(option, setting, partial(configured_path, config))
     except ValueError as error:
         raise pytest.UsageError(str(error)) from None
     return values
@@ -50,7 +49,7 @@ def _read_ini_setting(config: pytest.Config, option: Option[Any]) -> list[str] |
     """Read an option from the ini file, in the form that the command line's parser produces."""
     key = option.key_in(FrontEnd.PYTEST)
     if option is CLUSTER_ALLOW:
-        # The pattern of a key may begin with `#`, so a comment needs a space after that.
+        # A key pattern may begin with `#`, so `#` starts a comment only if a space follows it.
         lines = [_COMMENT_WITH_SPACE.sub("", line) for line in read_raw_lines(config, key, " ")]
         return [unquote(line.strip()) for line in lines if line]
     if option.is_repeatable:
@@ -62,30 +61,37 @@ def _read_ini_setting(config: pytest.Config, option: Option[Any]) -> list[str] |
 
 
 def import_allowed_errors(values: OptionValues) -> AllowedErrors:
-    """Import the exception classes of `--redis-fault-allow-errors`. Call this after collection."""
+    """Return the exceptions that `--redis-fault-allow-errors` permits. Call this after collection.
+
+    The result is False without the option, and True for the value `client`, which means the Redis client's
+    errors. Otherwise it is a tuple of the named classes, which this function imports.
+    """
     names = values.get(FAULT_ALLOW_ERRORS)
     if names is None:
         return False
     if names == "client":
         return True
-    return tuple(_exception_class(name) for name in names.replace(",", " ").split())
+    return tuple(_import_exception_class(name) for name in names.replace(",", " ").split())
 
 
-def _exception_class(name: str) -> type[BaseException]:
+def _import_exception_class(name: str) -> type[BaseException]:
     """Import a class such as `redis.RedisError`. A name without a dot means a built-in exception."""
     try:
-        found = pkgutil.resolve_name(name if "." in name else f"builtins.{name}")
+        imported = pkgutil.resolve_name(name if "." in name else f"builtins.{name}")
     except (ValueError, ImportError, AttributeError):
-        found = None
-    if not (isinstance(found, type) and issubclass(found, BaseException)):
+        imported = None
+    if not (isinstance(imported, type) and issubclass(imported, BaseException)):
         raise pytest.UsageError(
             f"--redis-fault-allow-errors: {name!r} is not an exception class, such as redis.RedisError"
         )
-    return found
+    return imported
 
 
 def fakeredis_hint(config: pytest.Config) -> list[str]:
-    """Return a hint if fakeredis may be why no request reached our servers."""
+    """Return a line of advice for a run in which no request reached our servers, or an empty list.
+
+    There is advice if the tests have imported fakeredis without `--redis-replace-fakeredis`.
+    """
     if "fakeredis" not in sys.modules or config.option.redis_replace_fakeredis:
         return []
     return ["The tests import fakeredis: add --redis-replace-fakeredis to run them on our server."]

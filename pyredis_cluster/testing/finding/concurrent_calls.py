@@ -1,4 +1,7 @@
-"""Stops a test at one of its calls, and looks for a race between that call and a second one."""
+"""Pauses a test at one of its calls into the application, and looks for races with a second call.
+
+The two calls are the *pair*. The search repeats them concurrently, with their requests in different orders.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +45,7 @@ from pyredis_cluster.testing.loops import current_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 _TIMEOUT_S: Final = 1.5
+"""How long two concurrent calls may make no progress before they are aborted. Slow calls get more time."""
 OTHER_PATCHES: Final = Obstacle(
     "the test changes patches, settings or contexts between their calls",
     "Add a test that makes both calls under the same conditions.",
@@ -51,23 +55,26 @@ _DECORATED: Final = Obstacle(
 )
 
 
-class _Start(NamedTuple):
-    """What is needed to repeat a call from its beginning.
+class _CallStart(NamedTuple):
+    """The state at the beginning of a call, which is needed to repeat the call.
 
-    `invocation` is the function with its arguments. `rewind` restores the content of those arguments, and
-    `restore` the servers' data.
+    `invocation` is the function with its arguments.
     """
 
     invocation: partial[Any]
-    rewind: Callable[[], None]
-    restore: Callable[[], None]
+    restore_arguments: Callable[[], None]
+    restore_data: Callable[[], None]
 
 
 class PairTracer(Tracer):
-    """Runs a test up to the later call of a `pair`, searches the two calls for races, and lets it go on.
+    """Traces a test, pauses it at the later of two calls, and searches those calls for races.
 
-    Blocking calls are searched right inside the trace function. That function cannot await, so asynchronous
-    calls are searched in a separate task, while this object, as a `Gate`, makes the test's own call wait.
+    `pair` has the records of the two calls, the later one first. They may be the same call. The test
+    continues after the search. `keeps_stack` is for `--pdb`: it keeps a race's stack for the debugger.
+
+    For blocking calls, the search runs inside the trace function. A trace function cannot await, so for
+    asynchronous calls the search runs in a separate task. Meanwhile, this object acts as the `Gate` at which
+    the test's own Redis request waits.
     """
 
     def __init__(self, pair: Sequence[Call], caches: Caches, guard: Guard, *, keeps_stack: bool) -> None:
@@ -80,30 +87,34 @@ class PairTracer(Tracer):
         self._guard = guard
         self._packages = _sending_packages(pair)
         self._test_frames: dict[Span, FrameType] = {}
-        """The running functions of test files, in any thread or task."""
+        """The frames of the functions from test files that are now running, in any thread or task."""
         self._patch_snapshot: PatchSnapshot | None = None
         """The test's patches, settings and contexts at the end of the earlier call."""
         self._apply_thread_settings: Callable[[], None] = lambda: None
-        self._starts: dict[Call, _Start] = {}
+        self._starts: dict[Call, _CallStart] = {}
         self._cleanup = contextlib.ExitStack()
-        """Undoes the search at the latest when the test ends, since the time limit may abandon its task."""
-        self._due: list[tuple[asyncio.AbstractEventLoop, contextvars.Context]] = []
-        """The loop and context for an asynchronous search, until the next request starts it."""
-        self._searching: Future[None] | None = None
+        """Undoes the search's changes. The test's end runs it too, as a timeout may abandon the search."""
+        self._scheduled_searches: list[tuple[asyncio.AbstractEventLoop, contextvars.Context]] = []
+        """The loop and context of an asynchronous search that the next request will start. At most one."""
+        self._search_future: Future[None] | None = None
         self.obstacle: Obstacle | None = DIFFERING
+        """Why the pair was not fully searched, or None. The default applies if the test never reaches it."""
         self._races: dict[object, Race] = {}
         self._shares_state = False
+        """Whether both calls are methods of one object, and have changed its attributes."""
         self.own_error: Exception | None = None
-        self.stopped: tuple[Race, BaseException] | None = None
-        """With `keeps_stack`, a race, and an exception from where its paused call was about to go on."""
+        """An unexpected exception of the search itself, which the caller must raise."""
+        self.race_to_debug: tuple[Race, BaseException] | None = None
+        """With `keeps_stack`: a race, and an exception whose traceback shows where its call was paused."""
 
     @property
     def overlaps(self) -> tuple[PairEvidence, ...]:
-        """The records of the races that were found."""
+        """The evidence for each race that was found: the runs with and without overlap of the two calls."""
         return tuple(race.overlap._replace(shares_state=self._shares_state) for race in self._races.values())
 
     @contextlib.contextmanager
     def trace(self) -> Iterator[None]:
+        """Trace the test during the block. On exit, undo anything that an unfinished search has changed."""
         with super().trace(), self._cleanup:
             yield
 
@@ -118,7 +129,11 @@ class PairTracer(Tracer):
         return super()._on_call(frame, event, argument)
 
     def _find_decorated_call(self, decorator: FrameType) -> Call | None:
-        """Return the call of the pair that the frame of a decorator is about to make, if any."""
+        """Return the call of the pair that this decorator's wrapper is about to make, or None.
+
+        `decorator` is the wrapper's frame. A call is recognized by its function's name and first line, and by
+        how often that function has been called before.
+        """
         code = decorated_code(decorator)
         if code is None or self.running:
             return None
@@ -127,12 +142,16 @@ class PairTracer(Tracer):
                 continue
             is_next = call.occurrence == self._occurrences[call.location] + 1
             has_name = call.location.function.endswith(f"::{code.co_qualname}")
-            if is_next and has_name and call.location.line.endswith(f":{code.co_firstlineno}"):
+            has_line = call.location.line.endswith(f":{code.co_firstlineno}")
+            if is_next and has_name and has_line:
                 return call
         return None
 
     def watch(self, span: Span, frame: FrameType) -> Any:
-        """Note the start of a function, which may be a call of the pair. Returns its trace function."""
+        """Handle the start of a function. If it is a call of the pair, save what is needed to repeat it.
+
+        Returns the trace function for its frame, or None if tracing has stopped.
+        """
         call = self._find_paired_call(span)
         if call is not None and call not in self._starts:
             if frame.f_back is not None and is_decorator(frame.f_back):
@@ -143,24 +162,24 @@ class PairTracer(Tracer):
                 self._begin_call(call, frame)
         if not self.is_on:
             return None
-        if span.role <= Role.HELPER:
+        if span.role <= Role.HELPER:  # neither the application nor the Redis client
             self._test_frames[span] = frame
         return super().watch(span, frame)
 
     def note_end(self, span: Span, frame: FrameType) -> None:
-        """Note the end of a function. If it is a call of the pair, snapshot the test's patches."""
+        """Handle the end of a function. After a call of the pair, record the test's mocks and patches."""
         self._test_frames.pop(span, None)
         if (call := self._find_paired_call(span)) is not None:
             arguments = all_arguments(self._starts[call].invocation)
             self._patch_snapshot = PatchSnapshot(self._test_code_frames(frame), arguments)
 
     def _find_paired_call(self, span: Span) -> Call | None:
-        """Return the call of the pair that this span corresponds to, or None."""
+        """Return the call of the pair that this traced function call (`span`) corresponds to, or None."""
         identity = span.location, span.facts["occurrence"]
         return next((call for call in self._pair if (call.location, call.occurrence) == identity), None)
 
     def _test_code_frames(self, frame: FrameType) -> list[FrameType]:
-        """Return the test code's frames above this frame, and those in other threads and tasks."""
+        """Return the test code's frames that have called `frame`, or that run in other threads or tasks."""
         callers = frames_from(frame.f_back)
         in_tests = [caller for caller in callers if PROJECT.file_of(caller).role in (Role.TEST, Role.HELPER)]
         return [*in_tests, *self._test_frames.values()]
@@ -171,32 +190,33 @@ class PairTracer(Tracer):
         If it is the later one, also start the race search, or schedule it if the calls are asynchronous.
         """
         invocation = copy_test_clients(capture_invocation(frame), blocks_loop=self._blocks_loop)
-        restore = self._cleanup.enter_context(save_data())
-        self._starts[call] = _Start(invocation, snapshot_arguments([invocation], self._packages), restore)
+        restore_data = self._cleanup.enter_context(save_data())
+        restore_arguments = snapshot_arguments([invocation], self._packages)
+        self._starts[call] = _CallStart(invocation, restore_arguments, restore_data)
         if any(paired not in self._starts for paired in self._pair):
             return
         self.is_on = False
         self.obstacle = self._find_obstacle(frame)
         if self.obstacle is not None:
             return
-        self.obstacle = NOT_SERIAL  # unless the search gets to its end
+        self.obstacle = NOT_SERIAL  # A search that finishes replaces this.
         self._apply_thread_settings = capture_thread_settings()
         if self._blocks_loop or not self._later_call.is_async:
             sys.settrace(None)
             # Within a trace function, Python would not call the guard's profile function.
             sys.call_tracing(at_once, (self._search(in_tasks=False),))
         elif loop := current_loop():
-            self._due.append((loop, contextvars.copy_context()))
+            self._scheduled_searches.append((loop, contextvars.copy_context()))
             GATE.set(self)
 
     def _find_obstacle(self, frame: FrameType) -> Obstacle | None:
-        """Return why it is unsafe to repeat the two calls at this point of the test, or None.
+        """Return why it is unsafe to repeat the two calls at this point of the test, or None if it is safe.
 
-        The test's mocks may have changed since the earlier call, or compiled code may have an outside
-        connection.
+        There are two possible reasons. The test's mocks may have changed since the earlier call. Or compiled
+        code may have a connection to another server, on which we cannot block side effects.
         """
-        is_moved = len(self._starts) > 1  # Otherwise, a call is paired with itself where it stands.
-        if is_moved and not self._has_same_patches(frame):
+        has_earlier_call = len(self._starts) > 1  # Otherwise, a call is paired with itself.
+        if has_earlier_call and not self._has_same_patches(frame):
             return OTHER_PATCHES
         return self._guard.find_unwatched_connection()
 
@@ -207,26 +227,36 @@ class PairTracer(Tracer):
         return self._patch_snapshot.is_unchanged(self._test_code_frames(frame))
 
     def wait(self) -> None:
-        """Hold a blocking request until the search is over, unless that would block an event loop."""
-        if current_loop() is None and (searching := self._start_search_if_due()):
-            searching.result()
+        """Make a blocking client wait before its request, until the search of asynchronous calls is over.
+
+        The first request starts that search. Inside an event loop, do nothing, as waiting would block the
+        loop.
+        """
+        if current_loop() is None and (search_future := self._start_search_if_due()):
+            search_future.result()
 
     async def wait_in_task(self) -> None:
-        """Hold an asynchronous request until the search is over."""
-        if searching := self._start_search_if_due():
-            await asyncio.wrap_future(searching)
+        """Make an asyncio client wait before its request, until the search is over.
+
+        The first request starts that search.
+        """
+        if search_future := self._start_search_if_due():
+            await asyncio.wrap_future(search_future)
 
     def _start_search_if_due(self) -> Future[None] | None:
         """Start the scheduled race search of asynchronous calls, when the first request is about to be sent.
 
-        Return the search's future if the sender must wait for it, or else None. Only the test's own call
-        waits. If that call runs behind a socket, it is recognized by being the first to send.
+        Return the search's future if the sender must wait for it, or else None. Only the test's own call must
+        wait, not the search's repetitions. It is recognized by having this object as its `GATE`, or by being
+        the first to send. The latter covers a call that the test makes over a socket, such as an HTTP
+        handler.
         """
-        if self._due:
-            loop, context = self._due.pop()
-            self._searching = context.run(asyncio.run_coroutine_threadsafe, self._search(in_tasks=True), loop)
-            return self._searching
-        return self._searching if GATE.get() is self else None
+        if self._scheduled_searches:
+            loop, context = self._scheduled_searches.pop()
+            search = self._search(in_tasks=True)
+            self._search_future = context.run(asyncio.run_coroutine_threadsafe, search, loop)
+            return self._search_future
+        return self._search_future if GATE.get() is self else None
 
     def _repeat_call(self, call: Call) -> Any:
         """Repeat a call with its recorded arguments. Returns its result, which may be an awaitable."""
@@ -234,19 +264,21 @@ class PairTracer(Tracer):
         self._apply_thread_settings()
         if not (call.is_async and self._blocks_loop):
             return invocation()
-        with ThreadPoolExecutor(1) as thread:  # Such calls can only overlap in two loops, as in two workers.
+        # A coroutine that blocks its loop can overlap with another only if each has its own loop and thread.
+        with ThreadPoolExecutor(1) as thread:
             return thread.submit(contextvars.copy_context().run, lambda: asyncio.run(invocation())).result()
 
     def _reset_to(self, call: Call) -> None:
         """Restore the servers' data as it was before `call`, and the arguments of both calls."""
-        self._starts[call].restore()
+        self._starts[call].restore_data()
         for paired in self._pair:
-            self._starts[paired].rewind()
-        self._starts[call].rewind()  # Objects that both calls use must end up as this call found them.
+            self._starts[paired].restore_arguments()
+        # This comes last, so that objects which both calls use end up as `call` found them.
+        self._starts[call].restore_arguments()
 
     async def _search(self, *, in_tasks: bool) -> None:
         """Search for races while side effects are blocked, and then restore the data and the arguments."""
-        stage = CallScheduler(
+        scheduler = CallScheduler(
             [partial(self._repeat_call, call) for call in self._pair],
             _TIMEOUT_S,
             is_async=in_tasks,
@@ -256,45 +288,47 @@ class PairTracer(Tracer):
             invocations = [start.invocation for start in self._starts.values()]
             cleanup.callback(snapshot_arguments(invocations, self._packages))
             cleanup.callback(self._apply_thread_settings)
-            cleanup.callback(self._starts[self._later_call].restore)
-            cleanup.enter_context(install_gates(stage))
-            cleanup.enter_context(EVERYWHERE.intercept_with(stage))
+            cleanup.callback(self._starts[self._later_call].restore_data)
+            cleanup.enter_context(install_gates(scheduler))
+            cleanup.enter_context(EVERYWHERE.intercept_with(scheduler))
             cleanup.enter_context(self._guard.refuse_effects())
             try:
-                self.obstacle = await self._search_from_each_start(stage)
+                self.obstacle = await self._search_from_each_start(scheduler)
             except Exception as error:
                 self.own_error = error
 
-    async def _search_from_each_start(self, stage: CallScheduler) -> Obstacle | None:
+    async def _search_from_each_start(self, scheduler: CallScheduler) -> Obstacle | None:
         """Search for races twice: with the data from before the later call, and from before the earlier one.
 
         A call that is paired with itself is searched once. Returns why a search was incomplete, or None.
         """
         obstacle = None
-        starts = list(dict.fromkeys(self._pair))  # A call that is paired with itself has one start.
+        distinct_calls = list(dict.fromkeys(self._pair))
         invocations = [self._starts[call].invocation for call in self._pair]
-        for start in starts:
-            stage.reset = partial(self._reset_to, start)
-            stage.reset()
-            before = shared_state(*invocations)
+        for starting_call in distinct_calls:
+            scheduler.reset = partial(self._reset_to, starting_call)
+            scheduler.reset()
+            attributes_before = shared_state(*invocations)
+            # The test's own record of a call is comparable only if that call began with the same data.
+            comparable = {number: call for number, call in enumerate(self._pair) if call is starting_call}
+            pausable = range(len(distinct_calls))
             try:
-                usual = {number: call for number, call in enumerate(self._pair) if call is start}
-                await find_races(stage, range(len(starts)), usual, self._caches, self._races)
+                await find_races(scheduler, pausable, comparable, self._caches, self._races)
             except NotReachedError as error:
                 obstacle = error.obstacle
-            after = shared_state(*invocations)
-            if any(after.get(name, value) != value for name, value in before.items()):
+            attributes_after = shared_state(*invocations)
+            if any(attributes_after.get(name, value) != value for name, value in attributes_before.items()):
                 self._shares_state = True
-            if self._keeps_stack and self._races and self.stopped is None:
-                await self._keep_stack_of_worst_race(stage)
+            if self._keeps_stack and self._races and self.race_to_debug is None:
+                await self._keep_stack_of_worst_race(scheduler)
         return obstacle
 
-    async def _keep_stack_of_worst_race(self, stage: CallScheduler) -> None:
-        """Replay the worst race for `--pdb`, and store it in `stopped` with the paused call's stack."""
+    async def _keep_stack_of_worst_race(self, scheduler: CallScheduler) -> None:
+        """For `--pdb`, replay the worst race, and store it with its stack in `race_to_debug`."""
         worst = max(self._races.values(), key=lambda race: race.is_harmful)
-        stop = await _replay_until_resume(stage, worst.overlap)
-        if stop is not None:
-            self.stopped = (worst, stop)
+        abort_error = await _replay_until_resume(scheduler, worst.overlap)
+        if abort_error is not None:
+            self.race_to_debug = (worst, abort_error)
 
 
 def _sending_packages(calls: Sequence[Call]) -> set[str]:
@@ -303,23 +337,29 @@ def _sending_packages(calls: Sequence[Call]) -> set[str]:
     return {re.split(r"[/.]", function)[0] for function in functions}
 
 
-async def _replay_until_resume(stage: CallScheduler, overlap: PairEvidence) -> BaseException | None:
-    """Repeat a race, abort the paused call when it is about to resume, and return its exception."""
-    paused = overlap.paused
+async def _replay_until_resume(scheduler: CallScheduler, evidence: PairEvidence) -> BaseException | None:
+    """Replay a race, and abort the paused call just before it would resume.
+
+    Returns the exception that aborted it, whose traceback shows where the call was paused.
+    """
+    paused = evidence.paused
     other = 1 - paused
-    plan = _order_of_turns(overlap)
+    plan = _order_of_turns(evidence)
     first_turn_of_other = plan.index(other)
     resuming_turn = plan.index(paused, first_turn_of_other)
-    async with stage.run_schedule(plan, stop_at=resuming_turn) as scheduled:
+    async with scheduler.run_schedule(plan, stop_at=resuming_turn) as scheduled:
         return scheduled.actors[paused].error
 
 
-def _order_of_turns(overlap: PairEvidence) -> list[int]:
-    """Return the index of the call that made each operation of a race, in order."""
-    racing_run = overlap.runs[0]
+def _order_of_turns(evidence: PairEvidence) -> list[int]:
+    """Return the order in which the two calls of a race used Redis, such as `[0, 1, 1, 0]`.
+
+    Each item is the number of the call that sent the next command or pipeline.
+    """
+    racing_run = evidence.runs[0]
     turns = []
-    for actor in (0, 1):
-        for operation in racing_run.calls[actor].operations:
+    for call_number in (0, 1):
+        for operation in racing_run.calls[call_number].operations:
             if operation.requests:
-                turns.append((operation.requests[0].number, actor))
-    return [actor for _, actor in sorted(turns)]
+                turns.append((operation.requests[0].number, call_number))
+    return [call_number for _, call_number in sorted(turns)]

@@ -1,4 +1,4 @@
-"""Keeps the runs of a search out of a project's coverage, since no test checks what they reach."""
+"""Keeps the bug search's runs out of a project's coverage, since no test checks the lines they reach."""
 
 from __future__ import annotations
 
@@ -10,8 +10,10 @@ from typing import Any, Final
 import pytest
 
 _TOOL_IDS: Final = range(6)
+"""All ids that a tool can have in `sys.monitoring`."""
 _EVENTS: Final = ("PY_START", "PY_RESUME", "PY_RETURN", "LINE", "JUMP", "BRANCH_LEFT", "BRANCH_RIGHT")
-_FOR_CHILD_PROCESSES: Final = ("COVERAGE_PROCESS_START", "COVERAGE_PROCESS_CONFIG", "COV_CORE_SOURCE")
+_CHILD_PROCESS_VARIABLES: Final = ("COVERAGE_PROCESS_START", "COVERAGE_PROCESS_CONFIG", "COV_CORE_SOURCE")
+"""The environment variables that turn coverage on in a child process."""
 
 
 @contextlib.contextmanager
@@ -21,7 +23,7 @@ def pause_coverage() -> Iterator[None]:
     coverage_class = getattr(coverage, "Coverage", None)
     measurements = getattr(coverage_class, "_instances", ())
     with pytest.MonkeyPatch.context() as patches, _pause_monitoring(), contextlib.ExitStack() as stack:
-        for name in _FOR_CHILD_PROCESSES:
+        for name in _CHILD_PROCESS_VARIABLES:
             patches.delenv(name, raising=False)
         for measurement in measurements:
             # Other threads keep their trace functions, so the lines go to data that is never saved.

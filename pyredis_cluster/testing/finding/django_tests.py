@@ -8,7 +8,10 @@ import pytest
 
 
 def flushes_database(item: pytest.Item) -> bool:
-    """Return whether this is a transactional test of Django or pytest-django, which commits its writes."""
+    """Return whether Django empties its database after this test.
+
+    It does so after transactional tests of Django and pytest-django, because they commit their writes.
+    """
     testcases = sys.modules.get("django.test.testcases")
     if testcases is None:
         return False

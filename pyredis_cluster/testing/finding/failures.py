@@ -1,4 +1,4 @@
-"""Shows why a bug finder fails the run, in pytest's last line and in JUnit XML."""
+"""Reports a bug finder's failures as pytest errors, in the summary line and in JUnit XML."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from pyredis_cluster.testing.finding.pytest_internals import TestReport
 
 
 class FailureReports:
-    """Presents the failures of `tool` to pytest as failed tests. `texts` maps titles to texts."""
+    """Presents a bug finder's failures to pytest as if they were tests with errors.
+
+    `texts` maps the title of each failure to its text. The made-up tests are named `tool::title`.
+    """
 
     def __init__(self, tool: str, texts: Mapping[str, str]) -> None:
         self._texts = {f"{tool}::{title}": text for title, text in texts.items()}
@@ -25,7 +28,10 @@ class FailureReports:
                 writer.pytest_runtest_logreport(_make_test_report(name, "teardown", "passed"))
 
     def add_to_summary(self, terminal: Any) -> None:
-        """Count the failures as errors in pytest's last line, after it has printed its own in full."""
+        """Count the failures as errors in pytest's last line.
+
+        Call this after pytest has printed its section of errors, so that they do not appear there.
+        """
         for name in self._texts:
             terminal.stats.setdefault("error", []).append(_make_test_report(name, "teardown", "failed"))
         pytest_internals.update_summary_color(terminal)

@@ -26,9 +26,9 @@ from pyredis_cluster.testing.servers.interception import EVERYWHERE
 def inject_fault(
     point: Point | None, limit_s: float | None, choice: FaultChoice | None = None
 ) -> Iterator[Injector]:
-    """Inject the fault at `point` during the block. With None, only record the requests.
+    """Inject the fault at `point` during the block, and yield the injector, which records the requests.
 
-    After `limit_s` seconds, the main thread gets the exception TookTooLong.
+    If `point` is None, there is no fault. After `limit_s` seconds, TookTooLong is raised in the main thread.
     """
     if choice is None:
         choice = FaultChoice()
@@ -40,13 +40,17 @@ def inject_fault(
 def install_injector(
     point: Point | None, choice: FaultChoice, *, finds_callers: bool = False, **options: Any
 ) -> Iterator[Injector]:
-    """Route the requests of all servers in this process through a new injector, and yield it."""
+    """Route the requests of all servers in this process through a new injector, and yield it.
+
+    On exit, its fault is stopped and undone. `finds_callers` makes it record the call site of each request.
+    The other `options` are passed to `Injector`, too.
+    """
     if point is None and choice.has_slow_kinds:
         finds_callers = True  # Slow faults are planned once for each call site of the normal run.
     injector = Injector(
         point,
         lambda: [group.deployment for group in list(EVERYWHERE.groups)],
-        _hold_calls,
+        _delay_server_operations,
         outage_s=choice.outage_s,
         finds_callers=finds_callers,
         **options,
@@ -67,24 +71,33 @@ def install_injector(
 
 @contextlib.contextmanager
 def use_tcp_if_needed(point: Point | None) -> Iterator[None]:
-    """Make clients connect over TCP during the block if the fault at `point` needs real packets."""
-    before = SHARED.allows_direct
+    """Make clients connect over TCP during the block if the fault at `point` needs real packets.
+
+    Otherwise, the fixtures' clients may use direct connections, which bypass the network.
+    """
+    allowed_direct = SHARED.allows_direct
     if point is not None and point.fault.kind not in KINDS:  # Only the default kinds work without packets.
         SHARED.allows_direct = False
     try:
         yield
     finally:
-        SHARED.allows_direct = before
+        SHARED.allows_direct = allowed_direct
 
 
-def _hold_calls(resumed: asyncio.Event) -> None:
-    """Make the test's own operations on the servers, such as a kill, wait until `resumed` is set."""
+def _delay_server_operations(resumed: asyncio.Event) -> None:
+    """Make the test's own operations on the servers, such as `kill`, wait until `resumed` is set.
+
+    The injector calls this when its fault makes the servers unusable for a while.
+    """
     if SHARED.runs(asyncio.get_running_loop()):
         SHARED.reserved_until = resumed
 
 
 def limit_run_time(injector: Injector, limit_s: float | None) -> contextlib.AbstractContextManager[None]:
-    """Return a context manager that fails the run and ends its fault after `limit_s`."""
+    """Return a context manager that fails the run and stops its fault after `limit_s` seconds.
+
+    The time that the test waits for the fault to be injected does not count, up to twice the limit.
+    """
     return raise_after(limit_s, injector.time_out, excused_s=injector.injection_time_s)
 
 
@@ -112,9 +125,9 @@ def try_faults(
     choice = FaultChoice(kinds, budget=budget, seed=seed, timeout_s=timeout_s, outage_s=outage_s)
     if at:
         return _replay(test, at, choice)
-    with inject_fault(None, limit_s=None, choice=choice) as normal:
+    with inject_fault(None, limit_s=None, choice=choice) as normal_injector:
         test()
-    campaign = StrictRunner(choice, normal.record())
+    strict_runner = StrictRunner(choice, normal_injector.record())
 
     async def execute(spec: RunSpec) -> Run:
         errors = []
@@ -129,20 +142,23 @@ def try_faults(
         return run
 
     try:
-        at_once(campaign.work(execute))
+        at_once(strict_runner.work(execute))
     except KeyboardInterrupt as interrupt:
-        interrupt.add_note(campaign.report(_replay_argument))
+        interrupt.add_note(strict_runner.report(_replay_argument))
         raise
-    notes = campaign.notes()
-    if campaign.point_count and set(choice.kinds) <= set(KINDS):
-        notes = []  # Users' tests compare the released texts for the default kinds, which have no notes.
-    if campaign.reported_runs or not campaign.point_count or campaign.has_tried_nothing:
-        raise AssertionError(campaign.report(_replay_argument, notes))
-    return "\n".join([*notes, campaign.summary()])
+    notes = strict_runner.notes()
+    if strict_runner.point_count and set(choice.kinds) <= set(KINDS):
+        notes = []  # Earlier releases gave no notes for the default kinds, and users' tests compare the text.
+    if strict_runner.reported_runs or not strict_runner.point_count or strict_runner.has_tried_nothing:
+        raise AssertionError(strict_runner.report(_replay_argument, notes))
+    return "\n".join([*notes, strict_runner.summary()])
 
 
 def _replay(test: Callable[[], object], point_name: str, choice: FaultChoice) -> str:
-    """Call the test once with one fault, and say whether it was reached. Raises ValueError."""
+    """Call the test once with the named fault, and return a line that says whether it was injected.
+
+    Raises ValueError for an invalid name. An exception of the test is propagated.
+    """
     point = parse_point(point_name)
     resolve_strict_kinds([point.fault.kind])  # This refuses the kinds that only the bug search has.
     with inject_fault(point, limit_s=None, choice=choice) as injector:
@@ -153,4 +169,5 @@ def _replay(test: Callable[[], object], point_name: str, choice: FaultChoice) ->
 
 
 def _replay_argument(point: Point) -> str:
+    """Return the argument of `try_faults` that replays this point, for the report."""
     return f'at="{point}"'

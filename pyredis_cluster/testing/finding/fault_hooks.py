@@ -1,4 +1,7 @@
-"""The pytest plugin for strict fault runs. It repeats a test with fresh fixtures, and reports it once."""
+"""The pytest plugin that repeats a test with a fault at each request, and requires it to pass each time.
+
+These are the *strict* fault runs. Each has fresh fixtures, but pytest reports the test only once.
+"""
 
 from __future__ import annotations
 
@@ -39,20 +42,25 @@ _MARKER_OPTIONS: Final = ("allow_errors", "budget", "seed", "timeout_s", "outage
 
 
 class _TestSummary(NamedTuple):
-    """The summary of one test's fault runs. Its report carries it as a dictionary, for xdist."""
+    """The summary of one test's fault runs.
+
+    It is attached to the test's report as a dictionary, so that xdist can send it to the controller.
+    """
 
     tried_count: int
     point_count: int
     text: str
     is_notable: bool
+    """Whether `text` is printed even without `-v`."""
     chosen_kinds: Sequence[str] = ()
     possible_kinds: Sequence[str] = ()
 
 
 class FaultHooks:
-    """The plugin for the marker `redis_faults` and the options `--redis-fault…`. Raises UsageError.
+    """The pytest plugin for the marker `redis_faults` and the options `--redis-fault…`.
 
-    With `is_for_all`, tests without the marker get faults, too, and the run fails if none is tried.
+    With `is_for_all`, tests without the marker get faults, too, and the session fails if no fault is injected
+    at all. Raises UsageError for invalid options.
     """
 
     def __init__(self, config: pytest.Config, runner: ItemRunner, *, is_for_all: bool) -> None:
@@ -68,20 +76,23 @@ class FaultHooks:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
-        """Make all runs of a test that gets faults. Returns None for any other test."""
+        """Run a test normally and then with each fault, in place of pytest's own single run.
+
+        Returns None for a test that gets no faults, so that pytest runs it as usual.
+        """
         marker = item.get_closest_marker(MARKER)
         if marker is None and (not self._is_for_all or _needs_fork(item)):
             return None
         item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
         reports = self._run_all(item, marker)
-        # The runs have kept the fixtures of wider scopes. End those that the next test does not share.
-        ending = pytest.CallInfo.from_call(
+        # Class, module and session fixtures are still set up. Tear down those that the next test lacks.
+        final_teardown = pytest.CallInfo.from_call(
             lambda: pytest_internals.tear_down_except(item.session, nextitem),
             "teardown",
             reraise=KeyboardInterrupt,
         )
-        if ending.excinfo is not None:
-            reports[-1] = pytest.TestReport.from_item_and_call(item, ending)
+        if final_teardown.excinfo is not None:
+            reports[-1] = pytest.TestReport.from_item_and_call(item, final_teardown)
         for report in reports:
             item.ihook.pytest_runtest_logreport(report=report)
         item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
@@ -95,18 +106,19 @@ class FaultHooks:
             choice, allowed = self._read_marker(marker)
         except ValueError as error:
             return self._run_with_wrong_marker(item, error)
-        replayed = self._options.get(FAULT_AT)
-        if replayed is not None and replayed.fault.has(Trait.OF_CALL):
-            replayed = None  # Only the search has this fault, and a marked test stays strict in a search.
-        first = self._runner.run(item, ActiveRun(replayed, limit_s=None, choice=choice))
+        replayed_point = self._options.get(FAULT_AT)
+        if replayed_point is not None and replayed_point.fault.has(Trait.OF_CALL):
+            # Only the bug search can replay this kind of fault. A marked test gets its usual runs instead.
+            replayed_point = None
+        first_run = self._runner.run(item, ActiveRun(replayed_point, limit_s=None, choice=choice))
         has_servers = not _POOL_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
-        if marker is None and not (has_servers or first.run.requests):
-            return first.reports
-        if first.point is not None:
-            vars(first.reports[-1])[MARKER] = _summarize_replay(first)._asdict()
-        elif first.error is None and first.was_called:
-            return self._run_with_each_fault(item, first, allowed, is_marked=marker is not None)
-        return first.reports
+        if marker is None and not (has_servers or first_run.run.requests):
+            return first_run.reports
+        if first_run.point is not None:
+            vars(first_run.reports[-1])[MARKER] = _summarize_replay(first_run)._asdict()
+        elif first_run.error is None and first_run.was_called:
+            return self._run_with_each_fault(item, first_run, allowed, is_marked=marker is not None)
+        return first_run.reports
 
     def _run_with_wrong_marker(self, item: pytest.Item, error: ValueError) -> list[pytest.TestReport]:
         """Run a test without faults. If it passes, report the error in its marker as its failure."""
@@ -119,16 +131,16 @@ class FaultHooks:
         return [setup, call, teardown]
 
     def _run_with_each_fault(
-        self, item: pytest.Item, first: ActiveRun, allowed: AllowedErrors, *, is_marked: bool
+        self, item: pytest.Item, first_run: ActiveRun, allowed: AllowedErrors, *, is_marked: bool
     ) -> list[pytest.TestReport]:
         """Repeat a test once for each chosen fault.
 
-        Returns the pytest reports of the `first` run, which had no fault. The call's report is changed to a
+        Returns the pytest reports of `first_run`, which had no fault. The call's report is changed to a
         failure if any repetition has failed, or if a marked test got no fault at all.
         """
-        setup, call, teardown = first.reports
-        choice = first.choice
-        campaign = StrictRunner(choice, first.run)
+        setup, call, teardown = first_run.reports
+        choice = first_run.choice
+        strict_runner = StrictRunner(choice, first_run.run)
         cancel_pytest_timeout(item)
 
         async def execute(spec: RunSpec) -> Run:
@@ -138,30 +150,33 @@ class FaultHooks:
                 return active.run.with_failure(active.error, allowed)
             return active.run
 
-        with Progress(item.config, len(campaign.plan)) as progress:
+        with Progress(item.config, len(strict_runner.plan)) as progress:
             try:
-                at_once(campaign.work(execute, progress.advance))
+                at_once(strict_runner.work(execute, progress.advance))
             except KeyboardInterrupt:
                 self._is_interrupted = True
-        lacks_faults = is_marked and campaign.has_tried_nothing and not self._is_interrupted
-        if campaign.reported_runs or lacks_faults:
+        lacks_faults = is_marked and strict_runner.has_tried_nothing and not self._is_interrupted
+        if strict_runner.reported_runs or lacks_faults:
 
             def replay(point: Point) -> str:
                 return replay_command(item.config, item.nodeid, str(point))
 
-            call = _make_failed_report(item, call, campaign.report(replay))
-        vars(teardown)[MARKER] = _summarize_campaign(campaign, choice)._asdict()
+            call = _make_failed_report(item, call, strict_runner.report(replay))
+        vars(teardown)[MARKER] = _summarize_fault_runs(strict_runner, choice)._asdict()
         return [setup, call, teardown]
 
     def _read_marker(self, marker: pytest.Mark | None) -> tuple[FaultChoice, AllowedErrors]:
-        """Return the faults and allowed errors that a marker and the options select. Raises ValueError."""
+        """Return which faults a test gets, and which exceptions it may raise.
+
+        This combines the test's marker with pytest's options. Raises ValueError for an invalid marker.
+        """
         options = dict(marker.kwargs) if marker is not None else {}
         for name in options:
             if name not in _MARKER_OPTIONS:
                 raise ValueError(f"there is no option {name!r}; choose from {', '.join(_MARKER_OPTIONS)}")
         allowed = options.pop("allow_errors", import_allowed_errors(self._options))
         _check_allowed_errors(allowed)
-        if options.get("budget") != 0:  # A test that has opted out stays out.
+        if options.get("budget") != 0:  # The command line does not override a marker's `budget=0`.
             options |= choice_overrides(self._options)
         kinds = self._default_choice.kinds
         if marker is not None and marker.args:
@@ -169,12 +184,12 @@ class FaultHooks:
         return replace(self._default_choice, kinds=kinds, **options), allowed
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        """Add up the injection points that were tried. With xdist, the controller sees only the reports."""
+        """Count the injected faults. They are read from the reports, which also reach xdist's controller."""
         if hasattr(report, MARKER):
             self._tried_count += _read_summary(report).tried_count
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        """Let the run fail if an option has asked for faults, and none was tried."""
+        """Fail the session if an option has asked for faults in all tests, but no fault was injected."""
         config = session.config
         is_xdist_worker = hasattr(config, "workeroutput")
         if not self._is_for_all or is_xdist_worker or config.option.collectonly:
@@ -202,21 +217,23 @@ def _check_allowed_errors(allowed: object) -> None:
 
 
 def _read_summary(report: pytest.TestReport) -> _TestSummary:
+    """Return the summary of a test's fault runs that is attached to its report."""
     return _TestSummary(**getattr(report, MARKER))
 
 
-def _summarize_campaign(campaign: StrictRunner, choice: FaultChoice) -> _TestSummary:
+def _summarize_fault_runs(strict_runner: StrictRunner, choice: FaultChoice) -> _TestSummary:
     return _TestSummary(
-        tried_count=campaign.tally.tried,
-        point_count=campaign.point_count,
-        text=campaign.summary(),
-        is_notable=campaign.tally.tried < campaign.point_count,
+        tried_count=strict_runner.tally.tried,
+        point_count=strict_runner.point_count,
+        text=strict_runner.summary(),
+        is_notable=strict_runner.tally.tried < strict_runner.point_count,
         chosen_kinds=choice.kinds,
-        possible_kinds=campaign.possible_kinds,
+        possible_kinds=strict_runner.possible_kinds,
     )
 
 
 def _summarize_replay(active: ActiveRun) -> _TestSummary:
+    """Return the summary of a run with `--redis-fault-at`: its fault, and whether the test passed."""
     run = active.run
     outcome = "passes" if active.error is None else "fails"
     listeners = map(listener_text, run.injection.listeners)
@@ -229,7 +246,10 @@ def _summarize_replay(active: ActiveRun) -> _TestSummary:
 
 
 def _make_failed_report(item: pytest.Item, passed: pytest.TestReport, text: str) -> pytest.TestReport:
-    """Return a failed report in place of `passed`. It uses pytest's hooks, so that `xfail` applies."""
+    """Return a report that fails with `text`, to replace the report `passed`.
+
+    It is made by pytest's hooks, so that an `xfail` marker still applies.
+    """
     pytest_internals.allow_late_report(item)
 
     def fail() -> None:
@@ -243,7 +263,10 @@ def _make_failed_report(item: pytest.Item, passed: pytest.TestReport, text: str)
 
 
 def write_summary(terminal: Any, reports: list[pytest.TestReport]) -> None:
-    """Show how many points were tried. A test gets a line if it has untried points, or with `-v`."""
+    """Print the section "Redis faults", which says how many injection points were tried.
+
+    A test gets its own line if some of its points were not tried, if it was a replay, or with `-v`.
+    """
     terminal.section("Redis faults")
     summaries = [_read_summary(report) for report in reports]
     for report, summary in zip(reports, summaries, strict=True):

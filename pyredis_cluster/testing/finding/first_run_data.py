@@ -1,4 +1,4 @@
-"""Lets a repeated test start from the data of its first run, where no reset comes between tests."""
+"""Gives a repeated test the Redis data of its first run, when servers are not reset between tests."""
 
 from __future__ import annotations
 
@@ -23,28 +23,31 @@ class FirstRunData:
     """The plugin that gives a repeated test the same Redis data as it had in its first run.
 
     It is needed with `--redis-keep-data` and `--redis-replace-fakeredis`, where servers are not reset between
-    tests. The data is saved after the setup of class, module and session fixtures. If such a fixture is set
-    up again, it also starts from its original data, and whatever it writes differently, such as a random id,
-    is kept.
+    tests. A test's data is saved after the setup of its class, module and session fixtures.
+
+    A repetition may have to set such a fixture up again. The fixture then also starts from the data of its
+    first setup. If it writes different values this time, such as a random id, the repeated test gets the new
+    ones.
     """
 
     def __init__(self, config: pytest.Config, runner: ItemRunner) -> None:
         self._runner = runner
         self._checkpoints: dict[ServerGroup[Any], dict[Hashable, Checkpoint]] = {}
         """The saved data of each group of servers, by label: a test, a fixture's setup, or "latest"."""
-        self._differences: dict[Hashable, dict[ServerGroup[Any], Copies]] = {}
+        self._changed_keys: dict[Hashable, dict[ServerGroup[Any], Copies]] = {}
         """For each active fixture that was set up again, the keys that differ from its first setup."""
-        self._seen: set[pytest.Item] = set()
-        self._reported: pytest.Item | None = None
-        """The test at which the suite is. None during the search, which follows the suite."""
-        self._starting: pytest.Item | None = None
-        """The test whose fixtures of wider scopes are being set up."""
-        self._running: pytest.Item | None = None
-        """The test that is past those fixtures."""
+        self._seen_tests: set[pytest.Item] = set()
+        self._suite_test: pytest.Item | None = None
+        """The test that the suite is running. None during the bug search, which comes after the suite."""
+        self._starting_test: pytest.Item | None = None
+        """The test whose class, module and session fixtures are being set up."""
+        self._running_test: pytest.Item | None = None
+        """The latest test for which those fixtures are ready."""
         self._is_repeated = False
-        self._will_undo = False
-        self._shelf = SpillFile()
-        config.add_cleanup(self._shelf.close)
+        self._has_saved_latest = False
+        """Whether the data from before the repeated runs is saved, and its restore is scheduled."""
+        self._spill_file = SpillFile()
+        config.add_cleanup(self._spill_file.close)
         EVERYWHERE.on_start.append(self._record_new_servers)
         config.add_cleanup(partial(EVERYWHERE.on_start.remove, self._record_new_servers))
         config.add_cleanup(self._checkpoints.clear)
@@ -52,21 +55,21 @@ class FirstRunData:
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, Any, None]:
         """Note which test the suite is running."""
-        self._reported = item
+        self._suite_test = item
         yield
-        self._reported = None
+        self._suite_test = None
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, Any, None]:
         """Note whether this run is a repetition, and record or restore its data after the setup."""
-        self._starting = item
-        self._running = None
-        self._is_repeated = item in self._seen and self._runner.current is not None
-        self._seen.add(item)
+        self._starting_test = item
+        self._running_test = None
+        self._is_repeated = item in self._seen_tests and self._runner.current is not None
+        self._seen_tests.add(item)
         outcome = yield
         if outcome.excinfo is None:
             self._begin_test()
-        self._starting = None
+        self._starting_test = None
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_fixture_setup(self, fixturedef: Any, request: Any) -> Generator[None, Any, None]:
@@ -77,46 +80,53 @@ class FirstRunData:
         """
         if request.scope == "function":
             self._begin_test()
-        if self._starting is None:
+        if self._starting_test is None:
             yield
             return
         setup = fixturedef, request.node, request.param_index
         self._record_or_restore(("before", setup), request.session)
         yield
         if self._is_repeated:
-            earlier = self._checkpoints_at(("after", setup)).items()
-            self._differences[setup] = {group: SHARED.call(data.differences) for group, data in earlier}
-            request.addfinalizer(partial(self._differences.pop, setup, None))
+            after_first_setup = self._checkpoints_at(("after", setup))
+            self._changed_keys[setup] = {
+                group: SHARED.call(checkpoint.differences) for group, checkpoint in after_first_setup.items()
+            }
+            request.addfinalizer(partial(self._changed_keys.pop, setup, None))
         else:
             self._record(("after", setup))
 
     def _begin_test(self) -> None:
-        """Record or restore the data with which the starting test begins, unless that has been done."""
-        item = self._starting
+        """Save the test's starting data in its first run, or restore it in a repeated run.
+
+        This is called when its class, module and session fixtures are ready. Further calls in the same run do
+        nothing.
+        """
+        item = self._starting_test
         if item is None:
             return
-        self._starting = None
-        self._running = item
+        self._starting_test = None
+        self._running_test = item
         self._record_or_restore(item, item.session)
 
     def _record_or_restore(self, label: Hashable, session: pytest.Session) -> None:
         """Save the servers' data under `label` in a test's first run, and restore it in a repeated run.
 
-        Before the first restore, also save the current data, which later tests get back.
+        Before the first restore, also save the current data as "latest". It is put back after the
+        repetitions, because later tests and teardowns expect it.
         """
         if not self._is_repeated:
             self._record(label)
             return
-        if not self._will_undo:  # Later tests and the last teardowns need the data of the normal runs.
-            self._will_undo = True
+        if not self._has_saved_latest:
+            self._has_saved_latest = True
             self._record("latest")
-            scope = session if self._reported is None else self._reported
+            scope = session if self._suite_test is None else self._suite_test
             scope.addfinalizer(self._restore_latest)
         self._restore(label)
 
     def _restore_latest(self) -> None:
         """Restore the data that the servers had before the repeated runs."""
-        self._will_undo = False
+        self._has_saved_latest = False
         self._restore("latest")
 
     def _checkpoints_by_group(self) -> dict[ServerGroup[Any], dict[Hashable, Checkpoint]]:
@@ -125,8 +135,8 @@ class FirstRunData:
         The checkpoints of groups that have stopped are discarded.
         """
         running = [group for group in list(EVERYWHERE.groups) if SHARED.runs(group.surroundings.real_loop)]
-        for ended in self._checkpoints.keys() - running:
-            del self._checkpoints[ended]
+        for stopped_group in self._checkpoints.keys() - running:
+            del self._checkpoints[stopped_group]
         return {group: self._checkpoints.setdefault(group, {}) for group in running}
 
     def _checkpoints_at(self, label: Hashable) -> dict[ServerGroup[Any], Checkpoint]:
@@ -141,13 +151,13 @@ class FirstRunData:
         """Save the current data of all servers under this label."""
         for group, checkpoints in self._checkpoints_by_group().items():
             checkpoints[label] = SHARED.call(Checkpoint, group.deployment)
-            SHARED.call(checkpoints[label].shelve, self._shelf)
+            SHARED.call(checkpoints[label].shelve, self._spill_file)
 
     def _record_new_servers(self, group: ServerGroup[Any]) -> None:
         """Save the data of servers that the running test has just started, for the test's repetitions."""
         self._checkpoints.pop(group, None)
-        if self._running is not None and SHARED.runs(group.surroundings.real_loop):
-            self._checkpoints[group] = {self._running: Checkpoint(group.deployment)}
+        if self._running_test is not None and SHARED.runs(group.surroundings.real_loop):
+            self._checkpoints[group] = {self._running_test: Checkpoint(group.deployment)}
 
     def _restore(self, label: Hashable) -> None:
         """Restore the data that all servers had when it was saved under this label."""
@@ -166,7 +176,7 @@ class FirstRunData:
             checkpoints[label] = Checkpoint(group.deployment)
         checkpoint = checkpoints[label]
         checkpoint.restore()
-        checkpoint.shelve(self._shelf)
+        checkpoint.shelve(self._spill_file)
         checkpoint.load_scripts()
-        for differences in self._differences.values():
+        for differences in self._changed_keys.values():
             checkpoint.write(differences.get(group, {}))

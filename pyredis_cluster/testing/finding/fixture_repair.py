@@ -15,6 +15,7 @@ def repair_fixtures(item: pytest.Item, fixtures: list[Any]) -> None:
     """Clean up after a failed run, so that the next run can set its fixtures up again.
 
     This finishes the teardown, and clears the setup errors that pytest has cached and would raise again.
+    `fixtures` are the definitions of the fixtures that the run has begun to set up.
     """
     with _suppress_teardown_errors():
         pytest_internals.tear_down_except(item.session, item.parent)
@@ -35,5 +36,5 @@ def _reset_fixture(fixture: Any) -> None:
 
 
 def _suppress_teardown_errors() -> contextlib.suppress:
-    """Return a context manager that keeps one failed teardown step from skipping the others."""
+    """Return a context manager that ignores the error of one teardown step, so that the others still run."""
     return contextlib.suppress(Exception, TookTooLong, pytest.fail.Exception, pytest.skip.Exception)

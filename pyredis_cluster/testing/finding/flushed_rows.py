@@ -1,4 +1,7 @@
-"""Gives a repeated Django test the rows that a later, transactional test has flushed."""
+"""Restores the SQL rows that a Django test had in its first run, before the bug search repeats it.
+
+A transactional test flushes (empties) the database, including rows that earlier tests relied on.
+"""
 
 from __future__ import annotations
 
@@ -19,31 +22,33 @@ Rows = dict[Any, list[tuple[Any, ...]]]
 
 @dataclass(slots=True)
 class _Database:
-    """A test database that the suite flushes."""
+    """The saved rows of one Django test database that the suite flushes."""
 
     first_rows: Rows
+    """The rows from before the first flush."""
     early_tests: frozenset[pytest.Item]
     """The tests that began before the first flush."""
     last_rows: Rows | None = None
-    """The rows that the suite has left. None until the search replaces them."""
+    """The rows at the end of the suite. They are read when the search first replaces them."""
     has_first_rows: bool = False
+    """Whether `first_rows` have been put back into the database."""
 
 
 class FlushedRows:
     """Saves a Django database's rows before the suite flushes them, and restores them for repeated tests.
 
-    Only databases that the suite itself flushes are written. No model is saved, so no signal is sent.
+    It writes only to databases that the suite itself flushes. It uses plain SQL, so Django sends no signals.
     """
 
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
-        self._begun: set[pytest.Item] = set()
+        self._begun_tests: set[pytest.Item] = set()
         self._databases: dict[str, _Database] = {}
         self._is_watching = False
 
     def note_test(self, item: pytest.Item) -> None:
         """Note that a test is about to be set up. Start watching for flushes once Django is imported."""
-        self._begun.add(item)
+        self._begun_tests.add(item)
         if not self._is_watching and "django.db" in sys.modules:
             self._is_watching = True
             self._watch_transactional_tests()
@@ -51,27 +56,27 @@ class FlushedRows:
     def _watch_transactional_tests(self) -> None:
         """Patch Django, so that the setup of a transactional test first calls `_expect_flush`."""
         case_class = importlib.import_module("django.test").TransactionTestCase
-        if missing_names(Part.RUNS):  # There will be no search, and the user's run must not fail.
-            return
-        usual = vars(case_class)["_fixture_setup"]
+        if missing_names(Part.RUNS):
+            return  # A private name that we need is missing. The search will not run, but the suite must.
+        original_set_up = vars(case_class)["_fixture_setup"]
 
         def set_up(test_case: Any) -> None:
             for alias in test_case._databases_names(include_mirrors=False):
                 self._expect_flush(alias)
-            getattr(usual, "__func__", usual)(test_case)
+            getattr(original_set_up, "__func__", original_set_up)(test_case)
 
         patches = pytest.MonkeyPatch()
         self._config.add_cleanup(patches.undo)
-        is_of_class = isinstance(usual, classmethod)  # since Django 5.2
-        patches.setattr(case_class, "_fixture_setup", classmethod(set_up) if is_of_class else set_up)
+        is_classmethod = isinstance(original_set_up, classmethod)  # since Django 5.2
+        patches.setattr(case_class, "_fixture_setup", classmethod(set_up) if is_classmethod else set_up)
 
     def _expect_flush(self, alias: str) -> None:
-        """Note that a database will be flushed. Before its first flush, save its rows."""
+        """Note that the database named `alias` will be flushed. Before its first flush, save its rows."""
         if alias in self._databases:
             self._databases[alias].has_first_rows = False
             return
         try:
-            self._databases[alias] = _Database(_read_rows(alias), frozenset(self._begun))
+            self._databases[alias] = _Database(_read_rows(alias), frozenset(self._begun_tests))
         except Exception:  # The user's run must not fail because of the search.
             self._databases[alias] = _Database({}, frozenset())
 
@@ -82,7 +87,7 @@ class FlushedRows:
         """
         for alias, database in self._databases.items():
             is_early = item in database.early_tests
-            if is_early == database.has_first_rows:
+            if is_early == database.has_first_rows:  # The database already has the right rows.
                 continue
             database.has_first_rows = is_early
             # A failure is rolled back. The tests that need the rows are then listed as not repeatable.
@@ -108,7 +113,7 @@ def _stored_fields(model: Any) -> list[Any]:
 
 
 def _read_rows(alias: str) -> Rows:
-    """Read the tables that Django flushes."""
+    """Return all rows of the tables that Django flushes, in the database named `alias`."""
     db = sys.modules["django.db"]
     tables = db.connections[alias].introspection.django_table_names(only_existing=True, include_views=False)
     rows: Rows = {}
@@ -120,7 +125,7 @@ def _read_rows(alias: str) -> Rows:
 
 
 def _write_rows(alias: str, rows: Rows) -> None:
-    """Replace the content of the tables in one transaction."""
+    """Replace the content of the models' tables with `rows`, in one transaction."""
     db = sys.modules["django.db"]
     connection = db.connections[alias]
     style = importlib.import_module("django.core.management.color").no_style()
@@ -129,8 +134,8 @@ def _write_rows(alias: str, rows: Rows) -> None:
         for statement in connection.ops.sql_flush(style, tables):
             cursor.execute(statement)
         with connection.constraint_checks_disabled():
-            for model, its_rows in rows.items():
-                _insert_rows(cursor, model, its_rows)
+            for model, model_rows in rows.items():
+                _insert_rows(cursor, model, model_rows)
         for statement in connection.ops.sequence_reset_sql(style, list(rows)):
             cursor.execute(statement)
     if content_types := sys.modules.get("django.contrib.contenttypes.models"):

@@ -1,4 +1,4 @@
-"""Names the tests that a bug finder has missed because a plugin, such as pytest-forked, forked for them."""
+"""Lists the tests that a bug finder missed because a plugin, such as pytest-forked, ran them in a child."""
 
 from __future__ import annotations
 
@@ -40,22 +40,22 @@ class ForkedTests:
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_setup(self) -> Generator[None, Any, None]:
-        """Note that the test runs here. A child changes only its own copy of the flag."""
+        """Note that the test runs in this process. In a forked child, the parent's flag stays False."""
         self.has_seen_test = True
         yield
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        """Do not list a test that was skipped before it began."""
+        """Keep a test that was skipped during its setup off the list of missed tests."""
         if report.when == "setup" and report.skipped:
             self.has_seen_test = True
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:
-        """Add the tests of an xdist worker."""
+        """Add the missed tests of an xdist worker that has exited to the list."""
         self._missed += getattr(node, "workeroutput", {}).get(self._heading, [])
 
     @pytest.hookimpl(trylast=True)
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
-        """List the tests after the finder's report."""
+        """Print the missed tests, if there are any, after the bug finder's report."""
         if self._missed:
             terminalreporter.line("\n  ".join([self._heading, *sorted(self._missed)]), yellow=True)

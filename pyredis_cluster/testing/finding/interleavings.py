@@ -1,4 +1,4 @@
-"""`try_interleavings`: a regression test for a race condition."""
+"""Provides `try_interleavings`, with which users write regression tests for race conditions."""
 
 from __future__ import annotations
 
@@ -34,18 +34,18 @@ def try_interleavings(
     Redis is not restored. The first call runs in this thread, and each other in a thread of its own. They
     must use redis-py or valkey-py. A pipeline counts as one request.
 
-    After each order, `check` gets the list of the calls' results. It fails by raising, or by returning
-    a false value other than None.
-    An exception of a call is a failure, too, unless it is one of `allow_errors`: then it is the result. So is
-    a wait of `timeout_s` in which no call makes progress.
+    After each order, `check` gets the list of the calls' results. It fails by raising, or by returning a
+    false value other than None. An order also fails if a call raises an exception, or if no call makes
+    progress for `timeout_s` seconds. An exception in `allow_errors` is not a failure: it becomes that call's
+    result.
 
-    All orders are tried in which a call is interrupted at most `interruptions` times in total. Returns a line
-    that says how many those were. Raises AssertionError with the shortest failing order, and ValueError for
-    a wrong argument.
+    All orders are tried in which the calls are interrupted at most `interruptions` times in total. Returns a
+    line that says how many orders passed. Raises AssertionError with the shortest failing order, and
+    ValueError for a wrong argument.
     """
     __tracebackhide__ = True
     return at_once(
-        _explore(calls, _Expectation(check, allow_errors), interruptions, timeout_s, is_async=False)
+        _try_all_orders(calls, _Expectation(check, allow_errors), interruptions, timeout_s, is_async=False)
     )
 
 
@@ -58,10 +58,14 @@ async def async_try_interleavings(
 ) -> str:
     """Like `try_interleavings`, for functions that return awaitables. `check` may be asynchronous, too."""
     __tracebackhide__ = True
-    return await _explore(calls, _Expectation(check, allow_errors), interruptions, timeout_s, is_async=True)
+    return await _try_all_orders(
+        calls, _Expectation(check, allow_errors), interruptions, timeout_s, is_async=True
+    )
 
 
 class _FailingOrder(NamedTuple):
+    """An order of the calls' requests that has failed: its number of interruptions, its run and its error."""
+
     interruptions: int
     scheduled: ScheduledRun
     error: BaseException
@@ -76,16 +80,17 @@ class _Expectation(NamedTuple):
     async def find_error(self, scheduled: ScheduledRun, *, is_async: bool) -> BaseException | None:
         """Return the error with which one order fails, or None if it passes.
 
-        Raises ValueError for unusable calls.
+        Raises ValueError if the calls sent no request, or if they returned coroutines although `is_async` is
+        False.
         """
         if scheduled.is_stuck:
             return TimeoutError("the calls wait without making progress")
-        results = [actor.value if actor.error is None else actor.error for actor in scheduled.actors]
+        results = [call.value if call.error is None else call.error for call in scheduled.actors]
         if not is_async:
             _refuse_coroutines(results)
-        for actor in scheduled.actors:
-            if actor.error is not None and not isinstance(actor.error, self.allowed):
-                return actor.error
+        for call in scheduled.actors:
+            if call.error is not None and not isinstance(call.error, self.allowed):
+                return call.error
         if not any(turn.caller and turn.requests for turn in scheduled.schedule.turns):
             raise ValueError(
                 "the calls sent no request with redis-py or valkey-py to a server of this process"
@@ -102,15 +107,15 @@ class _Expectation(NamedTuple):
 
 
 def _refuse_coroutines(results: list[Any]) -> None:
-    """Raise ValueError if a call has returned a coroutine. Closing it avoids a "never awaited" warning."""
+    """Raise ValueError if a call has returned a coroutine, which means that it is asynchronous."""
     coroutines = [result for result in results if inspect.iscoroutine(result)]
     for coroutine in coroutines:
-        coroutine.close()
+        coroutine.close()  # This avoids a "never awaited" warning.
     if coroutines:
         raise ValueError("the calls are asynchronous: use async_try_interleavings")
 
 
-def _accepts(function: Any, *arguments: object) -> bool:
+def _can_call_with(function: Any, *arguments: object) -> bool:
     """Return whether the function can be called with these arguments, as far as its signature shows."""
     try:
         inspect.signature(function).bind(*arguments)
@@ -121,53 +126,57 @@ def _accepts(function: Any, *arguments: object) -> bool:
     return True
 
 
-async def _explore(
+async def _try_all_orders(
     calls: Sequence[Callable[[], Any]],
     expectation: _Expectation,
-    bound: int,
+    max_interruptions: int,
     timeout_s: float,
     *,
     is_async: bool,
 ) -> str:
-    """Try all orders with up to `bound` interruptions. Returns and raises as `try_interleavings` does."""
+    """Validate the arguments, and run the calls in each order that has at most `max_interruptions`.
+
+    Returns and raises as `try_interleavings` does.
+    """
     __tracebackhide__ = True
-    if len(calls) < 2 or not all(map(_accepts, calls)):
+    if len(calls) < 2 or not all(map(_can_call_with, calls)):
         raise ValueError("pass two or more functions without arguments, such as `lambda: buy(client)`")
-    if not _accepts(expectation.check, []):
+    if not _can_call_with(expectation.check, []):
         raise ValueError("check must be a function with one parameter, the list of results")
-    if bound < 0 or timeout_s <= 0:
+    if max_interruptions < 0 or timeout_s <= 0:
         raise ValueError("interruptions must be at least 0, and timeout_s above 0")
-    exploration = OrderGenerator(bound)
-    count = 0
+    orders = OrderGenerator(max_interruptions)
+    order_count = 0
     failures: list[_FailingOrder] = []
-    stage = CallScheduler(calls, timeout_s, is_async=is_async)
-    with save_data() as stage.reset, install_gates(stage), EVERYWHERE.intercept_with(stage):
+    scheduler = CallScheduler(calls, timeout_s, is_async=is_async)
+    with save_data() as scheduler.reset, install_gates(scheduler), EVERYWHERE.intercept_with(scheduler):
         try:
-            for plan in exploration:
-                if _has_enough_failures(failures, exploration.interruptions):
+            for plan in orders:
+                if _has_enough_failures(failures, orders.interruptions):
                     break
-                async with stage.run_schedule(plan) as scheduled:
+                async with scheduler.run_schedule(plan) as scheduled:
                     if error := await expectation.find_error(scheduled, is_async=is_async):
-                        failures.append(_FailingOrder(exploration.interruptions, scheduled, error))
-                exploration.add(plan, [(turn.actor, turn.ready) for turn in scheduled.schedule.turns])
-                count += 1
+                        failures.append(_FailingOrder(orders.interruptions, scheduled, error))
+                orders.add(plan, [(turn.actor, turn.ready) for turn in scheduled.schedule.turns])
+                order_count += 1
         except NotReachedError as refusal:
             raise ValueError(
                 f"these functions cannot overlap, because {refusal}. {refusal.obstacle.advice}"
             ) from None
         finally:
-            stage.reset()
+            scheduler.reset()
     if not failures:
-        return f"{counted(count, 'order')} passed, with up to {counted(bound, 'interruption')}"
+        limit_text = counted(max_interruptions, "interruption")
+        return f"{counted(order_count, 'order')} passed, with up to {limit_text}"
     shortest = min(failures, key=lambda failure: len(failure.scheduled.schedule.turns))
     raise AssertionError(_format_failure(shortest, calls)) from shortest.error
 
 
 def _has_enough_failures(failures: list[_FailingOrder], next_interruptions: int) -> bool:
-    """Return whether to stop trying orders after a failure.
+    """Return whether to stop trying further orders.
 
-    That is so if the calls hang, or if the remaining orders have more interruptions than the first failing
-    one.
+    After the first failure, we go on only to find a shorter failing order with as many interruptions. So we
+    stop when the next order has more interruptions, and also as soon as the calls hang.
     """
     if not failures:
         return False
@@ -177,14 +186,14 @@ def _has_enough_failures(failures: list[_FailingOrder], next_interruptions: int)
 def _format_failure(failure: _FailingOrder, calls: Sequence[Callable[[], Any]]) -> str:
     """Format a failing order: a column of requests for each call, the outcome and the error."""
     run = failure.scheduled.run
-    order = range(len(calls))
+    call_numbers = range(len(calls))
     names = [_call_name(call) for call in calls]
     changed_keys = [key for key, state in run.whole.after.items() if state != run.whole.before[key]]
     lines = [
         f"this order fails, with {counted(failure.interruptions, 'interruption')}:",
-        *format_columns(run, order, names, run.requests),
+        *format_columns(run, call_numbers, names, run.requests),
         "",
-        *format_outcomes([run], order, changed_keys),
+        *format_outcomes([run], call_numbers, changed_keys),
         Failure.from_exception(failure.error).text,
     ]
     return printable("\n".join(lines))

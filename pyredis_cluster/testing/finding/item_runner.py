@@ -1,4 +1,4 @@
-"""Runs a test of pytest again with fresh fixtures and a fault, without reporting that run."""
+"""Runs one pytest test with fresh fixtures, a fault and a time limit, and hides repetitions from reports."""
 
 from __future__ import annotations
 
@@ -24,29 +24,35 @@ from pyredis_cluster.testing.finding.time_limit import FixtureTookTooLongError, 
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 Watch = Callable[[Injector, Callable[[], BaseException | None]], contextlib.AbstractContextManager[None]]
-"""Makes a context for the call of a test. At its end, the given function returns the test's exception."""
+"""A function that returns a context manager to wrap around the body of a test.
+
+It gets the run's injector, and a function that returns the test's exception once the body has finished.
+"""
 _MIN_FIXTURE_S: Final = 10.0
+"""The shortest default time limit for the setup or teardown of a repeated run."""
 _DECIDING_PLUGINS: Final = (pytest_internals.BUILT_IN_PLUGINS, "pyredis_cluster.", "pytest_check.")
-"""These plugins decide the outcome of a test when its report is made."""
+"""The module prefixes of the plugins whose report hooks decide whether a test passes."""
 
 
 @dataclass(slots=True)
 class ActiveRun:
     """One run of a test under pytest, from the setup of its fixtures to their teardown.
 
-    The first fields are its settings, and `ItemRunner` fills in the rest. `options` are passed to the
-    `Injector`, and `error` is the first exception. `limit_s` is None only for the run that pytest reports to
-    the user.
+    The fields up to `options` are its settings, and `ItemRunner` fills in the rest.
     """
 
     point: Point | None
+    """The fault to inject, and the request that gets it. None for a run without a fault."""
     limit_s: float | None
+    """The time limit. It is None only for the run that pytest reports to the user."""
     choice: FaultChoice
-    watch: Watch = lambda injector, error_of: contextlib.nullcontext()
+    watch: Watch = lambda injector, get_error: contextlib.nullcontext()
     watch_teardown: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext
     options: dict[str, bool] = field(default_factory=dict)
+    """Keyword arguments for the `Injector`."""
     injector: Injector | None = None
     error: BaseException | None = None
+    """The run's first exception."""
     reports: list[pytest.TestReport] = field(default_factory=list)
     fixtures: list[Any] = field(default_factory=list)
     """The definitions of the fixtures that a repeated run has begun to set up."""
@@ -63,12 +69,12 @@ class ActiveRun:
 
     @property
     def is_repeated(self) -> bool:
-        """Whether this is an extra run, which the user does not see."""
+        """Whether this is a repetition of the test, which pytest does not report to the user."""
         return self.limit_s is not None
 
     @property
     def was_called(self) -> bool:
-        """Whether the setup has succeeded, so that there are reports of setup, call and teardown."""
+        """Whether the test's body was run. If so, `reports` has three items: setup, call and teardown."""
         return any(report.when == "call" for report in self.reports)
 
     def has_failed(self) -> bool:
@@ -76,7 +82,7 @@ class ActiveRun:
         return self.error is not None or self.run.failure is not None
 
     def note_error(self, error: BaseException) -> None:
-        """Keep this exception if it is the first."""
+        """Store this exception in `error`, unless the run already has one."""
         if self.error is None:
             self.error = error
 
@@ -88,11 +94,17 @@ class ItemRunner(ChildProcessHooks):
         self.current: ActiveRun | None = None
         self.hides_reports = False
         """Whether the reports of repeated runs are made without the hooks of other plugins."""
-        self._fixtures_s: dict[Path, float] = {}
-        """The longest normal setup or teardown in each file. Any test may have to set up a wider fixture."""
+        self._longest_fixture_s: dict[Path, float] = {}
+        """The duration of the longest setup or teardown in each file, in the runs that pytest reports.
+
+        It is kept by file, because any repeated test may have to set up its file's shared fixtures.
+        """
 
     def run(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
-        """Run the test, fill in `active`, and return it. Only function-scoped fixtures are torn down."""
+        """Run the test with the settings in `active`, store the results there, and return `active`.
+
+        Only function-scoped fixtures are torn down.
+        """
         pytest_internals.forget_previous_run(item)
         with contextlib.ExitStack() as stack:
             if active.point is not None or active.is_repeated:
@@ -107,14 +119,17 @@ class ItemRunner(ChildProcessHooks):
 
     @contextlib.contextmanager
     def _isolate_repetition(self, item: pytest.Item, active: ActiveRun) -> Iterator[None]:
-        """Hide the run in the block from reports and the cluster check, and repair its fixtures."""
-        unreported = partial(_SilentHooks, active=active, hides_reports=self.hides_reports)
+        """Hide the run in the block from pytest's reports and the cluster check.
+
+        If the run fails, reset its broken fixtures afterwards, so that they do not affect the next run.
+        """
+        silence_hooks = partial(_SilentHooks, active=active, hides_reports=self.hides_reports)
         with (
             pytest.MonkeyPatch.context() as patches,
-            pytest_internals.wrap_hooks(item.session, unreported),
+            pytest_internals.wrap_hooks(item.session, silence_hooks),
             pause_cluster_checks(),
         ):
-            # The traceback is not shown, and in other styles it takes longer than the run.
+            # Nobody sees the traceback, and formatting it in another style takes longer than the run.
             patches.setattr(item.config.option, "tbstyle", "native")
             patches.setattr(item, "user_properties", list(item.user_properties))
             yield
@@ -125,13 +140,18 @@ class ItemRunner(ChildProcessHooks):
     def limit_fixture_time(
         self, item: pytest.Item, active: ActiveRun | None
     ) -> contextlib.AbstractContextManager[None]:
-        """Return a context manager that raises FixtureTookTooLongError in a slow setup or teardown."""
+        """Return a context manager that raises FixtureTookTooLongError if a setup or teardown is too slow.
+
+        Only repeated runs are limited. The limit is the user's fault timeout, if one is set. Otherwise it is
+        the run's own limit, but at least `_MIN_FIXTURE_S` plus twice the longest normal setup or teardown in
+        the test's file.
+        """
         if active is None or active.limit_s is None:
             return contextlib.nullcontext()
         limit_s = active.choice.timeout_s
         if limit_s is None:
-            least_s = _MIN_FIXTURE_S + 2 * self._fixtures_s.get(item.path, 0)
-            limit_s = max(active.limit_s, least_s)
+            minimum_s = _MIN_FIXTURE_S + 2 * self._longest_fixture_s.get(item.path, 0)
+            limit_s = max(active.limit_s, minimum_s)
         return raise_after(limit_s, lambda text: None, FixtureTookTooLongError)
 
     @pytest.hookimpl(optionalhook=True, tryfirst=True)
@@ -177,7 +197,7 @@ class ItemRunner(ChildProcessHooks):
                 self.exit_if_forked(active.error)
         stops_pytest = isinstance(active.error, KeyboardInterrupt | pytest.exit.Exception)
         if active.is_repeated and not stops_pytest:
-            # Plugins must not repeat this run, or describe its failure.
+            # Make the run look passed, so that other plugins neither retry it nor report its failure.
             outcome.force_result(None)
             pytest_internals.forget_unittest_errors(item)
 
@@ -185,11 +205,11 @@ class ItemRunner(ChildProcessHooks):
     def pytest_runtest_makereport(
         self, item: pytest.Item, call: pytest.CallInfo[None]
     ) -> Generator[None, Any, None]:
-        """Note how long normal fixtures take, and the first exception of a run."""
+        """Record the run's first exception. Outside repeated runs, also note how long the fixtures take."""
         yield  # For a unittest test, other hooks fill in the exception.
         is_normal = self.current is None or not self.current.is_repeated
         if is_normal and call.when != "call":
-            self._fixtures_s[item.path] = max(self._fixtures_s.get(item.path, 0), call.duration)
+            self._longest_fixture_s[item.path] = max(self._longest_fixture_s.get(item.path, 0), call.duration)
         if self.current is not None and call.excinfo is not None:
             self.current.note_error(call.excinfo.value)
 
@@ -218,6 +238,7 @@ class _SilentHooks:
         return self._hooks.pytest_runtest_makereport(item=item, call=call)
 
     def pytest_fixture_setup(self, fixturedef: Any, request: Any) -> Any:
+        """Set a fixture up as usual, and remember it in case it needs repair after the run."""
         self._active.fixtures.append(fixturedef)
         return self._hooks.pytest_fixture_setup(fixturedef=fixturedef, request=request)
 
@@ -228,14 +249,17 @@ class _SilentHooks:
 
 
 def _get_exception(outcome: Any) -> BaseException:
-    """Return the exception of a failed hook call. Old releases of pluggy have no attribute for it."""
+    """Return the exception of a failed hook call. Old releases of pluggy lack `outcome.exception`."""
     error: BaseException
     _, error, _ = outcome.excinfo
     return error
 
 
 def _report_hook_without_observers(config: pytest.Config) -> Any:
-    """Return `pytest_runtest_makereport` with only the plugins that decide a test's outcome."""
+    """Return the hook `pytest_runtest_makereport`, limited to the plugins that decide a test's outcome.
+
+    The other plugins are assumed only to observe reports, and must not see those of repeated runs.
+    """
     hooks = config.hook.pytest_runtest_makereport.get_hookimpls()
     observers = [hook.plugin for hook in hooks if not hook.function.__module__.startswith(_DECIDING_PLUGINS)]
     return config.pluginmanager.subset_hook_caller("pytest_runtest_makereport", observers)
@@ -243,7 +267,7 @@ def _report_hook_without_observers(config: pytest.Config) -> Any:
 
 @contextlib.contextmanager
 def pause_cluster_checks() -> Iterator[None]:
-    """Make the running cluster checks ignore the block's requests. New checks are not paused."""
+    """Make the active cluster checks ignore the block's requests. A check that starts inside still works."""
     with pytest.MonkeyPatch.context() as patches:
         for interceptor in EVERYWHERE.interceptors:
             if isinstance(interceptor, Checker):
@@ -252,7 +276,7 @@ def pause_cluster_checks() -> Iterator[None]:
 
 
 def call_again(item: pytest.Item) -> None:
-    """Call the test once more with the fixtures that it has. Its exception is propagated."""
+    """Call the test's body once more, without a new setup of its fixtures. Its exception is propagated."""
     with pytest_internals.separate_unittest_errors(item):
         item.runtest()
         if error := pytest_internals.unittest_error(item):

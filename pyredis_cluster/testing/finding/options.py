@@ -31,12 +31,12 @@ MARKER: Final = "redis_faults"
 """The name of the marker, of the plugin that runs such tests, and of its attribute in their reports."""
 NO_PAIRS: Final = "redis_no_concurrent_calls"
 NO_SEARCH: Final = "redis_no_bug_search"
-_RUNNER: Final = "redis_item_runner"
-_PROJECT: Final = "redis_project"
+_RUNNER_PLUGIN: Final = "redis_item_runner"
+_PROJECT_PLUGIN: Final = "redis_project"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Declare the options."""
+    """Declare the bug finders' command-line options and ini settings."""
     group = parser.getgroup("redis", "Redis servers of pyredis-cluster")
     for option in options_in(FrontEnd.PYTEST):
         name = option.name_in(FrontEnd.PYTEST)
@@ -66,9 +66,9 @@ def command_line_values(config: pytest.Config) -> OptionValues:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Declare the markers, and start the tools that the options ask for. Raises UsageError."""
+    """Declare the markers, and start the bug finders that the options turn on. Raises UsageError."""
     _declare_markers(config)
-    _start_tools(config, command_line_values(config))
+    _start_finders(config, command_line_values(config))
     _serve_callers_to_run(config)
 
 
@@ -89,15 +89,16 @@ def _declare_markers(config: pytest.Config) -> None:
 
 
 def _asks_for_faults(values: OptionValues) -> bool:
-    """Return whether all tests get faults.
+    """Return whether the options ask for faults in all tests, by a bug search, strict runs or a replay.
 
-    Other fault options alone only configure the tests with the marker.
+    The other fault options, such as the budget, do not: alone, they only configure tests that have the
+    marker.
     """
     return values.is_search or values.is_set(FAULTS) or values.is_set(FAULT_AT)
 
 
-def _start_tools(config: pytest.Config, values: OptionValues) -> None:
-    """Register the plugin of each tool that the options turn on. Raises UsageError."""
+def _start_finders(config: pytest.Config, values: OptionValues) -> None:
+    """Register the plugin of each bug finder that the options turn on. Raises UsageError."""
     injects_faults = _asks_for_faults(values)
     if not injects_faults and not values.is_check:
         return
@@ -112,7 +113,7 @@ def _start_tools(config: pytest.Config, values: OptionValues) -> None:
 
         config.pluginmanager.register(SearchHooks(config, _get_or_register_runner(config)))
     elif injects_faults:
-        _start_faults(config, is_for_all=True)
+        _register_fault_hooks(config, is_for_all=True)
     if values.is_check:
         from pyredis_cluster.testing.finding.check_hooks import CheckHooks
 
@@ -120,7 +121,10 @@ def _start_tools(config: pytest.Config, values: OptionValues) -> None:
 
 
 def _serve_callers_to_run(config: pytest.Config) -> None:
-    """If a bug finder of `pyredis-cluster run` has started pytest, tell it the call site of each request."""
+    """Tell the command `pyredis-cluster run`, when it asks, which line of code has sent a request.
+
+    This applies only if `run` has started pytest with a bug finder. It then passes a port in the environment.
+    """
     port = os.environ.get("PYREDIS_CLUSTER_CALLERS", "")
     if not port.isdecimal():
         return
@@ -131,15 +135,15 @@ def _serve_callers_to_run(config: pytest.Config) -> None:
 
 
 def _require_known_versions() -> None:
-    """Raise UsageError if tests cannot be repeated with these versions of Python, pytest and its plugins."""
+    """Raise UsageError if the installed Python, pytest or plugins lack something needed to repeat tests."""
     from pyredis_cluster.finders.private_names import Part, describe_missing_names
 
     if not hasattr(pytest, "version_tuple"):
         raise pytest.UsageError(
             f"the bug search and fault runs need pytest 7 or later, not {pytest.__version__}"
         )
-    if lack := describe_missing_names(Part.RUNS):
-        raise pytest.UsageError(f"the bug search and fault runs cannot run, because {lack}")
+    if reason := describe_missing_names(Part.RUNS):
+        raise pytest.UsageError(f"the bug search and fault runs cannot run, because {reason}")
 
 
 def _refuse_shared_port(config: pytest.Config) -> None:
@@ -156,26 +160,25 @@ def _register_project_hooks(config: pytest.Config) -> None:
     """Register the plugin that tells the finders the root directory and the test files, at most once."""
     from pyredis_cluster.testing.finding.project_hooks import ProjectHooks
 
-    if not config.pluginmanager.has_plugin(_PROJECT):
-        config.pluginmanager.register(ProjectHooks(config), _PROJECT)
+    if not config.pluginmanager.has_plugin(_PROJECT_PLUGIN):
+        config.pluginmanager.register(ProjectHooks(config), _PROJECT_PLUGIN)
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
-    """Start the runs with faults if a test has their marker."""
+    """Register the plugin for strict fault runs if any collected test has the marker `redis_faults`."""
     if any(item.get_closest_marker(MARKER) for item in session.items):
         _register_project_hooks(session.config)
-        _start_faults(session.config)
+        _register_fault_hooks(session.config)
 
 
-def _start_faults(config: pytest.Config, *, is_for_all: bool = False) -> None:
+def _register_fault_hooks(config: pytest.Config, *, is_for_all: bool = False) -> None:
     """Register the plugin for strict fault runs, unless it is registered already."""
     _require_known_versions()
     from pyredis_cluster.testing.finding.fault_hooks import FaultHooks
 
     if not config.pluginmanager.has_plugin(MARKER):
-        config.pluginmanager.register(
-            FaultHooks(config, _get_or_register_runner(config), is_for_all=is_for_all), MARKER
-        )
+        hooks = FaultHooks(config, _get_or_register_runner(config), is_for_all=is_for_all)
+        config.pluginmanager.register(hooks, MARKER)
 
 
 def _get_or_register_runner(config: pytest.Config) -> ItemRunner:
@@ -183,11 +186,11 @@ def _get_or_register_runner(config: pytest.Config) -> ItemRunner:
     from pyredis_cluster.testing.finding.first_run_data import FirstRunData
     from pyredis_cluster.testing.finding.item_runner import ItemRunner
 
-    runner: ItemRunner | None = config.pluginmanager.get_plugin(_RUNNER)
+    runner: ItemRunner | None = config.pluginmanager.get_plugin(_RUNNER_PLUGIN)
     if runner is not None:
         return runner
     runner = ItemRunner()
-    config.pluginmanager.register(runner, _RUNNER)
+    config.pluginmanager.register(runner, _RUNNER_PLUGIN)
     try:
         if keeps_data(config) or config.option.redis_replace_fakeredis:
             config.pluginmanager.register(FirstRunData(config, runner))

@@ -1,4 +1,4 @@
-"""Makes the runs of `concurrent_call`, with the tests of pytest."""
+"""Runs pytest tests for the fault `concurrent_call`, which looks for races between two of a test's calls."""
 
 from __future__ import annotations
 
@@ -36,14 +36,15 @@ _NOT_REHEARSED: Final = Obstacle(
 
 
 class _Permissions(NamedTuple):
-    """What a test's rehearsal has shown to be safe.
+    """What the race search may do in one test, according to its rehearsal.
 
-    The rehearsal is a run that only records side effects. `obstacles` maps each call to the reason why it
-    must not be repeated, or to None if it may be.
+    The rehearsal is a run that only records side effects, such as written files.
     """
 
     obstacles: dict[CallId, Obstacle | None]
+    """For each call, the reason why it must not be repeated, or None if it may be."""
     allows_sql_writes: bool
+    """Whether repeated calls may write with SQLAlchemy, because the rehearsal has seen a rollback."""
     rehearsed: RehearsalResult
 
 
@@ -67,7 +68,10 @@ class PairRuns:
         self._permissions: dict[Test, _Permissions] = {}
 
     def run(self, item: pytest.Item, spec: RunSpec) -> Run:
-        """Search two calls of a test for races, and return the record. The test's own result is ignored."""
+        """Search the two calls in `spec` for races, and return a record of the run with the races found.
+
+        It does not matter whether the test itself passes in this run.
+        """
         began_s = real_time.monotonic()
         run = self._run_if_safe(item, spec)
         return replace(run, duration_s=real_time.monotonic() - began_s, passwords=spec.test.run.passwords)
@@ -75,7 +79,7 @@ class PairRuns:
     def _run_if_safe(self, item: pytest.Item, spec: RunSpec) -> Run:
         """Search the two calls for races, unless repeating them could have side effects outside the process.
 
-        In that case, return a run without a result, whose obstacle names the side effect.
+        In that case, return an empty run whose `obstacle` says why the calls were not searched.
         """
         if spec.test not in self._permissions:
             self._permissions[spec.test] = self._rehearse(item, spec)
@@ -85,29 +89,31 @@ class PairRuns:
                 return Run(injection=Injection(spec.point, obstacle=obstacle))
 
         refusals: list[Obstacle] = []
-        boundary = SideEffectPolicy(
+        policy = SideEffectPolicy(
             refusals.append, pytest_internals.base_temp_directory(item.config), permissions.rehearsed
         )
         guard = Guard(
-            boundary,
+            policy,
             is_flushed=flushes_database(item),
             harmless_packages=self._harmless_packages,
             allows_sql_writes=permissions.allows_sql_writes,
         )
         with guard.install():
-            pair = self._search(item, spec, guard)
-        if refusals:  # A call that was ended by force proves nothing.
+            tracer = self._search(item, spec, guard)
+        if refusals:  # A call whose side effect was blocked did not run normally, so it proves nothing.
             return Run(injection=Injection(spec.point, obstacle=_reword_as_refusal(refusals[0])))
-        was_searched = pair.obstacle is None or bool(pair.overlaps)
+        was_searched = tracer.obstacle is None or bool(tracer.overlaps)
         later_call = spec.calls[0]
         faulted_request = later_call.requests[0] if was_searched else None
-        return Run(injection=Injection(spec.point, faulted_request, pair.obstacle), overlaps=pair.overlaps)
+        return Run(
+            injection=Injection(spec.point, faulted_request, tracer.obstacle), overlaps=tracer.overlaps
+        )
 
     def _rehearse(self, item: pytest.Item, spec: RunSpec) -> _Permissions:
-        """Run the test as it is, record its side effects, and return which calls are safe to repeat."""
+        """Run the test once to record its side effects, and return which of its calls are safe to repeat."""
         rehearsal = Rehearsal()
-        boundary = SideEffectPolicy(rehearsal.note_effect, pytest_internals.base_temp_directory(item.config))
-        guard = Guard(boundary, is_flushed=flushes_database(item), harmless_packages=self._harmless_packages)
+        policy = SideEffectPolicy(rehearsal.note_effect, pytest_internals.base_temp_directory(item.config))
+        guard = Guard(policy, is_flushed=flushes_database(item), harmless_packages=self._harmless_packages)
 
         @contextlib.contextmanager
         def watch(*_: object) -> Iterator[None]:
@@ -117,30 +123,33 @@ class PairRuns:
         with guard.install_for_rehearsal():
             active = self._run_test(item, _build_guarded_run(spec, watch, guard))
         obstacles = dict(rehearsal.obstacles())
-        if active.error is not None:  # The rest of the test was not seen.
+        if active.error is not None:  # The test stopped early, so its later side effects are unknown.
             for call, obstacle in obstacles.items():
                 if obstacle is None:
                     obstacles[call] = _NOT_REHEARSED
-        return _Permissions(obstacles, guard.sqlalchemy.has_seen_rollback, boundary.rehearsed)
+        return _Permissions(obstacles, guard.sqlalchemy.has_seen_rollback, policy.rehearsed)
 
     def _search(self, item: pytest.Item, spec: RunSpec, guard: Guard) -> PairTracer:
-        """Run the test with a tracer that overlaps the pair. With `--pdb`, debug the first race."""
+        """Run the test under a `PairTracer`, and return that tracer, which holds the races it has found.
+
+        With `--pdb`, open the debugger for the first race of the session.
+        """
         keeps_stack = bool(getattr(item.config.option, "usepdb", False)) and not self._has_debugged
-        pair = PairTracer(spec.calls, self._caches, guard, keeps_stack=keeps_stack)
+        tracer = PairTracer(spec.calls, self._caches, guard, keeps_stack=keeps_stack)
 
         @contextlib.contextmanager
         def watch(*_: object) -> Iterator[None]:
-            with guard.guard_test(), pair.trace():
+            with guard.guard_test(), tracer.trace():
                 yield
-            if pair.stopped:
-                race, stop = pair.stopped
+            if tracer.race_to_debug:
+                race, abort_error = tracer.race_to_debug
                 self._has_debugged = True
-                _debug(item.config, sanitize_for_report(spec.test.run, format_race(race)), stop)
+                _debug(item.config, sanitize_for_report(spec.test.run, format_race(race)), abort_error)
 
         self._run_test(item, _build_guarded_run(spec, watch, guard))
-        if pair.own_error is not None:
-            raise pair.own_error
-        return pair
+        if tracer.own_error is not None:
+            raise tracer.own_error
+        return tracer
 
 
 def _reword_as_refusal(effect: Obstacle) -> Obstacle:
@@ -162,22 +171,26 @@ def _build_guarded_run(spec: RunSpec, watch: Watch, guard: Guard) -> ActiveRun:
     )
 
 
-def _debug(config: pytest.Config, text: str, stopped: BaseException) -> None:
-    """Open the debugger in the paused call, at its last frame outside the client."""
-    assert stopped.__traceback__ is not None
-    _cut_off_client_frames(stopped.__traceback__)
+def _debug(config: pytest.Config, text: str, abort_error: BaseException) -> None:
+    """Print the race's description `text`, and open the debugger where the race's call was paused.
+
+    `abort_error` is the exception that aborted that call. The debugger starts in its last frame outside the
+    Redis client.
+    """
+    assert abort_error.__traceback__ is not None
+    _cut_off_client_frames(abort_error.__traceback__)
     capture = config.pluginmanager.get_plugin("capturemanager")
     with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
         config.get_terminal_writer().line(f"\n{text}\n\nB has run, and A is about to go on:")
-    pytest_internals.post_mortem(stopped.__traceback__)
+    pytest_internals.post_mortem(abort_error.__traceback__)
 
 
 def _cut_off_client_frames(traceback: TracebackType) -> None:
-    """Let the traceback end at its last frame in the test or the application."""
-    last = traceback
+    """Shorten the traceback in place, so that its last frame is in the test or the application."""
+    last_kept = traceback
     entry: TracebackType | None = traceback
     while entry is not None:
         if PROJECT.role_of(entry.tb_frame) not in (Role.MACHINERY, Role.CLIENT):
-            last = entry
+            last_kept = entry
         entry = entry.tb_next
-    last.tb_next = None
+    last_kept.tb_next = None

@@ -1,4 +1,4 @@
-"""Shows in pytest's terminal how far the runs with faults have come."""
+"""Shows the progress of the runs with faults in pytest's output."""
 
 from __future__ import annotations
 
@@ -11,46 +11,50 @@ from pyredis_cluster.testing.finding import pytest_internals
 
 
 class Progress:
-    """Shows progress: as a temporary counter in a terminal, and as occasional lines in a log."""
+    """Shows how many of `total` runs are done.
+
+    A terminal gets a counter such as `3/40`, which is erased at the end. A log gets an occasional line.
+    """
 
     def __init__(self, config: pytest.Config, total: int) -> None:
         self._terminal = config.pluginmanager.get_plugin("terminalreporter")
-        self._worker = getattr(config, "workerinput", {}).get("workerid")
-        self._file = None
+        self._worker_id = getattr(config, "workerinput", {}).get("workerid")
+        self._tty = None
         if self._terminal is not None and self._terminal.isatty:
-            self._file = pytest_internals.output_file(self._terminal)
+            self._tty = pytest_internals.output_file(self._terminal)
         self._lines = ProgressLines(total, self._write_line)
         self._total = total
-        self._done = 0
-        self._width = 0
+        self._done_count = 0
+        self._counter_width = 0
 
     def __enter__(self) -> Progress:
         return self
 
     def __exit__(self, *error: object) -> None:
-        self._show(" " * self._width)
+        self._show_counter(" " * self._counter_width)
 
     def advance(self) -> None:
-        """Count one more run."""
-        if self._file is None:
+        """Count one more finished run, and update the display."""
+        if self._tty is None:
             self._lines.advance()
             return
-        self._done += 1
-        self._show(f" {min(self._done, self._total)}/{self._total}")
+        self._done_count += 1
+        self._show_counter(f" {min(self._done_count, self._total)}/{self._total}")
 
     def _write_line(self, line: str) -> None:
-        if self._worker is not None:
+        """Print a line of progress, for output that is not a terminal."""
+        if self._worker_id is not None:
             # xdist discards the standard output of its workers.
-            sys.stderr.write(f"[{self._worker}] {line}\n")
+            sys.stderr.write(f"[{self._worker_id}] {line}\n")
             sys.stderr.flush()
         elif self._terminal is not None:
             if pytest_internals.has_unfinished_line(self._terminal):
                 self._terminal.write("\n")
             self._terminal.write(f"{line}\n", flush=True)
 
-    def _show(self, text: str) -> None:
+    def _show_counter(self, text: str) -> None:
         """Write the text, and move the cursor back so that the next output overwrites it."""
-        self._width = len(text)
-        if self._file is not None:
-            self._file.write(text + "\b" * len(text))
-            self._file.flush()
+        self._counter_width = len(text)
+        if self._tty is not None:
+            self._tty.write(text + "\b" * len(text))
+            self._tty.flush()

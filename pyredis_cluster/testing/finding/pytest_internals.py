@@ -31,20 +31,26 @@ def forget_previous_run(item: pytest.Item) -> None:
 
 
 def run_without_logging(item: pytest.Item) -> list[TestReport]:
-    """Set up and call a test, and tear down only its function-scoped fixtures. Returns the reports."""
+    """Run a test and return its reports, without logging them (`pytest_runtest_logreport`).
+
+    Only its function-scoped fixtures are torn down.
+    """
     from _pytest.runner import runtestprotocol
 
     return runtestprotocol(item, log=False, nextitem=item.parent)  # type: ignore[arg-type]
 
 
 def allow_late_report(item: pytest.Item) -> None:
-    """Let report hooks run for a finished test. They read its fixture values, which pytest has dropped."""
+    """Make it possible to create another report for a test that has finished.
+
+    Report hooks read the test's fixture values, which pytest has dropped by then. They get an empty dict.
+    """
     vars(item)["funcargs"] = {}
 
 
 @contextlib.contextmanager
 def wrap_hooks(session: pytest.Session, wrap: Callable[[Any], object]) -> Iterator[None]:
-    """Make each test call its hooks on `wrap(hooks)` during the block."""
+    """Replace the object through which tests call pytest's hooks with `wrap(hooks)`, during the block."""
     hooks_for = session.gethookproxy
     with pytest.MonkeyPatch.context() as patches:
         patches.setitem(vars(session), "gethookproxy", lambda path: wrap(hooks_for(path)))
@@ -52,13 +58,17 @@ def wrap_hooks(session: pytest.Session, wrap: Callable[[Any], object]) -> Iterat
 
 
 def tear_down_except(session: pytest.Session, kept: Node | None) -> None:
-    """Tear down all fixtures but those of the node `kept` and its parents. Their errors are propagated."""
+    """Tear down all fixtures except those that belong to the node `kept` or to its parents.
+
+    For example, if `kept` is a module, its module and session fixtures stay. With None, none stay. Teardown
+    errors are propagated.
+    """
     session._setupstate.teardown_exact(kept)  # type: ignore[arg-type]
 
 
 @contextlib.contextmanager
 def keep_session_fixtures(session: pytest.Session) -> Iterator[None]:
-    """Keep the last test's teardown from ending the session-scoped fixtures."""
+    """Keep session-scoped fixtures alive during the block, even in the teardown of the last test."""
     state: Any = session._setupstate
     tear_down = state.teardown_exact
     with pytest.MonkeyPatch.context() as patches:
@@ -72,9 +82,9 @@ def nodes_with_failed_setup(session: pytest.Session) -> list[Node]:
 
 
 def is_broken_fixture(fixture: Any) -> bool:
-    """Return whether pytest would refuse to set the fixture up again."""
+    """Return whether a failed or interrupted setup would keep pytest from setting this fixture up again."""
     if fixture.cached_result is None:
-        return bool(fixture._finalizers)  # An exception in a hook has ended its setup halfway.
+        return bool(fixture._finalizers)  # An exception in a hook has interrupted its setup.
     _, _, error = fixture.cached_result
     return error is not None  # pytest raises it again until the fixture's scope ends.
 
@@ -103,7 +113,10 @@ def forget_unittest_errors(item: pytest.Item) -> None:
 
 @contextlib.contextmanager
 def separate_unittest_errors(item: pytest.Item) -> Iterator[None]:
-    """Set aside the stored exceptions of a unittest test, and restore them when the block exits."""
+    """Hide a unittest test's stored exceptions during the block, so that only new ones are seen there.
+
+    On exit, the new ones are dropped and the old ones are put back.
+    """
     earlier = vars(item).pop("_excinfo", None)
     try:
         yield
@@ -138,7 +151,7 @@ def post_mortem(traceback: TracebackType) -> None:
 
 
 def update_summary_color(terminal: Any) -> None:
-    """Let the terminal reporter choose the colour of its last line again, after a change to its `stats`."""
+    """Recompute the colour of pytest's last line. Call this after changing the reporter's `stats`."""
     if can_display():
         terminal._set_main_color()
 
@@ -152,5 +165,5 @@ def output_file(terminal: Any) -> Any:
 
 
 def has_unfinished_line(terminal: Any) -> bool:
-    """Return whether the terminal reporter has written text since its last line break, or may have."""
+    """Return whether pytest's output is in the middle of a line. Also True if this pytest does not tell."""
     return not can_display() or bool(terminal._tw.width_of_current_line)

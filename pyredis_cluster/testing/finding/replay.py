@@ -1,4 +1,4 @@
-"""The command line that repeats one test with one fault, in the user's configuration."""
+"""Builds the command line that repeats one test with one fault, keeping the user's other pytest options."""
 
 from __future__ import annotations
 
@@ -20,7 +20,11 @@ _DROPPED_PYTEST_OPTIONS: Final = frozenset({"-k", "--basetemp", "--junitxml", "-
 
 
 def replay_command(config: pytest.Config, test: str, point: str, *, with_search: bool = False) -> str:
-    """Return a command that can be pasted into the shell where pytest was started."""
+    """Return a shell command that runs the test with the id `test`, with the fault at `point`.
+
+    It works in the directory where pytest was started. `with_search` adds `--redis-find-bugs`, for a bug that
+    does not show as a failure of the test.
+    """
     words = [*_pytest_invocation(config), _test_argument(config, test)]
     if with_search:
         words.append(FIND_BUGS.name_in(FrontEnd.PYTEST))
@@ -75,7 +79,11 @@ def _arguments_without_test_paths(config: pytest.Config) -> list[str]:
 
 
 def _index_of_test_path(words: list[str], path: str) -> int:
-    """Return the index of a test path, preferring one that is not an option's value (`--cov app app`)."""
+    """Return the index of a test path among the command-line words.
+
+    The path may also be an option's value, as in `--cov app app`. So prefer one that does not follow an
+    option.
+    """
     previous = ""
     for index, word in enumerate(words):
         if word == path and not previous.startswith("-"):

@@ -1,4 +1,4 @@
-"""Saves the data of all servers of this process, including those that start later."""
+"""Saves and restores the data of all servers in this process, including servers that start later."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ if TYPE_CHECKING:
 
 @contextlib.contextmanager
 def save_data() -> Iterator[Callable[[], None]]:
-    """Save the data of all servers, and yield a function that restores it any number of times."""
+    """Save the data of all servers, and yield a function that restores it. It can be called many times.
+
+    A group of servers is saved only when it gets its first request in the block.
+    """
     saver = _Saver()
     with EVERYWHERE.intercept_with(saver):
         yield saver.restore
@@ -34,6 +37,7 @@ class _Saver:
         self._checkpoints: dict[ServerGroup[Any], Checkpoint] = {}
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
+        """Run a request. If it comes from the application, first save the data that it may use."""
         if is_application(session):
             self._save_group(session)
             entry = session.server.table.find(argv)
@@ -50,14 +54,16 @@ class _Saver:
                 self._checkpoints[group] = Checkpoint(group.deployment)
 
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
+        """Note the keys of a command that a script is about to run."""
         _note_keys(caller, entry, argv)
 
     def restore(self) -> None:
+        """Restore each group of servers that has had a request to its checkpoint."""
         for group, checkpoint in self._checkpoints.copy().items():
             call_in_server_thread(group, checkpoint.restore)
 
 
 def _note_keys(session: Session, entry: Entry, argv: Request) -> None:
-    """Tell the checkpoints' undo log which keys a request is about to use."""
+    """Tell the checkpoints which keys a request is about to use, so that their TTLs are restored, too."""
     for key in routed_keys(session, entry, argv):
         note_use(session.call.db, key)

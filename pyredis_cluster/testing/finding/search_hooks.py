@@ -1,4 +1,4 @@
-"""The search for bugs in a run of pytest. With xdist, each worker searches, and the controller reports."""
+"""The pytest plugin of the bug search. With xdist, each worker searches, and the controller reports."""
 
 from __future__ import annotations
 
@@ -38,19 +38,21 @@ from pyredis_cluster.testing.finding.replay import replay_command
 from pyredis_cluster.testing.finding.search_runs import SearchRuns
 from pyredis_cluster.testing.loop_thread import SHARED
 
-_BUDGET: Final = 1000
+_DEFAULT_BUDGET: Final = 1000
 _MIN_LIMIT_S: Final = 280.0
-"""With the start and the end of pytest, that is five minutes."""
-_LIMIT_IN_SUITES: Final = 4.7
-"""The time limit for a slow suite, as a multiple of its own duration. Both limits include the suite."""
-_OUTPUT: Final = "redis_find_bugs"
+"""The default time for the suite and the search together. With pytest's start and exit, about 5 minutes."""
+_LIMIT_FACTOR: Final = 4.7
+"""For a slow suite, the suite and the search together may take this many times the suite's duration."""
+_RESULTS_KEY: Final = "redis_find_bugs"
+"""The name under which an xdist worker sends its results."""
 _TOOL: Final = "redis-find-bugs"
 
 
 class SearchHooks:
-    """The plugin that `--redis-find-bugs` registers. Raises UsageError.
+    """The pytest plugin that `--redis-find-bugs` registers. Raises UsageError for invalid options.
 
-    The suite first runs as always, while its requests are recorded. The search follows the last test.
+    First the suite runs as usual, while its requests are recorded. After the last test, the search repeats
+    tests with faults.
     """
 
     def __init__(self, config: pytest.Config, runner: ItemRunner) -> None:
@@ -58,18 +60,21 @@ class SearchHooks:
         self._runner = runner
         self._options = read_option_values(config)
         try:
-            self._request = build_search_request(self._options, default_budget=_BUDGET)
+            self._request = build_search_request(self._options, default_budget=_DEFAULT_BUDGET)
         except ValueError as error:
             raise pytest.UsageError(str(error)) from None
         self._json_path = self._options.get(FIND_BUGS_JSON)
         self._items: dict[str, pytest.Item] = {}
+        """The tests that have sent requests, by id."""
         self._tests: dict[str, Test] = {}
+        """The records of those tests, without the ones that have failed or were skipped."""
         self._results = Results()
-        self._excluded = 0
+        self._excluded_count = 0
         self._report: SearchReport | None = None
         self._rows = FlushedRows(config)
         self._forked = ForkedTests(config, "Not searched for bugs, because they ran in a forked process:")
-        # Clients of wider fixtures stay connected, and some faults need packets.
+        # Some faults need real packets. Use TCP from the start, because the clients of class, module and
+        # session fixtures stay connected until the search.
         config.add_cleanup(partial(setattr, SHARED, "allows_direct", SHARED.allows_direct))
         SHARED.allows_direct = False
 
@@ -87,7 +92,7 @@ class SearchHooks:
         is_excluded = item.get_closest_marker(NO_SEARCH) is not None
         has_injector = self._runner.current is not None  # The search or the marker is running this test.
         if is_excluded and not has_injector:
-            self._excluded += 1
+            self._excluded_count += 1
         if is_excluded or has_injector or self._forked.is_in_child:
             yield
             return
@@ -100,13 +105,13 @@ class SearchHooks:
             self._tests[item.nodeid] = Test(item.nodeid, run, allows_pairs)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        """Leave out tests that do not pass."""
+        """Exclude a test from the search if it has failed or was skipped."""
         if report.failed or report.skipped:
             self._tests.pop(report.nodeid, None)
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_teardown(self, item: pytest.Item, nextitem: object) -> Generator[None, Any, None]:
-        """After the last test, keep the fixtures of the session for the search."""
+        """Keep the session-scoped fixtures alive after the last test, because the search still needs them."""
         if nextitem is not None or self._forked.is_in_child:
             yield
             return
@@ -115,17 +120,19 @@ class SearchHooks:
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, Any, None]:
-        """Search after the last test, unless the run was stopped. Then tear down the remaining fixtures."""
+        """Run the search after the last test, and then tear down the remaining fixtures.
+
+        The search is skipped if pytest has stopped early, as with `-x` or Ctrl-C.
+        """
         began_s = real_time.monotonic()
         outcome = yield
         if outcome.excinfo is not None:
             self._results.errors.append(
                 "The search has not run, because pytest stopped before the last test."
             )
-        elif lack := describe_missing_names(
-            Part.RUNS
-        ):  # The tests have imported more packages since pytest started.
-            self._results.errors.append(f"The search has not run, because {lack}.")
+        elif reason := describe_missing_names(Part.RUNS):
+            # This was checked when pytest started, but the tests have imported more packages since then.
+            self._results.errors.append(f"The search has not run, because {reason}.")
         elif self._tests:
             self._search(real_time.monotonic() - began_s)
         try:
@@ -135,15 +142,17 @@ class SearchHooks:
             self._results.errors.append(f"The teardown of a fixture fails at {failure.line}:\n{failure.text}")
 
     def _time_budget(self, suite_s: float) -> TimeBudget:
-        """Return the time for the search, after a suite that took `suite_s`."""
+        """Return the time limits for the search, given that the suite itself took `suite_s` seconds."""
         request = self._request
-        total_s = max(_MIN_LIMIT_S, _LIMIT_IN_SUITES * suite_s)
-        return TimeBudget(
-            request.choice, request.limit_s(total_s - suite_s), is_hurried=not request.has_budget
-        )
+        total_s = max(_MIN_LIMIT_S, _LIMIT_FACTOR * suite_s)
+        limit_s = request.limit_s(total_s - suite_s)
+        return TimeBudget(request.choice, limit_s, is_hurried=not request.has_budget)
 
     def _search(self, suite_s: float) -> None:
-        """Search the recorded tests. After Ctrl-C or an internal error, the results so far are kept."""
+        """Repeat the recorded tests with faults, and store the results.
+
+        After Ctrl-C or an internal error, the results so far are kept.
+        """
         search = Search(list(self._tests.values()), self._request, self._time_budget(suite_s))
         runs = SearchRuns(
             self._runner,
@@ -168,8 +177,8 @@ class SearchHooks:
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:
-        """Take over the results of a worker of xdist."""
-        if exported := getattr(node, "workeroutput", {}).get(_OUTPUT):
+        """Merge the results of an xdist worker that has exited, or record an error if they are missing."""
+        if exported := getattr(node, "workeroutput", {}).get(_RESULTS_KEY):
             self._results.merge(exported)
         else:
             self._results.errors.append(
@@ -178,12 +187,16 @@ class SearchHooks:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        """Write the files, and let the run fail if there are errors or nothing was tried."""
+        """Build the report, write the JSON and baseline files if requested, and set pytest's exit code.
+
+        The session fails if the report has errors, or if no fault was tried. An xdist worker only sends its
+        results to the controller.
+        """
         config = session.config
-        self._results.excluded += self._excluded
+        self._results.excluded += self._excluded_count
         self._results.not_passed += len(self._items) - len(self._tests)
         if hasattr(config, "workeroutput"):
-            config.workeroutput[_OUTPUT] = self._results.export()
+            config.workeroutput[_RESULTS_KEY] = self._results.export()
             return
         has_finished = session.exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED)
         if not has_finished or config.option.collectonly:
@@ -191,7 +204,7 @@ class SearchHooks:
         is_verbose = getattr(config.option, "verbose", 0) > 0
         self._report = SearchReport(
             self._results,
-            self._replay,
+            self._replay_command,
             for_run=False,
             strict_option=self._request.strict_option,
             is_verbose=is_verbose,
@@ -203,19 +216,20 @@ class SearchHooks:
         elif self._report.failures:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
-    def _replay(self, matched: MatchedRun) -> str:
+    def _replay_command(self, matched: MatchedRun) -> str:
+        """Return the shell command that reproduces a finding."""
         return replay_command(
             self._config, matched.test, matched.point, with_search=not matched.shows_in_test
         )
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
-        """Show the report."""
+        """Print the search's report, and count its failures in pytest's last line."""
         if self._report is not None:
             terminalreporter.section("Redis bugs", red=bool(self._report.failures))
-            hint = [] if self._results.requests else fakeredis_hint(self._config)
-            if lack := describe_missing_names(Part.DISPLAY):
-                hint.append(f"Left out: {Part.DISPLAY.value}, because {lack}.")
-            terminalreporter.line("\n".join([*hint, str(self._report)]))
+            hints = [] if self._results.requests else fakeredis_hint(self._config)
+            if reason := describe_missing_names(Part.DISPLAY):
+                hints.append(f"Left out: {Part.DISPLAY.value}, because {reason}.")
+            terminalreporter.line("\n".join([*hints, str(self._report)]))
             FailureReports(_TOOL, self._report.failures).add_to_summary(terminalreporter)
 
 

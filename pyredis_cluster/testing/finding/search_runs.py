@@ -1,4 +1,4 @@
-"""Makes the runs that a bug search asks for, with the tests of pytest."""
+"""Runs pytest tests on behalf of the bug search, each time with the fault that the search has chosen."""
 
 from __future__ import annotations
 
@@ -36,12 +36,16 @@ from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 _CALLS_AFTER_FAULT: Final = 2
-"""The first of these calls may still get a connection that the fault has broken."""
+"""How often a test may be called again after its fault. The first try may still get a broken connection."""
 _SLOW_FIXTURE: Final = Obstacle("the time limit ended the setup of their test", "Set a higher fault timeout.")
 
 
 class SearchRuns:
-    """Executes the runs of a search with pytest. `items` maps test ids to their items."""
+    """Runs pytest tests as the bug search requests, and returns a record of each run.
+
+    `items` maps test ids to pytest's items. `allowed` are the exceptions that a test may raise after a fault,
+    and `rows` restores a Django test's SQL rows before each run.
+    """
 
     def __init__(
         self,
@@ -55,31 +59,34 @@ class SearchRuns:
         self._items = items
         self._allowed = allowed
         self._rows = rows
-        self._latest: pytest.Item | None = None
+        self._previous_item: pytest.Item | None = None
         self._choice = request.choice
         self._pairs = PairRuns(self._run_with_retry, request.caches, request.harmless_packages)
         self._recovered: set[object] = set()
-        """The functions and faults after which a second call has worked."""
+        """Each fault and function after which the clients have recovered. These are not checked again."""
 
     async def execute(self, spec: RunSpec) -> Run:
-        """Make one run. An exception of our own code is propagated."""
-        if spec.calls and (lack := describe_missing_names(Part.RACES)):
-            obstacle = Obstacle(lack, "Upgrade pyredis-cluster, or use earlier versions of those packages.")
+        """Run a test as `spec` describes, and return the record.
+
+        A failure of the test is part of the record. An internal error of the search is raised.
+        """
+        if spec.calls and (reason := describe_missing_names(Part.RACES)):
+            obstacle = Obstacle(reason, "Upgrade pyredis-cluster, or use earlier versions of those packages.")
             return Run(injection=Injection(spec.point, obstacle=obstacle))
         item = self._items[spec.test.name]
         self._tear_down_unshared(item)
-        self._latest = item
+        self._previous_item = item
         if spec.calls:
             return self._pairs.run(item, spec)
         run = self._run(item, spec)
         if spec.point is not None and run.injection.obstacle is _SLOW_FIXTURE:
-            return replace(run, failure=None)  # The fault has not begun, so it has caused no hang.
+            return replace(run, failure=None)  # The setup timed out before the fault, so that is no finding.
         return run
 
     def close(self) -> None:
-        """Leave the fixtures and the rows as they were after the suite."""
-        if self._latest is not None:
-            self._tear_down_unshared(self._latest.session)
+        """Tear down all but the session's fixtures, and restore the SQL rows from the end of the suite."""
+        if self._previous_item is not None:
+            self._tear_down_unshared(self._previous_item.session)
         self._rows.restore(None)
 
     def _tear_down_unshared(self, node: pytest.Item | pytest.Session) -> None:
@@ -87,12 +94,12 @@ class SearchRuns:
 
         Their errors are ignored, because the ordinary run of the suite has already reported them.
         """
-        if self._latest is None:
+        if self._previous_item is None:
             return
         # With a limit of 0 for the run, the fixtures get their minimum limit.
         teardown = ActiveRun(point=None, limit_s=0, choice=self._choice)
-        limited = self._runner.limit_fixture_time(self._latest, teardown)
-        with contextlib.suppress(Exception, pytest.fail.Exception, pytest.skip.Exception), limited:
+        time_limit = self._runner.limit_fixture_time(self._previous_item, teardown)
+        with contextlib.suppress(Exception, pytest.fail.Exception, pytest.skip.Exception), time_limit:
             pytest_internals.tear_down_except(node.session, node)
 
     def _run(self, item: pytest.Item, spec: RunSpec) -> Run:
@@ -107,7 +114,8 @@ class SearchRuns:
         if not active.was_called and active.error is not None:
             run = _build_failed_setup_run(spec, active.error)
         elif runs:
-            # The last record has the test's failure, but the fault has ended only since then.
+            # The last record has the test's failure. But it was made while the fault was still active, so
+            # take the fault's details from the final record.
             run = replace(runs[-1], injection=run.injection)
         if run.has_large_values or (run.failure is not None and run.failure.is_timeout):
             del active
@@ -119,7 +127,7 @@ class SearchRuns:
         """Run the test. A run without a fault gets a second try if its setup times out."""
         self._run_once(item, active)
         has_stalled_in_setup = active.injector is None and isinstance(active.error, TookTooLong)
-        if has_stalled_in_setup and active.point is None:  # One stall must not exclude the whole test.
+        if has_stalled_in_setup and active.point is None:  # One slow setup must not exclude the test.
             return self._run_once(item, replace(active, error=None))
         return active
 
@@ -129,7 +137,7 @@ class SearchRuns:
         injector = self._runner.run(item, active).injector
         for framework in frameworks.imported_frameworks():
             framework.clean_up()
-        if injector and injector.own_error:  # pytest has taken it for a failure of the test.
+        if injector and injector.own_error:  # pytest has mistaken it for a failure of the test.
             raise injector.own_error
         return active
 
@@ -140,7 +148,7 @@ class SearchRuns:
         spec: RunSpec,
         runs: list[Run],
         injector: Injector,
-        error_of: Callable[[], BaseException | None],
+        get_error: Callable[[], BaseException | None],
     ) -> Iterator[None]:
         """Trace the test in the block, and append the record of the run to `runs`.
 
@@ -154,7 +162,7 @@ class SearchRuns:
             with injector.tracer.trace():
                 yield
             run = injector.record()
-            error = error_of()
+            error = get_error()
             if isinstance(error, KeyboardInterrupt | pytest.exit.Exception):
                 return
             if error is not None and not isinstance(error, pytest.skip.Exception):
@@ -162,16 +170,16 @@ class SearchRuns:
             runs.append(run)
             if not _can_restore_servers(injector, checkpoints):
                 return
-            subject = _fault_and_function(spec, run)
-            calls_again = _needs_second_call(spec, run) and subject not in self._recovered
+            recovery_key = _fault_and_function(spec, run)
+            calls_again = _needs_second_call(spec, run) and recovery_key not in self._recovered
             if calls_again or spec.is_follow_up:
                 injector.end_early(only_temporary=True)
                 SHARED.run(injector.wait_until_recovered())
             if calls_again:
                 second_failure = _call_test_again(item, checkpoints, spec)
                 runs.append(replace(run, second_call=injector.second_call(second_failure)))
-                if subject is not None and second_failure is None:
-                    self._recovered.add(subject)
+                if recovery_key is not None and second_failure is None:
+                    self._recovered.add(recovery_key)
 
 
 def _take_checkpoints() -> list[Checkpoint]:
@@ -193,9 +201,9 @@ def _can_restore_servers(injector: Injector, checkpoints: list[Checkpoint]) -> b
 
 
 def _fault_and_function(spec: RunSpec, run: Run) -> tuple[Fault, object] | None:
-    """Return the run's fault and the function that met it, or None if no fault was injected.
+    """Return the run's fault and the function whose request got it, or None if no fault was injected.
 
-    If the function is unknown, the command and key pattern of the request take its place.
+    If the function is unknown, the request's command and key pattern, such as `GET cart:*`, take its place.
     """
     if spec.point is None or run.faulted_request is None:
         return None
@@ -205,9 +213,9 @@ def _fault_and_function(spec: RunSpec, run: Run) -> tuple[Fault, object] | None:
 
 
 def _build_failed_setup_run(spec: RunSpec, error: BaseException) -> Run:
-    """Return the record of a run whose test was never called.
+    """Return the record of a run in which a fixture's setup raised `error`, so that the test was not called.
 
-    Raises RuntimeError if our own fixture has failed.
+    Raises RuntimeError if the failed fixture is one of pyredis-cluster's own.
     """
     failure = Failure.from_exception(error)
     if isinstance(error, TookTooLong):
@@ -215,15 +223,14 @@ def _build_failed_setup_run(spec: RunSpec, error: BaseException) -> Run:
     elif _is_from_our_fixture(error):
         raise RuntimeError(f"the servers could not be prepared for {spec.test.name}") from error
     else:
-        reason = (
-            f"a fixture fails after an earlier fault ({sanitize_for_report(spec.test.run, failure.headline)})"
-        )
+        headline = sanitize_for_report(spec.test.run, failure.headline)
+        reason = f"a fixture fails after an earlier fault ({headline})"
         obstacle = Obstacle(reason, "Let the fixture clean up after a failed test.")
     return Run(injection=Injection(spec.point, obstacle=obstacle), failure=failure)
 
 
 def _end_outage(injector: Injector) -> None:
-    """End an outage early, and wait until the servers are back.
+    """If the injected fault is an outage, stop it early, and wait until the servers are back.
 
     This is called when the application has swallowed a connection error, so that the test's assertions can
     see what was lost.
@@ -231,17 +238,16 @@ def _end_outage(injector: Injector) -> None:
     if injector.point is not None and injector.point.fault is Fault.OUTAGE:
         injector.end_early(only_temporary=True)
         if injector.loop is not None and SHARED.runs(injector.loop):
-            SHARED.call(lambda: None)  # Calls wait until the servers are back.
+            SHARED.call(lambda: None)  # Any call into their thread waits until the servers are back.
 
 
 def _needs_second_call(spec: RunSpec, run: Run) -> bool:
     """Return whether to call the test again with the same fixtures, to see whether its clients recover.
 
-    That is done after a failure with a connection error, and in the run without a fault that is compared with
-    it.
+    That is done if the test has failed after a connection error. It is also done in the follow-up run without
+    a fault, which shows whether the test can pass twice in a row at all.
     """
     if spec.is_follow_up:
-        # A control run shows whether the test can pass twice at all.
         return spec.point is None and run.failure is None
     if run.faulted_request is None or run.failure is None or run.failure.is_timeout:
         return False
@@ -249,16 +255,16 @@ def _needs_second_call(spec: RunSpec, run: Run) -> bool:
 
 
 def _call_test_again(item: pytest.Item, checkpoints: list[Checkpoint], spec: RunSpec) -> Failure | None:
-    """Call the test with the data and the client objects of its first call.
+    """Restore the servers' data, and call the test again with the same fixtures, and so the same clients.
 
-    A connection error gets one more try. Returns the last failure, or None if the test passes.
+    After a connection error, try once more. Returns the last failure, or None if the test passes.
     """
     for _ in range(_CALLS_AFTER_FAULT):
         for checkpoint in checkpoints:
             SHARED.call(checkpoint.restore)
-        left_s = max(spec.end_s - real_time.monotonic(), 0)
+        remaining_s = max(spec.end_s - real_time.monotonic(), 0)
         try:
-            with raise_after(min(spec.limit_s, left_s), lambda text: None):
+            with raise_after(min(spec.limit_s, remaining_s), lambda text: None):
                 call_again(item)
         except (Exception, TookTooLong, pytest.fail.Exception, pytest.skip.Exception) as error:
             failure = Failure.from_exception(error)
@@ -270,7 +276,7 @@ def _call_test_again(item: pytest.Item, checkpoints: list[Checkpoint], spec: Run
 
 
 def _is_from_our_fixture(error: BaseException) -> bool:
-    """Return whether one of our own fixtures has failed."""
+    """Return whether a setup error comes from pyredis-cluster, with no user code in its traceback."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     if any(PROJECT.file_of(frame).is_project_code for frame in frames):
         return False

@@ -1,4 +1,7 @@
-"""Ends a run in the main thread that takes too long, whatever the test does with signals and exceptions."""
+"""Interrupts a test that takes too long, even if it handles signals itself or catches all exceptions.
+
+A watcher thread sends a signal to the main thread, whose handler raises an exception there.
+"""
 
 from __future__ import annotations
 
@@ -18,14 +21,15 @@ if sys.platform == "win32":
     _SIGNAL: Final = signal.SIGBREAK
 else:
     _SIGNAL: Final = signal.SIGURG
-    """Workers handle SIGINT and SIGTERM themselves, and pytest-timeout needs SIGALRM."""
+    """A rarely used signal. Task workers handle SIGINT and SIGTERM, and pytest-timeout needs SIGALRM."""
 _AGAIN_S: Final = 0.5
-_MIN_S: Final = 0.1
-"""An earlier signal could arrive before the context has been entered."""
-_PLAIN_SIGNALS: Final = 2
+"""The pause before the signal is sent again, if the test is still running."""
+_MIN_WAIT_S: Final = 0.1
+"""The shortest wait for a limit. A signal that came sooner could arrive before the block has begun."""
+_SIGNALS_BEFORE_TRACING: Final = 2
 """A test that survives this many signals catches even BaseException, and is stopped by a trace function."""
-_PLUMBING: Final = (__name__, "contextlib", "pluggy", "_pytest.fixtures", "_pytest.runner")
-"""The modules in which an exception would skip the end of a `with` block, a hook or a fixture."""
+_UNINTERRUPTIBLE_MODULES: Final = (__name__, "contextlib", "pluggy", "_pytest.fixtures", "_pytest.runner")
+"""We never raise in these modules, as that would skip the cleanup of a `with` block, hook or fixture."""
 
 
 class FixtureTookTooLongError(TookTooLong, Exception):
@@ -41,11 +45,11 @@ def _wait_for_limit(has_run_ended: threading.Event, limit_s: float, excused_s: C
     The limit is `limit_s`, plus the seconds that `excused_s` returns, such as those spent on injecting a
     fault. At most `2 * limit_s` are added.
     """
-    granted_s = 0.0
-    wait_s = max(limit_s, _MIN_S)
-    while wait_s >= _MIN_S and not has_run_ended.wait(min(wait_s, threading.TIMEOUT_MAX)):
-        wait_s = min(excused_s(), 2 * limit_s) - granted_s
-        granted_s += wait_s
+    added_s = 0.0
+    wait_s = max(limit_s, _MIN_WAIT_S)
+    while wait_s >= _MIN_WAIT_S and not has_run_ended.wait(min(wait_s, threading.TIMEOUT_MAX)):
+        wait_s = min(excused_s(), 2 * limit_s) - added_s
+        added_s += wait_s
 
 
 @contextlib.contextmanager
@@ -56,10 +60,13 @@ def raise_after(
     *,
     excused_s: Callable[[], float] = lambda: 0,
 ) -> Iterator[None]:
-    """Raise `error` in the main thread after `limit_s` seconds, and repeat until the block exits.
+    """Raise `error` in the main thread if the block takes more than `limit_s` seconds.
 
-    `on_timeout` is called once, in another thread, with the text of the error. There is no limit in other
-    threads. The time that `excused_s` returns does not count, up to twice the limit.
+    The error is raised again and again until the block exits. `on_timeout` is called once, in another thread,
+    with the error's text. `excused_s` returns the seconds so far that should not count; they extend the limit
+    by at most `2 * limit_s`.
+
+    The block has no limit if `limit_s` is None, or if it runs outside the main thread.
     """
     if limit_s is None or not _can_handle_signal():
         yield
@@ -77,7 +84,7 @@ def raise_after(
         alarm.has_run_ended.set()
         watcher.join()
         signal.signal(_SIGNAL, previous_handler)
-        if alarm.signal_count > _PLAIN_SIGNALS:
+        if alarm.signal_count > _SIGNALS_BEFORE_TRACING:
             sys.settrace(previous_tracer)
 
 
@@ -121,7 +128,10 @@ class _Alarm:
         self.signal_count = 0
 
     def watch(self, on_timeout: Callable[[str], object], excused_s: Callable[[], float]) -> None:
-        """In another thread, wait for the limit, then send signals and call `on_timeout` once."""
+        """Wait for the limit, then signal the main thread until the run has ended. Runs in its own thread.
+
+        `on_timeout` is called once, after the first signal.
+        """
         _wait_for_limit(self.has_run_ended, self._limit_s, excused_s)
         while not self.has_run_ended.is_set():
             self.signal_count += 1
@@ -134,9 +144,9 @@ class _Alarm:
         """Raise the error in the interrupted code, if the signal is ours and it is safe to raise there."""
         if self.signal_count == 0 or self.has_run_ended.is_set() or frame is None:
             return
-        if str(frame.f_globals.get("__name__")).startswith(_PLUMBING):
+        if str(frame.f_globals.get("__name__")).startswith(_UNINTERRUPTIBLE_MODULES):
             return
-        if self.signal_count > _PLAIN_SIGNALS:
+        if self.signal_count > _SIGNALS_BEFORE_TRACING:
             self._trace_user_frames(frame)
         _silence_current_task()
         raise self._error(self._text)
@@ -146,7 +156,7 @@ class _Alarm:
 
         This stops a test that catches every exception, including our timeout.
         """
-        sys.settrace(lambda *_: None)  # Without a global trace function, Python calls none of a frame.
+        sys.settrace(lambda *_: None)  # Python ignores `f_trace` unless a global trace function is set.
         while frame is not None:
             if PROJECT.file_of(frame).is_project_code:
                 frame.f_trace = self._raise_after_except
@@ -154,7 +164,8 @@ class _Alarm:
 
     def _raise_after_except(self, frame: FrameType, event: str, argument: object) -> Any:
         """Trace a frame, and raise the error again once the `except` clause that caught it has ended."""
-        # An exception at the start of an `except` clause would stay the context of all later ones.
+        # Raise only at the second of two lines in a row. At the start of an `except` clause, our exception
+        # would remain the `__context__` of all later exceptions.
         follows_line = event == "line" and self._last_event == "line"
         is_in_except_clause = isinstance(sys.exception(), TookTooLong)
         self._last_event = event
