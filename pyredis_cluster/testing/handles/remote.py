@@ -1,8 +1,8 @@
-"""Objects with which a test controls servers in another thread.
+"""Handles: the objects with which a test controls servers that run in another thread.
 
-These base classes have the methods that return at once. Subclasses add the methods that wait, such as
-`start`. The subclasses are in the module `blocking` for synchronous tests, and in `awaitable` for
-asynchronous tests.
+A handle forwards each call to that thread. These base classes have the methods that return at once.
+Subclasses add the methods that wait, such as `start`. The subclasses are in the module `blocking` for
+synchronous tests, and in `awaitable` for asynchronous tests.
 """
 
 from __future__ import annotations
@@ -27,7 +27,10 @@ if TYPE_CHECKING:
 
 
 class RemoteNode:
-    """A server in another thread. `BlockingNode` and `AwaitableNode` add the methods that wait."""
+    """The handle of a server that runs in another thread.
+
+    `BlockingNode` and `AwaitableNode` add the methods that wait.
+    """
 
     def __init__(self, node: Node, thread: LoopThread) -> None:
         self._node = node
@@ -136,7 +139,7 @@ class RemoteNode:
 
 
 class RemoteServer(RemoteNode):
-    """The node of a `Server` in another thread."""
+    """The handle of a standalone `Server` that runs in another thread."""
 
     _node: ServerNode
 
@@ -153,7 +156,7 @@ class RemoteServer(RemoteNode):
 
 
 class RemoteClusterNode(RemoteNode):
-    """A node of a cluster in another thread."""
+    """The handle of a cluster node that runs in another thread."""
 
     _node: ClusterNode
 
@@ -186,7 +189,7 @@ _ClusterNodeT = TypeVar("_ClusterNodeT", bound=RemoteClusterNode)
 
 
 class RemoteSlotMigration(Generic[_ClusterNodeT]):
-    """The migration of one slot from the node `source` to the node `target`, in another thread."""
+    """The handle of one slot's migration from the node `source` to `target`, which run in another thread."""
 
     def __init__(
         self, migration: SlotMigration, thread: LoopThread, source: _ClusterNodeT, target: _ClusterNodeT
@@ -199,7 +202,7 @@ class RemoteSlotMigration(Generic[_ClusterNodeT]):
 
 
 class RemoteServerGroup(Generic[_NodeT]):
-    """A group of servers in another thread. Each node gets a handle of the class `node_type`."""
+    """The handle of a group of servers in another thread. Each node gets a handle of class `node_type`."""
 
     def __init__(self, hosted: ServerGroup[Any], thread: LoopThread, node_type: type[_NodeT]) -> None:
         self._group = hosted
@@ -215,7 +218,7 @@ class RemoteServerGroup(Generic[_NodeT]):
 
     def _unwrap(self, handle: RemoteNode) -> Any:
         """Return the node behind a handle."""
-        return next(node for node, known in self._handles.items() if known is handle)
+        return next(node for node, node_handle in self._handles.items() if node_handle is handle)
 
     @property
     def behind(self) -> tuple[ServerGroup[Any], LoopThread]:
@@ -255,7 +258,7 @@ class RemoteServerGroup(Generic[_NodeT]):
 
 
 class RemoteCluster(RemoteServerGroup[_ClusterNodeT]):
-    """A cluster in another thread.
+    """The handle of a cluster that runs in another thread.
 
     `BlockingCluster` and `AwaitableCluster` add the methods that wait, such as `wait_ready`.
     """

@@ -10,7 +10,10 @@ if TYPE_CHECKING:
 
 
 class RemoteClock:
-    """The clock of servers in another thread."""
+    """The handle with which a test reads and freezes the clock of servers that run in another thread.
+
+    `BlockingClock` and `AwaitableClock` add `advance`, which waits.
+    """
 
     def __init__(self, clock: Clock, thread: LoopThread) -> None:
         self._clock = clock

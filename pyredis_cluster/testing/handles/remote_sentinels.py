@@ -17,7 +17,7 @@ _NodeT = TypeVar("_NodeT", bound=RemoteNode)
 
 
 class RemoteSentinelGroup(RemoteServerGroup[_NodeT]):
-    """Servers with sentinels in another thread."""
+    """The handle of a primary, its replicas and their sentinels, which run in another thread."""
 
     _group: SentinelGroup
 

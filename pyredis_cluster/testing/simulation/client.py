@@ -18,7 +18,7 @@ class SimulatedClient(asyncio.Protocol):
 
     def __init__(self) -> None:
         self._reader = hiredis.Reader()
-        self._waiting: list[asyncio.Future[Any]] = []
+        self._pending_replies: list[asyncio.Future[Any]] = []
         self._transport: asyncio.Transport | None = None
 
     @classmethod
@@ -39,18 +39,18 @@ class SimulatedClient(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         """Parse replies, and pass each to the call that waits for it."""
         self._reader.feed(data)
-        while self._waiting and (reply := self._reader.gets()) is not False:
-            future = self._waiting.pop(0)
+        while self._pending_replies and (reply := self._reader.gets()) is not False:
+            future = self._pending_replies.pop(0)
             if not future.done():
                 future.set_result(reply)
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Fail all waiting calls with ConnectionResetError."""
         self._transport = None
-        for future in self._waiting:
+        for future in self._pending_replies:
             if not future.done():
                 future.set_exception(ConnectionResetError("the connection is gone"))
-        self._waiting.clear()
+        self._pending_replies.clear()
 
     @property
     def is_connected(self) -> bool:
@@ -65,7 +65,7 @@ class SimulatedClient(asyncio.Protocol):
         if self._transport is None:
             raise ConnectionResetError("the connection is gone")
         future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
-        self._waiting.append(future)
+        self._pending_replies.append(future)
         self._transport.write(encode_requests([[_encode_word(word) for word in words]]))
         async with asyncio.timeout(timeout_s):
             return await future

@@ -9,10 +9,10 @@ EPOCH_NS: Final = 1_700_000_000 * 10**9
 
 
 class SimulatedClock:
-    """The clock of a server in virtual time. `skew_s` is the error of its wall clock."""
+    """A server's clock in virtual time. Set `skew_s` to put its wall clock that many seconds ahead."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, *, epoch_ns: int = EPOCH_NS) -> None:
-        """`epoch_ns` is the Unix time when the time of the loop is 0."""
+        """Create a clock that shows the Unix time `epoch_ns` when the loop's time is 0."""
         self._loop = loop
         self._epoch_ns = epoch_ns
         self.skew_s = 0.0

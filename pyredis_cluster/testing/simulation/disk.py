@@ -35,15 +35,16 @@ class SimulatedDisk:
     def __init__(self, loop: asyncio.AbstractEventLoop, *, sync_s: float = 0.001) -> None:
         self.loop = loop
         self.error: OSError | None = None
-        """Every operation that writes raises this error while it is set."""
+        """While this is set, every operation that writes raises it."""
         self.failures: dict[str, OSError] = {}
-        """Errors of single operations by name: `open`, `write`, `sync`, `truncate`, `replace`, `remove`,
-        `sync_directory`.
+        """Makes single operations fail: it maps an operation's name to the error that it raises.
+
+        The names are `open`, `write`, `sync`, `truncate`, `replace`, `remove` and `sync_directory`.
         """
         self.short_bytes = 0
         """How many bytes a failing `write` still writes before it raises its error."""
         self.sync_count = 0
-        """How many syncs of files there were, failed ones included."""
+        """The number of file syncs so far, including failed ones."""
         self.holds_syncs = False
         """Whether background syncs wait for `finish_syncs`."""
         self.held_syncs: list[Callable[[], None]] = []
@@ -69,7 +70,7 @@ class SimulatedDisk:
             del content.data[content.synced_size :]
 
     def end_process(self) -> None:
-        """End the process that uses the disk: its files are closed, and its background syncs never finish.
+        """Simulate the exit of the server process: its files are closed, and its pending syncs never finish.
 
         Nothing can be written until `begin_process`.
         """
@@ -80,7 +81,7 @@ class SimulatedDisk:
         self.is_in_use = False
 
     def begin_process(self) -> None:
-        """Mark the disk as in use when a simulated server starts. Until then, writes raise OSError."""
+        """Allow writes again after `end_process`. This is called when a simulated server starts."""
         self.is_in_use = True
 
     def finish_syncs(self) -> None:
@@ -90,17 +91,24 @@ class SimulatedDisk:
             finish()
 
     def check_writable(self, operation: str = "", more: int = 0) -> None:
-        """Raise OSError if `more` bytes cannot be written now, or if the test wants `operation` to fail."""
+        """Raise OSError if a write must fail now. `more` is the number of bytes that it would add.
+
+        It fails if the process has exited, if the disk would be over its `capacity`, or if a test has set
+        `error`, or an entry for `operation` in `failures`.
+        """
         if not self.is_in_use:
             raise OSError(errno.EIO, "the process has ended")
         error = self.error or self.failures.get(operation)
         if error is not None:
             raise error
-        if self.capacity and sum(len(each.data) for each in self._files.values()) + more > self.capacity:
+        if self.capacity and self._used_bytes() + more > self.capacity:
             raise OSError(errno.ENOSPC, "No space left on device")
 
+    def _used_bytes(self) -> int:
+        return sum(len(content.data) for content in self._files.values())
+
     def check_syncable(self) -> None:
-        """Count a sync in `sync_count`. Raises OSError if the test wants syncs to fail."""
+        """Count a sync in `sync_count`, and raise OSError if it must fail, as `check_writable` decides."""
         self.sync_count += 1
         self.check_writable("sync")
 
@@ -130,6 +138,7 @@ class SimulatedDisk:
         return content
 
     def _check_closed(self, path: str) -> None:
+        """Raise PermissionError if the file is open, as Windows does for a rename or a deletion."""
         content = self._files.get(path)
         if content is not None and content.handles:
             raise PermissionError(errno.EACCES, "The file is open")
@@ -143,9 +152,9 @@ class SimulatedDisk:
         return bytes(self._content(path).data[:size])
 
     def synced(self, path: str) -> bytes:
-        """Return the part of a file that survives a power failure, if its directory is synced.
+        """Return the part of a file that has been synced. Raises OSError.
 
-        Raises OSError.
+        That part survives a power failure, provided that the file's directory has been synced, too.
         """
         content = self._content(path)
         return bytes(content.data[: content.synced_size])
@@ -214,12 +223,12 @@ class SimulatedDisk:
     def remove(self, path: str) -> None:
         """Delete a file. Raises OSError."""
         self.check_writable("remove")
-        self._content(path)
+        self._content(path)  # Raises if the file does not exist.
         self._check_closed(path)
         del self._files[path]
 
     def truncate(self, path: str, size: int) -> None:
-        """Cut a file to `size` bytes. Raises OSError."""
+        """Shorten a file to `size` bytes. Raises OSError."""
         with SimulatedFile(self, self._content(path)) as file:
             file.truncate(size)
 
@@ -237,7 +246,7 @@ class SimulatedDisk:
         generation = self.generation
 
         def finish() -> None:
-            if self.generation != generation:
+            if self.generation != generation:  # The process has exited meanwhile.
                 return
             error: OSError | None = None
             try:
@@ -278,7 +287,7 @@ class SimulatedLockedFile:
             disk.sync_directory(posixpath.dirname(self._path))
 
     def close(self) -> None:
-        """Release the lock."""
+        """Release the lock. Do nothing if its process has exited, as a new process may hold the lock now."""
         if self._disk.generation == self._generation:
             self._disk.locks.pop(self._path, None)
 
@@ -334,12 +343,14 @@ class SimulatedFile:
         generation = self._disk.generation
 
         def finish() -> None:
-            if self._disk.generation != generation:
+            if self._disk.generation != generation:  # The process has exited meanwhile.
                 return
             error: OSError | None = None
             try:
                 self._disk.check_syncable()
-                self._content.synced_size = min(max(self._content.synced_size, size), len(self._content.data))
+                synced_size = max(self._content.synced_size, size)
+                # The file may have been truncated since the sync began.
+                self._content.synced_size = min(synced_size, len(self._content.data))
             except OSError as failure:
                 error = failure
             done(error)
@@ -350,5 +361,5 @@ class SimulatedFile:
             self._disk.loop.call_later(self._disk.sync_s, finish)
 
     def close(self) -> None:
-        """Close the file. Syncs that have begun go on."""
+        """Close the file. Background syncs that have begun still finish."""
         self._content.handles.discard(self)

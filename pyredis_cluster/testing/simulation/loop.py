@@ -1,7 +1,7 @@
 """An asyncio event loop with virtual time: when nothing is left to do, time moves to the next timer.
 
 It has no sockets, files, signals or threads. A program that takes its random decisions from a seed runs the
-same way each time. Timers of the same moment fire in the order in which they were set.
+same way each time. Timers that are due at the same time fire in the order in which they were set.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import math
 from collections import deque
 from collections.abc import Callable, Coroutine
 from contextvars import Context
-from typing import Any, TypeVar, TypeVarTuple, Unpack
+from typing import Any, Final, TypeVar, TypeVarTuple, Unpack
 
 from pyredis_cluster.deployment.time.movable_loop import Timer, next_long_timer_s
 from pyredis_cluster.testing.simulation.waiting import who_waits
@@ -21,8 +21,12 @@ from pyredis_cluster.testing.simulation.waiting import who_waits
 _T = TypeVar("_T")
 _Args = TypeVarTuple("_Args")
 
-_SOON_S = 1e-9
+_CLOCK_RESOLUTION_S = 1e-9
 """Timers that are due within this time of each other fire together."""
+
+# Indexes into a `Timer` tuple
+_DUE_S: Final = 0
+_HANDLE: Final = 2
 
 
 class DeadlockError(RuntimeError):
@@ -36,7 +40,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
     """An event loop whose `time` begins at 0 and moves only when no callback is left to run."""
 
     poll_s = 0.002
-    """How often `until` looks at its condition."""
+    """The seconds between two checks of a condition in `deployment.waiting.until`."""
     _ready: deque[asyncio.Handle]
     _stopping: bool
 
@@ -46,11 +50,11 @@ class VirtualLoop(asyncio.BaseEventLoop):
         # Keep timers in a separate heap. The timer heap of asyncio is slow, because it compares timers with a
         # Python method.
         self._timers: list[Timer[asyncio.TimerHandle]] = []
-        self._numbers = itertools.count()
+        self._timer_numbers = itertools.count()
         self.limit_s = math.inf
         """The virtual time at which a program fails if it has not ended."""
         self._failure: BaseException | None = None
-        self.set_exception_handler(self._note_failure)
+        self.set_exception_handler(self._store_first_failure)
 
     def time(self) -> float:
         """Return the virtual seconds since the loop was created."""
@@ -65,11 +69,11 @@ class VirtualLoop(asyncio.BaseEventLoop):
     ) -> asyncio.TimerHandle:
         """Call `callback` when the loop's time reaches `when`."""
         handle = asyncio.TimerHandle(when, callback, args, self, context)
-        heapq.heappush(self._timers, (when, next(self._numbers), handle, self._now_s))
+        heapq.heappush(self._timers, (when, next(self._timer_numbers), handle, self._now_s))
         return handle
 
     def jump(self, to_s: float) -> None:
-        """Set the time forward to `to_s`. Timers that are then due run in the next turn of the loop."""
+        """Set the time forward to `to_s`. Timers that are then due run in the loop's next iteration."""
         self._now_s = max(self._now_s, to_s)
 
     def next_long_timer_s(self) -> float:
@@ -91,25 +95,18 @@ class VirtualLoop(asyncio.BaseEventLoop):
             raise failure
         return result
 
-    def _note_failure(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    def _store_first_failure(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        """Keep the first uncaught exception of a callback or task, so that `run` can raise it."""
         self._failure = self._failure or context.get("exception")
 
     def _run_once(self) -> None:
-        """Called by asyncio: run the callbacks that are ready, or move time to the next timer."""
+        """Run one iteration of the loop, for asyncio. If no callback is ready, skip to the next timer."""
         ready, timers = self._ready, self._timers
         if not ready and not self._stopping:
-            while timers and timers[0][2].cancelled():
-                heapq.heappop(timers)
-            if not timers:
-                raise self._deadlock_error("nothing is left to do, and nothing will happen any more")
-            if timers[0][0] > self.limit_s:
-                raise self._deadlock_error(
-                    f"this has not ended within limit_s={self.limit_s:g} s of virtual time"
-                )
-            self._now_s = max(self._now_s, timers[0][0])
-        end_s = self._now_s + _SOON_S
-        while timers and timers[0][0] <= end_s:
-            timer = heapq.heappop(timers)[2]
+            self._skip_to_next_timer()
+        end_s = self._now_s + _CLOCK_RESOLUTION_S
+        while timers and timers[0][_DUE_S] <= end_s:
+            timer = heapq.heappop(timers)[_HANDLE]
             if not timer.cancelled():
                 ready.append(timer)
         for _ in range(len(ready)):
@@ -117,15 +114,30 @@ class VirtualLoop(asyncio.BaseEventLoop):
             if not handle.cancelled():
                 handle._run()
 
-    def _deadlock_error(self, what: str) -> DeadlockError:
+    def _skip_to_next_timer(self) -> None:
+        """Set the time to when the next timer is due. Raises DeadlockError if none is due by `limit_s`."""
+        timers = self._timers
+        while timers and timers[0][_HANDLE].cancelled():
+            heapq.heappop(timers)
+        if not timers:
+            raise self._deadlock_error("nothing is left to do, and nothing will happen any more")
+        due_s = timers[0][_DUE_S]
+        if due_s > self.limit_s:
+            raise self._deadlock_error(
+                f"this has not ended within limit_s={self.limit_s:g} s of virtual time"
+            )
+        self._now_s = max(self._now_s, due_s)
+
+    def _deadlock_error(self, reason: str) -> DeadlockError:
+        """Return an error whose message gives `reason` and lists the waiting tasks."""
         waiting = who_waits(self)
-        return DeadlockError(f"{what}. Who waits:\n{waiting}" if waiting else what)
+        return DeadlockError(f"{reason}. Who waits:\n{waiting}" if waiting else reason)
 
     def _write_to_self(self) -> None:
         """Called by asyncio to wake the loop from another thread. Does nothing: no other thread uses it."""
 
     def close(self) -> None:
-        """Cancel all tasks and end the loop."""
+        """Cancel all tasks and close the loop."""
         if not self.is_closed():
             for task in asyncio.all_tasks(self):
                 task.cancel()

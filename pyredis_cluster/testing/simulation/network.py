@@ -1,8 +1,8 @@
 """A network in memory: hosts with addresses, connections with latency, and network failures.
 
 A connection behaves as with TCP. Bytes arrive in order or not at all. Lost packets arrive later, as if they
-were sent again. An interrupted link keeps bytes and delivers them when it is restored, unless an end has
-closed by then. A connection attempt without an answer is repeated after one second, two, four and so on.
+were sent again. While a link is cut, its bytes wait. They are delivered when it is restored, if the receiver
+is still open. An unanswered connection attempt is repeated after one second, then two, four and so on.
 
 The delays are those of RFC 6298 (a SYN is retransmitted after 1 s) and of Linux (lost data is retransmitted
 after at least 200 ms).
@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import ipaddress
+import itertools
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
@@ -26,8 +27,8 @@ if TYPE_CHECKING:
 
 _RETRANSMIT_S = 0.2
 _SYN_RETRY_S = 1.0
-_FIRST_EPHEMERAL = 32768
-_PORTS = 65536
+_FIRST_EPHEMERAL_PORT = 32768
+_PORT_COUNT = 65536
 
 Address = tuple[str, int]
 
@@ -48,21 +49,21 @@ class LinkQuality:
 
 
 class NetworkWorld:
-    """All hosts and the links between them.
+    """The whole simulated network: its hosts, and the links between them, which a test can slow down or cut.
 
-    Random decisions come from one source, so that a run can be repeated.
+    All random decisions come from `random`, so that a run can be repeated.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop, random: Random) -> None:
         self.loop = loop
         self.quality = LinkQuality()
-        """The quality of all links for which `set_quality` has set no other."""
+        """The default quality of a link. `set_quality` overrides it for one link."""
         self.listeners: dict[Address, LocalAccepting] = {}
         self.pipes: dict[Pipe, None] = {}
         self._random = random
         self._qualities: dict[tuple[str, str], LinkQuality] = {}
-        self._cuts: dict[tuple[str, str], None] = {}
-        self._silent: dict[str, None] = {}
+        self._cut_links: dict[tuple[str, str], None] = {}
+        self._powered_off: dict[str, None] = {}
         self._next_ports: dict[str, int] = {}
 
     # Methods for the links between hosts
@@ -92,29 +93,27 @@ class NetworkWorld:
 
     def cut(self, source: str, target: str) -> None:
         """Interrupt the link from `source` to `target` until `heal`. The other direction still works."""
-        self._cuts[source, target] = None
+        self._cut_links[source, target] = None
 
     def partition(self, *groups: list[str]) -> None:
         """Interrupt all links between hosts of different groups."""
-        for group in groups:
-            for other in groups:
-                if other is not group:
-                    for source in group:
-                        for target in other:
-                            self.cut(source, target)
+        for group, other_group in itertools.product(groups, groups):
+            if other_group is not group:
+                for source, target in itertools.product(group, other_group):
+                    self.cut(source, target)
 
     def heal(self, source: str | None = None, target: str | None = None) -> None:
-        """Restore a link, or all links, and deliver the bytes that were held back meanwhile."""
+        """Restore the link from `source` to `target` (by default all links), and deliver waiting bytes."""
         if source is None or target is None:
-            self._cuts.clear()
+            self._cut_links.clear()
         else:
-            self._cuts.pop((source, target), None)
+            self._cut_links.pop((source, target), None)
         for pipe in list(self.pipes):
             pipe.go_on()
 
     def passes(self, source: str, target: str) -> bool:
-        """Return whether bytes get from `source` to `target` now."""
-        return (source, target) not in self._cuts
+        """Return whether the link from `source` to `target` works, which means that it is not cut."""
+        return (source, target) not in self._cut_links
 
     # Methods for the hosts themselves
 
@@ -123,42 +122,42 @@ class NetworkWorld:
         return SimulatedNetwork(self, address)
 
     def lose_power(self, address: str) -> None:
-        """Turn a host off: its connections fall silent. `restore_power` turns it on."""
-        self._silent[address] = None
+        """Turn a host off until `restore_power`. Its peers are not told: they just get no more data."""
+        self._powered_off[address] = None
         self.end_process(address, silently=True)
 
     def restore_power(self, address: str) -> None:
         """Turn a host on. Peers that still use old connections get a reset."""
-        self._silent.pop(address, None)
+        self._powered_off.pop(address, None)
         for pipe in list(self.pipes):
             pipe.go_on()
 
     def end_process(self, address: str, *, silently: bool = False) -> None:
-        """End the process of a host: it stops listening.
+        """Simulate the exit of a host's process: it stops listening, and its connections are gone.
 
-        Its peers see the end of their connections, or nothing if `silently`.
+        Its peers see their connections close. With `silently`, as in a power failure, they see nothing.
         """
-        for listen_address in [
-            listen_address for listen_address in self.listeners if listen_address[0] == address
-        ]:
-            del self.listeners[listen_address]
-        for transport in [pipe.receiver for pipe in self.pipes if pipe.target == address]:
+        for host, port in list(self.listeners):
+            if host == address:
+                del self.listeners[host, port]
+        transports = [pipe.receiver for pipe in self.pipes if pipe.target == address]
+        for transport in transports:
             if transport is not None:
                 transport.vanish(silently=silently)
 
     def has_power(self, address: str) -> bool:
         """Return whether a host is turned on."""
-        return address not in self._silent
+        return address not in self._powered_off
 
     def free_port(self, address: str) -> int:
         """Choose a port of the host for its next outgoing connection."""
-        port = self._next_ports.get(address, _FIRST_EPHEMERAL)
-        self._next_ports[address] = port + 1 if port + 1 < _PORTS else _FIRST_EPHEMERAL
+        port = self._next_ports.get(address, _FIRST_EPHEMERAL_PORT)
+        self._next_ports[address] = port + 1 if port + 1 < _PORT_COUNT else _FIRST_EPHEMERAL_PORT
         return port
 
 
 class SimulatedNetwork(Network):
-    """The simulated network as the server or client on one host uses it."""
+    """One host's view of the simulated network, through which its server or client listens and connects."""
 
     def __init__(self, world: NetworkWorld, address: str) -> None:
         super().__init__(world.loop)
@@ -167,7 +166,7 @@ class SimulatedNetwork(Network):
 
     @property
     def api(self) -> str:
-        """`simulated`, which INFO shows as the `multiplexing_api`."""
+        """The name `simulated`, which INFO shows as the `multiplexing_api`."""
         return "simulated"
 
     def listen(
@@ -220,30 +219,33 @@ class SimulatedNetwork(Network):
         """
         world = self.world
         target = self.address if host in ("127.0.0.1", "localhost") else host
-        name = (self.address, world.free_port(self.address))
+        local_address = (self.address, world.free_port(self.address))
         retry_s = _SYN_RETRY_S
         while True:
             await asyncio.sleep(world.delay_s(self.address, target, 0))
-            is_heard = world.passes(self.address, target) and world.has_power(target)
+            reaches_target = world.passes(self.address, target) and world.has_power(target)
             listener = world.listeners.get((target, port))
-            if is_heard and world.passes(target, self.address):
+            if reaches_target and world.passes(target, self.address):
                 await asyncio.sleep(world.delay_s(target, self.address, 0))
                 if listener is None or world.listeners.get((target, port)) is not listener:
                     raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused")
                 break
             await asyncio.sleep(retry_s)
             retry_s *= 2
-        here, there = connected_pair(world, name, (target, port))
-        listener.take(there)
-        here.begin(factory())
-        return here
+        client_end, server_end = connected_pair(world, local_address, (target, port))
+        listener.take(server_end)
+        client_end.begin(factory())
+        return client_end
 
 
 def connected_pair(
     world: NetworkWorld, local: Address, remote: Address
 ) -> tuple[SimulatedTransport, SimulatedTransport]:
     """Return the transports at both ends of a new connection."""
-    forth, back = Pipe(world, local[0], remote[0]), Pipe(world, remote[0], local[0])
-    local_end = SimulatedTransport(world, forth, back, local, remote)
-    remote_end = SimulatedTransport(world, back, forth, remote, local)
+    local_host, _ = local
+    remote_host, _ = remote
+    to_remote = Pipe(world, local_host, remote_host)
+    to_local = Pipe(world, remote_host, local_host)
+    local_end = SimulatedTransport(world, to_remote, to_local, local, remote)
+    remote_end = SimulatedTransport(world, to_local, to_remote, remote, local)
     return local_end, remote_end

@@ -1,4 +1,4 @@
-"""One direction of a connection in memory, and the transports at its ends."""
+"""The parts of a simulated TCP connection: a pipe for each direction, and a transport for each end."""
 
 from __future__ import annotations
 
@@ -11,15 +11,13 @@ if TYPE_CHECKING:
 
 _WINDOW_BYTES = 256 * 1024
 """How many bytes may be in transit or unread, like a TCP window. Beyond that, the sender must pause."""
+_LINUX_ECONNRESET = 104
 
 Data = bytes | bytearray | memoryview
 
 
 class Pipe:
-    """Bytes on their way from one host to another, in order.
-
-    `b""` in the queue marks the end of the stream.
-    """
+    """One direction of a simulated connection. It delivers bytes in order, after the network's delay."""
 
     def __init__(self, world: NetworkWorld, source: str, target: str) -> None:
         self._world = world
@@ -28,34 +26,39 @@ class Pipe:
         self.sender: SimulatedTransport | None = None
         self.receiver: SimulatedTransport | None = None
         self._queue: deque[tuple[float, bytes]] = deque()
-        self._last_s = 0.0
+        """The chunks in transit, each with the time when it is due. `b""` marks the end of the stream."""
+        self._last_due_s = 0.0
         self._timer: asyncio.TimerHandle | None = None
         self.bytes = 0
+        """The number of bytes in transit."""
         world.pipes[self] = None
 
     @property
     def is_ending(self) -> bool:
         """Whether the sender has ended the stream, but the receiver has not seen that yet."""
-        return bool(self._queue) and not self._queue[-1][1]
+        if not self._queue:
+            return False
+        _, last_chunk = self._queue[-1]
+        return not last_chunk
 
     def send(self, data: bytes) -> None:
         """Queue `data` for delivery after the simulated network delay. Empty `data` ends the stream."""
         world = self._world
         due_s = world.loop.time() + world.delay_s(self.source, self.target, len(data))
-        self._last_s = max(self._last_s, due_s)
-        self._queue.append((self._last_s, data))
+        self._last_due_s = max(self._last_due_s, due_s)  # A chunk never overtakes an earlier one.
+        self._queue.append((self._last_due_s, data))
         self.bytes += len(data)
-        self._schedule()
+        self._schedule_delivery()
 
     def go_on(self) -> None:
-        """Deliver waiting bytes, after the link was restored or the receiver reads again."""
-        self._schedule()
+        """Resume the delivery of waiting bytes. Call this when the link works or the receiver reads again."""
+        self._schedule_delivery()
 
-    def _schedule(self) -> None:
+    def _schedule_delivery(self) -> None:
         if self._timer is None and self._queue:
-            self._timer = self._world.loop.call_at(
-                max(self._queue[0][0], self._world.loop.time()), self._deliver
-            )
+            loop = self._world.loop
+            due_s, _ = self._queue[0]
+            self._timer = loop.call_at(max(due_s, loop.time()), self._deliver)
 
     def _deliver(self) -> None:
         """Pass the bytes that are due to the receiver, if the link works and the receiver is reading."""
@@ -72,7 +75,7 @@ class Pipe:
         pieces: list[bytes] = []
         ended = False
         while self._queue and self._queue[0][0] <= now_s and not ended:
-            data = self._queue.popleft()[1]
+            _, data = self._queue.popleft()
             ended = not data
             pieces.append(data)
         joined = b"".join(pieces)
@@ -85,20 +88,22 @@ class Pipe:
             self.sender.sent()
         elif not self._queue:
             self.drop()
-        self._schedule()
+        self._schedule_delivery()
 
     def reset_sender(self) -> None:
-        """Break the sender's connection with "reset by peer", unless the link back to it is cut."""
+        """Discard the bytes in transit, and give the sender the error "Connection reset by peer".
+
+        The sender gets no error if the link back to it is cut.
+        """
         sender = self.sender
         self.drop()
         if sender is not None and self._world.passes(self.target, self.source):
             delay_s = self._world.delay_s(self.target, self.source, 0)
-            self._world.loop.call_later(
-                delay_s, sender.lose, ConnectionResetError(104, "Connection reset by peer")
-            )
+            error = ConnectionResetError(_LINUX_ECONNRESET, "Connection reset by peer")
+            self._world.loop.call_later(delay_s, sender.lose, error)
 
     def drop(self) -> None:
-        """Discard all bytes that are on their way."""
+        """Discard all bytes in transit, and remove this pipe from the network."""
         self._queue.clear()
         self.bytes = 0
         if self._timer is not None:
@@ -121,10 +126,10 @@ class SimulatedTransport(asyncio.Transport):
         self._is_reading = True
         self._is_closing = False
         self._is_lost = False
-        self._is_paused = False
+        self._is_writing_paused = False
         self.socket: object = None
         """The value of `get_extra_info` for `socket`, for programs that ask for one."""
-        self._most_buffered = 0
+        self._high_water_bytes = 0
         """The write buffer's high-water mark: bytes allowed beyond `_WINDOW_BYTES` before `pause_writing`."""
 
     def begin(self, protocol: asyncio.Protocol) -> None:
@@ -137,23 +142,26 @@ class SimulatedTransport(asyncio.Transport):
 
     @property
     def takes(self) -> bool:
-        """Whether the protocol of this end can take data now."""
+        """Whether this end can receive data now: it has a protocol, is reading, and is still connected."""
         return self._protocol is not None and self._is_reading and not self._is_lost
 
     def received(self, data: bytes) -> None:
-        """Deliver bytes to the protocol."""
+        """Pass bytes that have arrived to the protocol's `data_received`, unless this end is closing."""
         if self._protocol is not None and not self._is_closing:
             self._protocol.data_received(data)
 
     def ended(self) -> None:
-        """Tell the protocol that the other end sends nothing more."""
-        if self._protocol is not None and not self._is_closing and not self._protocol.eof_received():
+        """Handle the end of the incoming stream: call `eof_received`, and close unless that returns true."""
+        if self._protocol is None or self._is_closing:
+            return
+        stays_open = self._protocol.eof_received()
+        if not stays_open:
             self.close()
 
     def sent(self) -> None:
-        """Resume a paused protocol if the receiver has taken enough bytes."""
-        if self._is_paused and self._out.bytes <= _WINDOW_BYTES // 2 and self._protocol is not None:
-            self._is_paused = False
+        """Handle the delivery of sent bytes: let a paused protocol write again if half the window is free."""
+        if self._is_writing_paused and self._out.bytes <= _WINDOW_BYTES // 2 and self._protocol is not None:
+            self._is_writing_paused = False
             self._protocol.resume_writing()
 
     def write(self, data: Data) -> None:
@@ -161,9 +169,9 @@ class SimulatedTransport(asyncio.Transport):
         if self._is_closing or self._is_lost or not data:
             return
         self._out.send(bytes(data))
-        is_full = self._out.bytes > _WINDOW_BYTES + self._most_buffered
-        if is_full and not self._is_paused and self._protocol is not None:
-            self._is_paused = True
+        is_full = self._out.bytes > _WINDOW_BYTES + self._high_water_bytes
+        if is_full and not self._is_writing_paused and self._protocol is not None:
+            self._is_writing_paused = True
             self._protocol.pause_writing()
 
     def pause_reading(self) -> None:
@@ -171,7 +179,7 @@ class SimulatedTransport(asyncio.Transport):
         self._is_reading = False
 
     def resume_reading(self) -> None:
-        """End the pause that `pause_reading` began. Data that arrived meanwhile is delivered now."""
+        """Deliver data to the protocol again, including any that has arrived since `pause_reading`."""
         if not self._is_reading:
             self._is_reading = True
             self._in.go_on()
@@ -189,7 +197,7 @@ class SimulatedTransport(asyncio.Transport):
 
         `low` is ignored: the protocol may write again when half of the network's buffer is free.
         """
-        self._most_buffered = 0 if high is None else high
+        self._high_water_bytes = 0 if high is None else high
 
     def is_closing(self) -> bool:
         """Return whether the connection is closed or about to be."""
@@ -207,10 +215,10 @@ class SimulatedTransport(asyncio.Transport):
         if not self._is_closing:
             self._is_closing = True
             self._out.send(b"")
-            self._world.loop.call_soon(self._finish, None)
+            self._world.loop.call_soon(self._disconnect, None)
 
     def abort(self) -> None:
-        """Close at once. Written data still arrives, as from the send buffer of an operating system."""
+        """Close the connection at once. Data already written still arrives, as from a TCP send buffer."""
         self._is_closing = True
         self.vanish(silently=False)
 
@@ -241,14 +249,16 @@ class SimulatedTransport(asyncio.Transport):
         if not self._is_lost:
             self._out.drop()
             self._is_closing = True
-            self._finish(error)
+            self._disconnect(error)
 
-    def _finish(self, error: Exception | None) -> None:
+    def _disconnect(self, error: Exception | None) -> None:
+        """Detach this end and call the protocol's `connection_lost`, unless it is already detached."""
         if not self._is_lost:
             self._detach()
             self._report_loss(error)
 
     def _detach(self) -> None:
+        """Disconnect this end from both pipes. Data that it has already sent is still delivered."""
         self._is_lost = True
         self._in.receiver = None
         self._out.sender = None
@@ -256,6 +266,7 @@ class SimulatedTransport(asyncio.Transport):
             self._out.drop()
 
     def _report_loss(self, error: Exception | None) -> None:
+        """Call the protocol's `connection_lost`, at most once."""
         protocol, self._protocol = self._protocol, None
         if protocol is not None:
             protocol.connection_lost(error)

@@ -1,4 +1,4 @@
-"""The functions of the module `time`, as programs in virtual time see them.
+"""Patches the module `time`, so that a program in virtual time reads the virtual clock.
 
 Clients measure timeouts, retries and the age of their data by `time.monotonic()` or `time.time()`. While a
 `ProgramLoop` runs, both return its time; other threads, and code outside the loop, get the real time.
@@ -17,7 +17,7 @@ from typing import Any, Final
 from pyredis_cluster.testing.loops import current_loop
 from pyredis_cluster.testing.simulation.program_loop import ProgramLoop
 
-_VIRTUAL: Final[dict[str, Callable[[ProgramLoop], float]]] = {
+_VIRTUAL_READERS: Final[dict[str, Callable[[ProgramLoop], float]]] = {
     "monotonic": lambda loop: loop.time(),
     "monotonic_ns": lambda loop: int(loop.time() * 1e9),
     "time": lambda loop: loop.clock.unix_ns() / 1e9,
@@ -40,46 +40,52 @@ def _make_clock_function(
 
 
 def _replace_functions(old: Mapping[str, object], new: Mapping[str, object]) -> None:
-    """Replace functions in `time`, and in the modules that have them by `from time import …`.
+    """Replace each function in `old` with the one of the same name in `new`, wherever it is imported.
 
-    Other modules of the standard library are left out, since `threading` and `queue` wait in real time.
+    That is in `time`, and in modules that have used `from time import …`. The rest of the standard library is
+    skipped, because `threading` and `queue` must wait in real time.
     """
     for module_name, module in list(sys.modules.items()):
         if module is time or module_name.partition(".")[0] not in sys.stdlib_module_names:
             # `getattr` could trigger a lazy import.
-            names = getattr(module, "__dict__", {})
+            namespace = getattr(module, "__dict__", {})
             for name, function in old.items():
-                if names.get(name) is function:
+                if namespace.get(name) is function:
                     setattr(module, name, new[name])
 
 
 class _VirtualClockPatch:
-    """Replaces functions of `time` while programs run in virtual time, each in its own thread."""
+    """Replaces the clock functions of `time` for as long as any program runs in virtual time.
+
+    Several programs may run at once, in different threads. The first installs the patch, and the last removes
+    it.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._runs = 0
+        self._program_count = 0
         self._real: dict[str, Any] = {}
         self._virtual: dict[str, Any] = {}
 
     @contextlib.contextmanager
     def __call__(self) -> Iterator[None]:
         with self._lock:
-            self._runs += 1
-            if self._runs == 1:
-                self._real = {name: getattr(time, name) for name in _VIRTUAL}
+            self._program_count += 1
+            if self._program_count == 1:
+                self._real = {name: getattr(time, name) for name in _VIRTUAL_READERS}
                 self._virtual = {
-                    name: _make_clock_function(self._real[name], _VIRTUAL[name]) for name in _VIRTUAL
+                    name: _make_clock_function(self._real[name], _VIRTUAL_READERS[name])
+                    for name in _VIRTUAL_READERS
                 }
                 _replace_functions(self._real, self._virtual)
         try:
             yield
         finally:
             with self._lock:
-                self._runs -= 1
-                if not self._runs:
+                self._program_count -= 1
+                if not self._program_count:
                     _replace_functions(self._virtual, self._real)
 
 
 virtual_clock_functions: Final = _VirtualClockPatch()
-"""Makes a context in which the functions of `time` return the time of the running `ProgramLoop`."""
+"""Call this for a context in which the functions of `time` return the time of the running `ProgramLoop`."""

@@ -34,20 +34,20 @@ _NO_THREADS: Final = "there are no threads: run_in_executor and asyncio.to_threa
 _NO_SOCKETS: Final = "there are no real sockets, files or pipes to wait for"
 
 
-def _make_refusing_method(what: str) -> Any:
+def _make_refusing_method(explanation: str) -> Any:
     """Return a stand-in for an event loop method that cannot work in virtual time.
 
-    It raises RuntimeError with the explanation `what`.
+    It raises RuntimeError with the `explanation`.
     """
 
     def refuse(*args: object, **options: object) -> NoReturn:
-        raise RuntimeError(f"in virtual time {what}")
+        raise RuntimeError(f"in virtual time {explanation}")
 
     return refuse
 
 
 class ProgramSocket:
-    """The socket object of a client's connection, with the methods that clients call.
+    """A stand-in for the socket of a simulated connection, for clients that ask their transport for one.
 
     It knows the addresses of both ends, and ignores socket options.
     """
@@ -79,11 +79,11 @@ class ProgramSocket:
 class ProgramLoop(VirtualLoop):
     """A virtual-time event loop that gives its servers a simulated network, clock and random generator.
 
-    `limit_s` is the virtual time that the program may take, and `unix_time_s` the time of the clock at its
-    start.
+    `limit_s` is how many virtual seconds the program may take. The clock starts at the Unix time
+    `unix_time_s`.
     """
 
-    poll_s = 0.05  # Sleeping takes no real time here, but each look does.
+    poll_s = 0.05  # Poll rarely: sleeping takes no real time here, but each check does.
 
     def __init__(self, *, seed: int, limit_s: float, unix_time_s: int) -> None:
         super().__init__()
@@ -105,7 +105,10 @@ class ProgramLoop(VirtualLoop):
 
     @contextlib.contextmanager
     def moving(self) -> Iterator[None]:
-        """Reserve the clock for `pass_until` and `jump` during the block. Raises RuntimeError if nested."""
+        """Mark the block as one in which a test moves time, with `pass_until` or `jump`.
+
+        Raises RuntimeError if another such block is active.
+        """
         if self._is_moving:
             raise StateError("time is being moved already")
         self._is_moving = True
@@ -155,31 +158,33 @@ class ProgramLoop(VirtualLoop):
         """
         if sock is not None:
             raise RuntimeError("in virtual time connections have no sockets of their own")
-        found = await self.getaddrinfo(host, port)
-        address, number = found[0][4]
+        address_infos = await self.getaddrinfo(host, port)
+        _, _, _, _, (address, port_number) = address_infos[0]
         protocol = protocol_factory()
 
         async def connect(factory: Callable[[], asyncio.Protocol]) -> asyncio.Transport:
-            transport = await self.network.open(factory, address, number)
-            names = transport.get_extra_info("sockname"), transport.get_extra_info("peername")
-            transport.socket = ProgramSocket(*names)
+            transport = await self.network.open(factory, address, port_number)
+            local = transport.get_extra_info("sockname")
+            remote = transport.get_extra_info("peername")
+            transport.socket = ProgramSocket(local, remote)
             return transport
 
         try:
             if not ssl:
                 return await connect(lambda: protocol), protocol
             context = ssl if isinstance(ssl, SSLContext) else create_default_context()
-            name = str(options.get("server_hostname") or host)
-            return await connect_securely(
-                lambda incoming, outgoing: context.wrap_bio(incoming, outgoing, server_hostname=name),
+            hostname = str(options.get("server_hostname") or host)
+            tls_transport = await connect_securely(
+                lambda incoming, outgoing: context.wrap_bio(incoming, outgoing, server_hostname=hostname),
                 protocol,
                 connect,
-            ), protocol
+            )
+            return tls_transport, protocol
         except ConnectionRefusedError as error:
             raise ConnectionRefusedError(
                 error.errno,
-                f"no server listens on {address}:{number} in this virtual time; those of fixtures, threads "
-                "and other processes are outside of it",
+                f"no server listens on {address}:{port_number} in this virtual time; those of fixtures, "
+                "threads and other processes are outside of it",
             ) from None
 
     async def getaddrinfo(  # type: ignore[override]
@@ -201,7 +206,7 @@ class ProgramLoop(VirtualLoop):
         *args: *_Args,
         context: Context | None = None,
     ) -> asyncio.Handle:
-        """Call `callback` in the next turn of the loop. Raises RuntimeError if called from another thread."""
+        """Call `callback` in the loop's next iteration. Raises RuntimeError if called from another thread."""
         if threading.get_ident() != self._own_thread_id:
             raise RuntimeError(f"in virtual time {_NO_THREADS}")
         return super().call_soon_threadsafe(callback, *args, context=context)

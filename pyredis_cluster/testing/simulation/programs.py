@@ -1,4 +1,4 @@
-"""Programs that are only simulated: a test decides how the scripts of a sentinel end."""
+"""Simulates the external scripts that a sentinel starts. Nothing runs, and the test sets each exit code."""
 
 from __future__ import annotations
 
@@ -7,10 +7,11 @@ from collections.abc import Sequence
 
 _FIRST_PID = 10_000
 _KILLED = -9
+"""The exit code of a process that got SIGKILL."""
 
 
 class SimulatedProcess:
-    """A simulated program, which runs until `end` or `kill`."""
+    """A simulated process, which counts as running until `end` or `kill` is called."""
 
     def __init__(self, pid: int, arguments: Sequence[str]) -> None:
         self.pid = pid
@@ -22,15 +23,15 @@ class SimulatedProcess:
         return self._code
 
     def end(self, code: int) -> None:
-        """End the program with an exit code, or with the negative number of a signal."""
+        """Make the process exit with `code`. A negative code means that it was killed by that signal."""
         self._code = code
 
     def kill(self) -> None:
-        """Kill the process. `poll` reports its end."""
+        """Kill the process, so that `poll` returns -9."""
         self.end(_KILLED)
 
     def abandon(self) -> None:
-        """Do nothing: the process goes on until the test ends it."""
+        """Do nothing. The sentinel no longer waits for the process, which runs until the test calls `end`."""
 
 
 class SimulatedPrograms:
@@ -58,7 +59,7 @@ class SimulatedPrograms:
 
 
 class NoPrograms:
-    """Stands for a machine without programs: every start fails."""
+    """Simulates a machine that has no executable files, so that starting any program fails."""
 
     def is_executable(self, path: str) -> bool:
         """Return False for every file name."""

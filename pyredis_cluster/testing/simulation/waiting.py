@@ -1,4 +1,4 @@
-"""Which tasks of an event loop wait, and where, for the report of a program that is stuck."""
+"""Describes where an event loop's tasks are waiting, for the error message of a program that is stuck."""
 
 from __future__ import annotations
 
@@ -14,25 +14,28 @@ _SERVER_DIRECTORIES: Final = tuple(
     os.path.join(os.path.dirname(pyredis_cluster.__file__), *package)
     for package in (("server",), ("testing", "simulation"))
 )
-_MOST_TASKS: Final = 20
+_MAX_LISTED_TASKS: Final = 20
 
 
 def who_waits(loop: asyncio.AbstractEventLoop) -> str:
-    """Describe the unfinished tasks, a line for each, except for those of servers.
+    """Return a line for each unfinished task, with its name and the chain of calls in which it waits.
 
-    A line has the name of the task and the calls in which it waits.
+    The tasks of the servers and of the simulation are left out.
     """
     waiting = []
     for task in sorted(asyncio.all_tasks(loop), key=lambda task: task.get_name()):
         frames = list(_await_chain(task.get_coro()))
-        if frames and not frames[0][0].co_filename.startswith(_SERVER_DIRECTORIES):
+        if not frames:
+            continue
+        outermost_code, _ = frames[0]
+        if not outermost_code.co_filename.startswith(_SERVER_DIRECTORIES):
             chain = " > ".join(
                 f"{code.co_name} ({_shorten_path(code.co_filename)}:{line})" for code, line in frames
             )
             waiting.append(f"  {task.get_name()}: {chain}")
-    lines = waiting[:_MOST_TASKS]
-    if len(waiting) > _MOST_TASKS:
-        lines.append(f"  and {len(waiting) - _MOST_TASKS} more")
+    lines = waiting[:_MAX_LISTED_TASKS]
+    if len(waiting) > _MAX_LISTED_TASKS:
+        lines.append(f"  and {len(waiting) - _MAX_LISTED_TASKS} more")
     return "\n".join(lines)
 
 

@@ -37,7 +37,7 @@ from pyredis_cluster.testing.simulation.programs import SimulatedPrograms
 _T = TypeVar("_T")
 
 _EVENTS_KEPT = 2000
-_CLIENTS = "10.255.0."
+_CLIENT_ADDRESS_PREFIX = "10.255.0."
 _CONFIG_FILE = "/redis.conf"
 
 
@@ -100,15 +100,16 @@ class SimulatedHost:
             self.server = None
 
     def kill(self) -> None:
-        """End the server as `kill -9` does: it neither writes nor sends anything more."""
-        self._end(silently=False)
+        """Kill the server as `kill -9` does: it neither writes nor sends anything more."""
+        self._crash(silently=False)
 
     def lose_power(self) -> None:
-        """Turn the machine off: unsynced data is lost, and connections fall silent. `start` turns it on."""
-        self._end(silently=True)
+        """Turn the machine off until `start`. Unsynced data is lost, and peers just get no more replies."""
+        self._crash(silently=True)
         self.disk.lose_power()
 
-    def _end(self, *, silently: bool) -> None:
+    def _crash(self, *, silently: bool) -> None:
+        """Stop the server without any cleanup. With `silently`, peers do not see its connections close."""
         if self.server is None:
             return
         self._world.note(self.address, "-- lost power" if silently else "-- killed")
@@ -127,7 +128,7 @@ class SimulatedHost:
             self.server.freeze(seconds * 1000)
 
     def resume(self) -> None:
-        """End a pause, as SIGCONT does."""
+        """Resume a paused server, as SIGCONT does."""
         if self.server is not None:
             self.server.thaw()
 
@@ -154,10 +155,13 @@ class ConfiguredHost(SimulatedHost):
 
 
 class SimulatedWorld:
-    """Hosts, their network and an event loop. All random decisions follow from one seed."""
+    """A simulation of several machines, with their network and a virtual-time event loop.
+
+    All random decisions follow from `seed`.
+    """
 
     server_type: type[Server] = Server
-    """The class of the servers that hosts start. Tests may set one with more features."""
+    """The class of the servers that hosts start. A test may replace it with a subclass."""
 
     def __init__(self, seed: int) -> None:
         refuse_file_as_seed(seed)
@@ -185,13 +189,19 @@ class SimulatedWorld:
         self.loop.close()
 
     def host(self, address: str | None = None, **directives: DirectiveValue) -> SimulatedHost:
-        """Add a machine and return it. Its server will have `directives`, with `_` for `-` in their names.
+        """Add a machine and return it. Its server does not run until `start` is called.
 
-        Without an `address`, machines get 10.0.0.1, 10.0.0.2 and so on.
+        `directives` configure the server, with `_` for `-` in their names. Without an `address`, machines get
+        10.0.0.1, 10.0.0.2 and so on.
         """
-        given: dict[str, DirectiveValue] = {"port": 6379, "bind": "*", "protected-mode": False, "save": ""}
-        given.update({name.replace("_", "-"): value for name, value in directives.items()})
-        host = SimulatedHost(self, address or self._next_address(), given)
+        all_directives: dict[str, DirectiveValue] = {
+            "port": 6379,
+            "bind": "*",
+            "protected-mode": False,
+            "save": "",
+        }
+        all_directives.update({name.replace("_", "-"): value for name, value in directives.items()})
+        host = SimulatedHost(self, address or self._next_address(), all_directives)
         self.hosts.append(host)
         return host
 
@@ -209,7 +219,7 @@ class SimulatedWorld:
 
     def client_network(self, number: int = 1) -> SimulatedNetwork:
         """Return the network as seen from the client machine with this number, which runs no server."""
-        return self.network.host(f"{_CLIENTS}{number}")
+        return self.network.host(f"{_CLIENT_ADDRESS_PREFIX}{number}")
 
     async def connect(self, host: SimulatedHost, *, client: int = 1) -> SimulatedClient:
         """Connect a client to the server of `host`, from the client machine with the number `client`.
@@ -231,16 +241,16 @@ class SimulatedWorld:
         return self.loop.time()
 
     def note(self, address: str, what: str) -> None:
-        """Add the event `what` of the host at `address` to `events`, and pass it to all `observers`."""
+        """Record an event with the text `what` for the host at `address`, and pass it to all `observers`."""
         time_s = self.loop.time()
         self.events.append((time_s, address, what))
         for observe in self.observers:
             observe(time_s, address, what)
 
     def story(self, last: int = 60) -> str:
-        """Return the `last` latest events as text, for the report of a failed test."""
-        chosen = list(self.events)[-last:]
-        return "\n".join(f"{time_s:10.3f} {address:10s} {what}" for time_s, address, what in chosen)
+        """Return a timeline of the latest events, at most `last` lines, for the report of a failed test."""
+        latest_events = list(self.events)[-last:]
+        return "\n".join(f"{time_s:10.3f} {address:10s} {what}" for time_s, address, what in latest_events)
 
     async def until(
         self, holds: Callable[[], bool | Awaitable[bool]], limit_s: float, poll_s: float = 0.01
