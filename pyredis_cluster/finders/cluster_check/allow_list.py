@@ -1,4 +1,4 @@
-"""The known cases that the cluster check accepts."""
+"""The allow list, with which users tell the cluster check to ignore certain findings."""
 
 from __future__ import annotations
 
@@ -19,23 +19,24 @@ class _Entry(NamedTuple):
     pattern: str = _ANY
 
     def covers(self, rule: Rule, command: str, keys: Sequence[bytes]) -> bool:
-        """Return whether each word of the entry matches a finding."""
-        container, _, subcommand = command.partition("|")
+        """Return whether this entry matches a finding's rule, its command, and one of its keys."""
+        parent_command, _, subcommand = command.partition("|")
         if self.rule not in (_ANY, rule.name):
             return False
-        if self.command not in (_ANY, command, container):
+        if self.command not in (_ANY, command, parent_command):
             return False
         if self.pattern.lower() in (_ANY, subcommand):
             return True
-        matches = compile_glob(self.pattern.encode())
-        return any(matches(key) for key in keys)
+        matches_pattern = compile_glob(self.pattern.encode())
+        return any(matches_pattern(key) for key in keys)
 
 
 class AllowList:
-    """Entries of the form `RULE [COMMAND [KEY]]`, such as `cross_slot RENAME cart:*`.
+    """The findings to ignore, as entries of the form `RULE [COMMAND [KEY]]`.
 
-    `*` stands for any rule or command, and KEY is a glob pattern for one of the keys. A subcommand is written
-    like `SCRIPT LOAD` or `SCRIPT|LOAD`. Raises ValueError for another form, and for an unknown rule.
+    An example is `cross_slot RENAME cart:*`. `*` stands for any rule or command, and KEY is a glob pattern
+    for one of the keys. A subcommand is written like `SCRIPT LOAD` or `SCRIPT|LOAD`. Raises ValueError for
+    another form, and for an unknown rule.
     """
 
     def __init__(self, entries: Iterable[str] = ()) -> None:

@@ -17,7 +17,7 @@ from pyredis_cluster.execution.table import KEYLESS, ONE_KEY
 from pyredis_cluster.finders.callers import UNKNOWN, Caller, Locate, find_caller, is_application
 from pyredis_cluster.finders.cluster_check import of_service, rules, violations
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
-from pyredis_cluster.finders.cluster_check.findings import Finding, Findings, note_caller, slots_by_key
+from pyredis_cluster.finders.cluster_check.findings import Finding, Findings, add_caller, slots_by_key
 from pyredis_cluster.finders.cluster_check.report import Report
 from pyredis_cluster.finders.cluster_check.spread import SlotDistribution
 from pyredis_cluster.finders.command_sets import EVALSHAS, FLUSHES
@@ -29,14 +29,18 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.table import Entry
     from pyredis_cluster.server.cluster.driver import ClusterDriver
 
-_FOR_ALL_NODES: Final = (rules.ONE_NODE, rules.KEYSPACE_EVENTS)
+_RULES_THAT_NEED_ALL_NODES: Final = (rules.ONE_NODE, rules.KEYSPACE_EVENTS)
 _MAX_CALLER_LOOKUPS: Final = 32
+"""Finding the caller of a request is slow, so it is done less often after this many similar requests."""
 _COUNTED_WITHOUT_KEYS: Final = frozenset({"publish", "subscribe", "psubscribe", "eval", "evalsha"})
 
 
 @dataclass(slots=True)
 class _ShardCoverage:
-    """The nodes that a command such as KEYS has reached. It is correct if it reaches all shards."""
+    """The nodes that a command such as KEYS has reached in one test.
+
+    Its `findings` are reported only if it has reached fewer nodes than the cluster has shards.
+    """
 
     shard_count: int
     nodes: set[str] = field(default_factory=set)
@@ -62,89 +66,99 @@ class Checker:
     ) -> None:
         self.title = "Redis cluster check" if profile is None else f"Redis check for {profile.title}"
         self.profile = profile
-        self._for_cluster = for_cluster or profile is None
-        self._senders: dict[tuple[str, ...], tuple[int, Caller]] = {}
-        """For a client and a command in this test, how often it broke the profile, and from where."""
+        self._checks_cluster_rules = for_cluster or profile is None
+        self._recent_callers: dict[tuple[str, ...], tuple[int, Caller]] = {}
+        """By client address and command: how often it broke a service's rule in this test, and its caller."""
         self._locate = locate
-        self._wanted_scripts: set[bytes] = set()
-        """The digests of the scripts that clients have asked for."""
+        self._requested_scripts: set[bytes] = set()
+        """The SHA-1 digests that clients have passed to EVALSHA or SCRIPT EXISTS."""
         self._always_allowed = allowed
         self._allowed = allowed
         self._test = ""
         self.is_paused = False
-        """Set while a test is repeated. The servers still report the version of the profile."""
+        """True while a test is repeated. Nothing is checked then, but INFO keeps the service's version."""
         self.clear()
 
     def clear(self) -> None:
         """Forget the findings and counts."""
         self._findings = Findings()
-        self._spread = SlotDistribution()
+        self._slot_distribution = SlotDistribution()
         self._shard_coverage: dict[str, _ShardCoverage] = {}
         self._request_count = 0
         self._allowed_count = 0
 
     def begin_test(self, test: str, allowed: AllowList) -> None:
-        """Attribute the following requests to `test`, whose own allow list is `allowed`."""
+        """Attribute the following requests to `test`. `allowed` adds to the allow list during that test."""
         self._findings.merge(self._findings_for_missed_shards())
         self._shard_coverage = {}
-        self._senders = {}
+        self._recent_callers = {}
         self._test = test
         self._allowed = AllowList(self._always_allowed.entries + allowed.entries)
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
-        """Check a request, and run it."""
+        """Check a request, and then run it with `proceed`.
+
+        While it runs, the server reports the Redis version of the profile's service, if that is older.
+        """
         entry = session.server.table.find(argv)
         if entry is not None and entry.takes(len(argv)) and self._should_check(session):
             self._check_request(session, entry, argv)
         server = session.server
-        usual_release = server.service_release
+        previous_release = server.service_release
         if self.profile is not None and (release := self.profile.choose_reported_release(server.version)):
             server.service_release = release
         try:
             proceed(session, argv)
         finally:
-            server.service_release = usual_release
+            server.service_release = previous_release
 
     def _check_request(self, session: Session, entry: Entry, argv: Request) -> None:
         """Apply the rules of a cluster and of the profile to a request, and count it."""
         command = entry.command.name
         keys = _routing_keys(session, entry, argv)
-        found = violations.check_request(session, entry, argv, keys) if self._for_cluster else []
-        is_counted = bool(keys or found)  # A handshake alone must not make the check pass.
-        if self._for_cluster:
-            self._note_wanted_scripts(command, argv)
-            if self._is_harmless(session, command, argv):
-                found = [violation for violation in found if violation.rule is not rules.ONE_NODE]
+        found_violations = []
+        if self._checks_cluster_rules:
+            found_violations = violations.check_request(session, entry, argv, keys)
+        # The check fails if it has counted no request. A client's handshake alone must not make it pass.
+        is_counted = bool(keys or found_violations)
+        if self._checks_cluster_rules:
+            self._remember_requested_scripts(command, argv)
+            if self._is_one_node_enough(session, command, argv):
+                found_violations = [
+                    violation for violation in found_violations if violation.rule is not rules.ONE_NODE
+                ]
         if self.profile is not None:
-            found = _merge_violations(of_service.check_request(self.profile, session, entry, argv), found)
-            if found or command in _COUNTED_WITHOUT_KEYS:
+            service_violations = of_service.check_request(self.profile, session, entry, argv)
+            found_violations = _merge_violations(service_violations, found_violations)
+            if found_violations or command in _COUNTED_WITHOUT_KEYS:
                 is_counted = True
         if is_counted:
             self._request_count += 1
-        # EXEC has the keys of its commands, whose requests have been counted.
+        # EXEC is routed by the keys of its queued commands, which have already been counted as requests.
         self._count_keys(keys, requests=0 if entry.key_mode == KEYLESS else 1)
-        self._note_violations(session, found)
+        self._record_violations(session, found_violations)
 
     def _should_check(self, session: Session) -> bool:
         """Return whether to check this session: it is the application's, and the check is not paused."""
         return not self.is_paused and is_application(session)
 
-    def _note_wanted_scripts(self, command: str, argv: Request) -> None:
+    def _remember_requested_scripts(self, command: str, argv: Request) -> None:
         """Remember the SHA-1 digests of the scripts that EVALSHA or SCRIPT EXISTS asks for."""
         if command in EVALSHAS:
-            self._wanted_scripts.add(argv[1].lower())
+            self._requested_scripts.add(argv[1].lower())
         elif command == "script|exists":
-            self._wanted_scripts.update(digest.lower() for digest in argv[2:])
+            self._requested_scripts.update(digest.lower() for digest in argv[2:])
 
-    def _is_harmless(self, session: Session, command: str, argv: Request) -> bool:
-        """Return whether it does not matter that this request reaches only one node of a cluster.
+    def _is_one_node_enough(self, session: Session, command: str, argv: Request) -> bool:
+        """Return whether it is harmless that this request reaches only one node of a cluster.
 
-        That holds for a flush that the application has not sent, and for SCRIPT LOAD after EVALSHA or SCRIPT
-        EXISTS with the same script: such a client loads the script wherever it is missing.
+        A flush is harmless if a test or unknown code sends it, and not the application. SCRIPT LOAD is
+        harmless after EVALSHA or SCRIPT EXISTS with the same script, because such a client loads the script
+        on each node that lacks it.
         """
         if command == "script|load":
             digest = hashlib.sha1(argv[2], usedforsecurity=False).hexdigest().encode()
-            return digest in self._wanted_scripts
+            return digest in self._requested_scripts
         if command in FLUSHES:
             caller = self._find_caller(session)
             return caller.is_sent_by_test or not caller.source
@@ -157,35 +171,38 @@ class Checker:
         return find_caller(session.address)
 
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
-        """Check a command of a script."""
+        """Check the command `argv`, which a script is calling. `caller` has sent the request `script`."""
         if not self._should_check(caller):
             return
         keys = _routing_keys(caller, entry, argv)
-        found = violations.check_script_call(caller, script, entry, argv, keys) if self._for_cluster else []
+        found_violations = []
+        if self._checks_cluster_rules:
+            found_violations = violations.check_script_call(caller, script, entry, argv, keys)
         if self.profile is not None:
-            found = _merge_violations(
-                of_service.check_script_call(self.profile, caller, script, entry, argv), found
-            )
-        if found and not self._request_count:  # A script without keys has not been counted.
+            service_violations = of_service.check_script_call(self.profile, caller, script, entry, argv)
+            found_violations = _merge_violations(service_violations, found_violations)
+        # A script without keys may not have been counted, and the report would say that nothing was checked.
+        if found_violations and not self._request_count:
             self._request_count = 1
         self._count_keys(keys, requests=0)
-        self._note_violations(caller, found)
+        self._record_violations(caller, found_violations)
 
     def _count_keys(self, keys: list[bytes], *, requests: int) -> None:
         """Count keys and requests by slot, in order to detect a hot slot."""
-        if not keys or not self._for_cluster:
+        if not keys or not self._checks_cluster_rules:
             return
         allowed = self._allowed
         is_allowed = bool(allowed.entries) and allowed.allows(rules.HOT_SLOT, "", keys)
-        self._spread.count(keys, requests, is_allowed=is_allowed)
+        self._slot_distribution.count(keys, requests, is_allowed=is_allowed)
 
-    def _note_violations(self, session: Session, found: list[violations.Violation]) -> None:
-        """Count each violation as allowed, or add it to a finding."""
+    def _record_violations(self, session: Session, found_violations: list[violations.Violation]) -> None:
+        """Add each violation to its finding. One that the allow list covers is only counted."""
         allowed = self._allowed
-        for violation in found:
+        for violation in found_violations:
             caller = None
-            if violation.rule.source:  # A profile's rule is only a warning for the suite's own requests.
-                caller = self._find_sender(session, violation)
+            # Only the rule of a service has a source. If test code breaks it, that is only a warning.
+            if violation.rule.source:
+                caller = self._find_caller_cached(session, violation)
                 if caller.is_in_test_file:
                     violation = violation._replace(rule=_downgrade_to_set_up_warning(violation.rule))
             if allowed.entries and allowed.allows(violation.rule, violation.command, violation.keys):
@@ -193,13 +210,17 @@ class Checker:
             else:
                 self._add_to_finding(session, violation, caller)
 
-    def _find_sender(self, session: Session, violation: violations.Violation) -> Caller:
-        """Find the caller of a request. After many similar requests, reuse the last result."""
-        subject = (session.address, violation.command)
-        count, caller = self._senders.get(subject, (0, UNKNOWN))
+    def _find_caller_cached(self, session: Session, violation: violations.Violation) -> Caller:
+        """Return the code that has sent a request which breaks a service's rule.
+
+        The lookup is slow. After many requests with this command from this client, the last result is reused,
+        provided that it is not in a test file and the client runs in this process.
+        """
+        cache_key = (session.address, violation.command)
+        count, caller = self._recent_callers.get(cache_key, (0, UNKNOWN))
         if count < _MAX_CALLER_LOOKUPS or caller.is_in_test_file or self._locate:
             caller = self._find_caller(session)
-        self._senders[subject] = count + 1, caller
+        self._recent_callers[cache_key] = count + 1, caller
         return caller
 
     def _add_to_finding(
@@ -221,13 +242,13 @@ class Checker:
             caller = self._find_caller(session)
         if caller is not None:
             test = caller.test if self._locate else self._test
-            note_caller(finding, caller, test)
+            add_caller(finding, caller, test)
 
     def _needs_caller(self, finding: Finding) -> bool:
         """Return whether to look up the caller of a finding's latest request.
 
-        The lookup is slow, so a frequent finding gets it only once in each test, and whenever its count
-        doubles.
+        The lookup is slow. After the first few requests of a finding, it is therefore done only once in each
+        test, and whenever the count doubles.
         """
         if self._locate is not None:  # Only the other process knows which test is running.
             return True
@@ -243,7 +264,7 @@ class Checker:
         are therefore kept apart, together with the nodes that it has reached, until the test ends.
         """
         server = session.server
-        if server.cluster is None or violation.rule not in _FOR_ALL_NODES:
+        if server.cluster is None or violation.rule not in _RULES_THAT_NEED_ALL_NODES:
             return self._findings
         nodes = cast("ClusterDriver", server.cluster).core.state.nodes.values()
         shard_count = sum(1 for node in nodes if node.slot_count)
@@ -260,24 +281,26 @@ class Checker:
         return findings
 
     def report(self) -> Report:
-        """Return the findings so far."""
+        """Return the report on all requests that have been checked so far."""
         findings = Findings()
-        findings.merge([*self._findings, *self._findings_for_missed_shards(), *self._spread.hot_slots()])
+        findings.merge(
+            [*self._findings, *self._findings_for_missed_shards(), *self._slot_distribution.hot_slots()]
+        )
         return Report(findings.join_by_line(), self._request_count, self._allowed_count)
 
     def export(self) -> dict[str, Any]:
         """Return the findings and counts as built-in types, for `merge` in another process."""
         return {
             "findings": list(map(asdict, [*self._findings, *self._findings_for_missed_shards()])),
-            "spread": self._spread.counts,
+            "spread": self._slot_distribution.counts,
             "requests": self._request_count,
             "allowed": self._allowed_count,
         }
 
     def merge(self, exported: dict[str, Any]) -> None:
-        """Add the result of `export` of another checker."""
+        """Add the findings and counts that another checker has returned from `export`."""
         self._findings.merge(Finding(**fields) for fields in exported["findings"])
-        self._spread.merge(exported["spread"])
+        self._slot_distribution.merge(exported["spread"])
         self._request_count += exported["requests"]
         self._allowed_count += exported["allowed"]
 
@@ -290,14 +313,16 @@ def _routing_keys(session: Session, entry: Entry, argv: Request) -> list[bytes]:
 
 
 def _merge_violations(
-    of_profile: list[violations.Violation], of_cluster: list[violations.Violation]
+    service_violations: list[violations.Violation], cluster_violations: list[violations.Violation]
 ) -> list[violations.Violation]:
-    """Combine both lists. If both have a violation of the same rule, keep only the profile's."""
-    names = {violation.rule.name for violation in of_profile}
-    return of_profile + [violation for violation in of_cluster if violation.rule.name not in names]
+    """Combine both lists. If both have a violation of the same rule, keep only that of the service."""
+    names = {violation.rule.name for violation in service_violations}
+    return service_violations + [
+        violation for violation in cluster_violations if violation.rule.name not in names
+    ]
 
 
 def _downgrade_to_set_up_warning(rule: rules.Rule) -> rules.Rule:
-    """Turn a profile's rule into the warning for requests that the suite itself sends."""
+    """Turn a service's rule into the warning `set_up`, for a request that test code sends itself."""
     problem = f"{rule.problem}. The suite itself sends it, so this matters only if the suite is to run there"
     return replace(rule, name=rules.SET_UP.name, is_error=False, problem=problem)

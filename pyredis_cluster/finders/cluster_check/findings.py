@@ -1,4 +1,8 @@
-"""The findings of the cluster check, grouped by rule, and by line or else command and shape of keys."""
+"""Collects the violations of the cluster check into findings.
+
+Violations of one rule form one finding if they come from the same line of code, or have the same command and
+key patterns.
+"""
 
 from __future__ import annotations
 
@@ -13,18 +17,22 @@ from pyredis_cluster.protocol.slots import key_slot
 
 _MAX_SHAPES: Final = 4
 _MAX_GROUPS: Final = 1000
-"""From this many groups on, further shapes of keys share one group for each rule and command."""
+"""Once there are this many findings, all new key patterns share one finding for each rule and command."""
 
 
 @dataclass(slots=True)
 class Finding:
-    """The requests that break one rule with the same command and keys of the same shapes.
+    """The requests that break one rule with the same command and the same key patterns.
 
-    `rule` is the name of the rule, `shapes` are patterns such as `cart:*`, and `count` is the number of
-    requests. `example` is the first of them, and `slots` maps some of its keys to their slots. `tests` has
-    the ids of the tests that sent them, and `lines` the locations in the user's code, such as `shop.py:31`,
-    which are in `functions`. `problem` and `advice` explain it. `source` is that of a profile's rule.
-    `wrappers` are the user's functions, such as an `execute_command`, that the requests passed through.
+    `rule` is the name of the rule, `shapes` are the key patterns, such as `cart:*`, and `count` is the number
+    of requests. `example` is the first request, and `slots` maps some of its keys to their slots.
+
+    `tests` has the ids of the tests that sent the requests. `lines` has the locations in the user's code,
+    such as `shop.py:31`, and `functions` the functions that contain them. `wrappers` are the user's functions
+    that pass on every command, such as a custom `execute_command`.
+
+    `problem` and `advice` explain the finding. For the rule of a managed service, `source` names the document
+    that states it.
     """
 
     rule: str
@@ -62,11 +70,11 @@ class Finding:
 
     @property
     def subject(self) -> str:
-        """The command with the first few shapes."""
+        """The command and its first few key patterns, such as `RENAME cart:* order:*`."""
         return " ".join(filter(None, [self.command, *self.shapes[:_MAX_SHAPES]]))
 
     def add(self, other: Finding) -> None:
-        """Count the requests of another finding as part of this one."""
+        """Merge another finding into this one. If this one is still empty, it takes the other's example."""
         if not self.count:
             self.example = other.example
             self.slots = other.slots
@@ -80,8 +88,8 @@ class Finding:
         self.wrappers = _distinct(self.wrappers + other.wrappers)
 
 
-def note_caller(finding: Finding, caller: Caller, test: str) -> None:
-    """Add the code and the test that have sent a request to its finding, as far as they are known."""
+def add_caller(finding: Finding, caller: Caller, test: str) -> None:
+    """Add the test, line, function and wrapper that have sent a request to its finding, if they are known."""
     _append_if_new(finding.tests, test)
     _append_if_new(finding.lines, caller.line)
     _append_if_new(finding.functions, caller.function)
@@ -103,21 +111,20 @@ def slots_by_key(keys: Sequence[bytes]) -> dict[str, int]:
 
 
 class Findings:
-    """A collection with one `Finding` for each rule, command and list of shapes."""
+    """A collection with one `Finding` for each combination of rule, command and key patterns."""
 
     def __init__(self) -> None:
         self._groups: dict[tuple[str, ...], Finding] = {}
 
     def __iter__(self) -> Iterator[Finding]:
         """Iterate over the findings: errors first, and within a rule the most frequent first."""
-        order = list(RULES)
-        groups = list(self._groups.values())
-        return iter(
-            sorted(groups, key=lambda finding: (order.index(finding.rule), -finding.count, finding.command))
-        )
+        rule_names = list(RULES)
+        findings = list(self._groups.values())
+        findings.sort(key=lambda finding: (rule_names.index(finding.rule), -finding.count, finding.command))
+        return iter(findings)
 
     def group(self, rule: str, command: str, shapes: list[str]) -> Finding:
-        """Return the finding for this rule, command and key shapes. Create it if it is new."""
+        """Return the finding for this rule, command and key patterns (`shapes`). Create it if it is new."""
         if finding := self._groups.get((rule, command, *shapes)):
             return finding
         if len(self._groups) >= _MAX_GROUPS:
@@ -130,19 +137,22 @@ class Findings:
             self.group(other.rule, other.command, other.shapes).add(other)
 
     def join_by_line(self) -> list[Finding]:
-        """Merge the findings that share a rule and a line, in place, and return them in order."""
+        """Return the findings in the order of the report, with those of one rule at one line merged.
+
+        This changes the findings into which others are merged.
+        """
         joined: list[Finding] = []
-        by_key: dict[_LineKey, Finding] = {}
+        findings_by_line: dict[_LineKey, Finding] = {}
         for finding in self:
-            target = _finding_to_join(finding, by_key)
+            target = _finding_to_join(finding, findings_by_line)
             if target is None:
                 target = finding
                 joined.append(finding)
             else:
                 target.add(finding)
                 target.shapes = _distinct(target.shapes + finding.shapes)
-            # The latest keys come first, but a known key keeps its finding.
-            by_key = dict.fromkeys(_line_keys(finding), target) | by_key
+            # Put the latest lines first for `_finding_to_join`. A line that has a finding keeps it.
+            findings_by_line = dict.fromkeys(_line_keys(finding), target) | findings_by_line
         return joined
 
 
@@ -164,16 +174,17 @@ def _line_keys(finding: Finding) -> list[_LineKey]:
     return [_LineKey(finding.rule, command, line) for line in finding.lines]
 
 
-def _finding_to_join(finding: Finding, by_key: dict[_LineKey, Finding]) -> Finding | None:
+def _finding_to_join(finding: Finding, findings_by_line: dict[_LineKey, Finding]) -> Finding | None:
     """Return the earlier finding into which to merge this one, or None.
 
-    It has the same rule and line. A finding without a line joins one with the same rule and command.
+    The earlier finding must have the same rule and line. If this finding has no line, the same rule and
+    command are enough.
     """
-    for location in _line_keys(finding):
-        if location in by_key:
-            return by_key[location]
-    if not finding.lines:  # Its line was missed, and is most likely that of the same command.
-        for earlier in by_key.values():
+    for line_key in _line_keys(finding):
+        if line_key in findings_by_line:
+            return findings_by_line[line_key]
+    if not finding.lines:  # Its line was not found. Most likely, it is where the same command was seen.
+        for earlier in findings_by_line.values():
             if earlier.rule == finding.rule and earlier.command == finding.command:
                 return earlier
     return None

@@ -21,15 +21,15 @@ if TYPE_CHECKING:
 _OPTIONAL_HANDSHAKE: Final = frozenset({"client|setinfo", "client|maint_notifications"})
 """Client libraries send these when they connect, and go on after an error."""
 _SENT_BY_NODES: Final = frozenset({"psync", "replconf", "restore-asking"})
-_PROBLEMS: Final = {
+_SERVICE_PROBLEMS: Final = {
     rules.CROSS_SLOT.name: "has keys of several slots, which {service} refuses",
     rules.TRANSACTION.name: "begins a transaction with keys of several slots, which {service} refuses",
     rules.UNDECLARED_KEY.name: "runs a script that uses a key outside the slot of its declared keys, which "
     "does not work on {service}",
     rules.DATABASE.name: "needs a database that {service} does not have",
 }
-"""In place of the texts about a cluster."""
-_FIXES: Final = {
+"""The problem texts that name the service, for those rules whose own text is about a cluster."""
+_ADVICE_BY_COMMAND: Final = {
     "keys": "Use SCAN with MATCH: in redis-py, scan_iter().",
     "config": "Change settings in the service's console or API. Let the application go on without CONFIG, or "
     "look for an option of the library that leaves it out.",
@@ -44,7 +44,7 @@ _FIXES: Final = {
 
 
 def check_request(profile: Profile, session: Session, entry: Entry, argv: Request) -> list[Violation]:
-    """Return the rules of the service that a client's request breaks. Call this before the request runs."""
+    """Return a violation for each rule of the service that a request breaks. Call this before it runs."""
     name = breaches.full_name(entry, argv)
     if name in _OPTIONAL_HANDSHAKE or name in _SENT_BY_NODES:
         return []
@@ -72,7 +72,9 @@ def _check_fixed_settings(profile: Profile, name: str, argv: Request) -> list[Vi
     if setting is not None and _highest_database(name, argv) >= int(setting.value["databases"]):
         violation = Violation(rules.DATABASE, name, keys=(), requests=[argv])
         return [_reword_for_service(violation, profile, setting)]
-    if name in ("subscribe", "psubscribe") and any(channel.startswith(b"__key") for channel in argv[1:]):
+    is_subscribe = name in ("subscribe", "psubscribe")
+    # The channels of keyspace events begin with __keyspace or __keyevent.
+    if is_subscribe and any(channel.startswith(b"__key") for channel in argv[1:]):
         setting = profile.find_fixing_rule("notify-keyspace-events")
         if setting is not None and not setting.value["notify-keyspace-events"]:
             violation = Violation(rules.NO_KEYSPACE_EVENTS, name, keys=(), requests=[argv])
@@ -83,7 +85,10 @@ def _check_fixed_settings(profile: Profile, name: str, argv: Request) -> list[Vi
 def check_script_call(
     profile: Profile, caller: Session, script: Request, entry: Entry, argv: Request
 ) -> list[Violation]:
-    """Return the service's rules that the command `argv` breaks inside `script`."""
+    """Return a violation for each rule of the service that a script breaks by calling the command `argv`.
+
+    `script` is the request that runs the script, such as EVAL, and `caller` is the client that has sent it.
+    """
     breach = breaches.find_in_script_call(profile, caller, script, entry, argv)
     if breach is None:
         return []
@@ -93,7 +98,7 @@ def check_script_call(
     elif breach.kind == "undeclared_key":
         script_command, _, key_count, *_ = script
         if key_count == b"0" and profile.rule("script_needs_key"):
-            return []  # The script's own request has been reported.
+            return []  # The request that runs the script has already been reported as `keyless_script`.
         rule = rules.UNDECLARED_KEY
         name = script_command.decode("latin-1").lower()
     else:
@@ -115,26 +120,26 @@ def _highest_database(name: str, argv: Request) -> int:
     return max((integer_or_none(index) or 0 for index in indexes), default=0)
 
 
-def _reword_for_service(violation: Violation, profile: Profile, broken: Rule) -> Violation:
-    """Return the violation with the problem, advice and source of the service's `broken` rule."""
+def _reword_for_service(violation: Violation, profile: Profile, service_rule: Rule) -> Violation:
+    """Return the violation with texts that name the service, and the advice and source of its rule."""
     rule = violation.rule
-    problem = _PROBLEMS.get(rule.name, rule.problem)
+    problem = _SERVICE_PROBLEMS.get(rule.name, rule.problem)
     reworded_rule = replace(
         rule,
-        problem=problem.format(service=profile.title, value=broken.value),
-        advice=broken.fix or _default_fix(rule, violation.command),
-        source=f"{broken.source} ({broken.date})",
+        problem=problem.format(service=profile.title, value=service_rule.value),
+        advice=service_rule.fix or _default_advice(rule, violation.command),
+        source=f"{service_rule.source} ({service_rule.date})",
     )
     return violation._replace(rule=reworded_rule)
 
 
-def _default_fix(rule: rules.Rule, command: str) -> str:
+def _default_advice(rule: rules.Rule, command: str) -> str:
     """Return the advice for a command that breaks a rule, if the profile has none."""
     if rule is rules.REFUSED_COMMAND:
-        if command in _FIXES:
-            return _FIXES[command]
-        container, _, _ = command.partition("|")
-        return _FIXES.get(container, rule.advice)
+        if command in _ADVICE_BY_COMMAND:
+            return _ADVICE_BY_COMMAND[command]
+        parent_command, _, _ = command.partition("|")
+        return _ADVICE_BY_COMMAND.get(parent_command, rule.advice)
     if rule is rules.CROSS_SLOT and command in SCRIPT_CALLS:
         return "Give the keys one hash tag. A library may have a prefix for that, such as {jobs}."
     if rule is rules.DATABASE:

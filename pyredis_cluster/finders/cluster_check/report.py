@@ -1,4 +1,4 @@
-"""The report of the cluster check, for people and for programs."""
+"""The report of the cluster check, as text and as JSON."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.finders.cluster_check.findings import Finding
 
 _MAX_LISTED: Final = 3
-_NOTHING_SEEN: Final = (
+_NOTHING_CHECKED: Final = (
     "Nothing was checked: no client sent a request with a key to a server of pyredis-cluster. "
     "Do the tests use a mock, another Redis on a fixed port, or a cache of results such as that of `go test`?"
 )
@@ -34,12 +34,12 @@ class Report:
 
     def without_known(self, baseline: Baseline) -> Report:
         """Return the report without the findings that the baseline lists."""
-        new = [finding for finding in self.findings if not _is_known(finding, baseline)]
-        return replace(self, findings=new, known=len(self.findings) - len(new))
+        new_findings = [finding for finding in self.findings if not _is_known(finding, baseline)]
+        return replace(self, findings=new_findings, known=len(self.findings) - len(new_findings))
 
     @property
     def entries(self) -> list[str]:
-        """The lines of a baseline for all findings."""
+        """The lines that would list all findings of this report in a baseline."""
         return [entry for finding in self.findings for entry in finding.entries]
 
     @property
@@ -54,13 +54,13 @@ class Report:
 
     @property
     def warnings(self) -> list[Finding]:
-        """The findings whose requests may mislead on a cluster."""
+        """The findings whose requests work on a cluster, but may not do what the application expects."""
         return [finding for finding in self.findings if not finding.is_error]
 
     def failures(self) -> dict[str, str]:
-        """Return the title and text of each reason for `has_failed`."""
+        """Return the reasons why the check has failed, as a mapping from title to full text."""
         if not self.requests:
-            return {"nothing was checked": _NOTHING_SEEN}
+            return {"nothing was checked": _NOTHING_CHECKED}
         return {_format_heading(finding): _format_finding(finding) for finding in self.errors}
 
     def json(self) -> str:
@@ -81,7 +81,7 @@ class Report:
 
     def __str__(self) -> str:
         if not self.requests:
-            return _NOTHING_SEEN
+            return _NOTHING_CHECKED
         summary = f"{counted(len(self.errors), 'error')} and {counted(len(self.warnings), 'warning')}"
         summary += f" in {counted(self.requests, 'request')}"
         if self.allowed:
@@ -118,10 +118,11 @@ def _format_first_few(texts: Sequence[str]) -> str:
 
 
 def _is_known(finding: Finding, baseline: Baseline) -> bool:
-    """Return whether the baseline has all entries of a finding, or lists it as an older version did."""
+    """Return whether a finding is in the baseline: with all of its entries, or in an old-format line."""
     entries = finding.entries
     if finding.source:
-        # An older version did not apply a service's rules to the code that it took for tests.
+        # This is the rule of a managed service. An older version did not apply such rules to files that it
+        # took for tests, so its baseline cannot list them.
         entries = [entry for entry in entries if not baseline.was_classified_as_test(entry)]
     if all(baseline.has(entry) for entry in entries):
         return True

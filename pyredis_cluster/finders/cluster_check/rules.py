@@ -8,10 +8,14 @@ from typing import Final
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """One kind of finding. A request that breaks it fails on a cluster if `is_error`, else it may mislead.
+    """One kind of finding of the cluster check, with its texts.
 
-    For the rule of a profile, `of_service.py` fills in `problem` and adds the `source`.
-    `details` has the exact conditions, for the manual.
+    If `is_error` is true, a request that breaks the rule fails on a cluster. Otherwise, the request works,
+    but may not do what the application expects. `problem` continues the sentence "It ...", and `details` has
+    the exact conditions for the manual.
+
+    For the rule of a managed service, `of_service.py` fills in the placeholders in `problem`, and sets
+    `source` to the document that states the rule.
     """
 
     name: str
@@ -158,7 +162,7 @@ SET_UP: Final = Rule(
     details="A test file or `conftest.py` sends a request that the service would reject. That matters only if"
     " you run the tests against the service. An application that a fixture starts still gets errors.",
 )
-"""Stands for any rule of a profile that the code of the suite itself breaks, with the texts of that rule."""
+"""Reported in place of a service's rule if test code breaks it. The texts then come from that rule."""
 
 RULES: Final = {
     rule.name: rule

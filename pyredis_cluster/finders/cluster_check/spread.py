@@ -1,4 +1,4 @@
-"""Counts keys and requests by slot, to find a slot that takes most of them."""
+"""Counts keys and requests by slot, to find a hot slot: one that has most of them."""
 
 from __future__ import annotations
 
@@ -13,30 +13,34 @@ from pyredis_cluster.protocol.slots import key_slot
 
 _MIN_KEYS: Final = 20
 _MIN_REQUESTS: Final = 100
-"""With fewer keys or requests than these in a slot, their share says nothing."""
+"""A slot needs at least this many keys or requests to count as hot. Smaller numbers prove nothing."""
 _MAX_KEYS: Final = 100_000
-"""Only so many different keys are remembered."""
-_EXAMPLES: Final = 3
-_ALLOWED: Final = -1
-"""Stands for the slot of keys that an allow-list covers, which count only in the totals."""
+"""The largest number of different keys to remember."""
+_MAX_EXAMPLE_KEYS: Final = 3
+_ALLOWED_SLOT: Final = -1
+"""A dummy slot for the keys that the allow list covers. They count in the totals, but are not reported."""
 
 Counts = tuple[dict[int, int], dict[bytes, int]]
+"""The number of requests for each slot, and the slot of each key."""
 
 
 class SlotDistribution:
-    """The number of requests for each slot, and the slot of each key."""
+    """Records how keys and requests are spread over the slots, and reports a slot that has most of them."""
 
     def __init__(self) -> None:
         self._requests: Counter[int] = Counter()
         self._slots: dict[bytes, int] = {}
 
     def count(self, keys: list[bytes], requests: int, *, is_allowed: bool) -> None:
-        """Count `keys`, and add `requests` to the request count of the first key's slot."""
-        known = self._slots
+        """Record the slots of `keys`, and add `requests` to the request count of the first key's slot.
+
+        With `is_allowed`, they count only in the totals, and cannot make a slot hot.
+        """
+        slot_of = self._slots
         for key in keys:
-            if key not in known and len(known) < _MAX_KEYS:
-                known[key] = _ALLOWED if is_allowed else key_slot(key)
-        slot = _ALLOWED if is_allowed else key_slot(keys[0])
+            if key not in slot_of and len(slot_of) < _MAX_KEYS:
+                slot_of[key] = _ALLOWED_SLOT if is_allowed else key_slot(key)
+        slot = _ALLOWED_SLOT if is_allowed else key_slot(keys[0])
         self._requests[slot] += requests
 
     @property
@@ -54,11 +58,11 @@ class SlotDistribution:
         """Yield a finding for each slot with more than half of the keys or of the requests. O(keys)."""
         requests, slots = self.counts
         request_count = sum(requests.values())
-        keys_in = defaultdict(list)
+        keys_by_slot = defaultdict(list)
         for key, slot in slots.items():
-            keys_in[slot].append(key)
-        keys_in.pop(_ALLOWED, None)
-        for slot, keys in keys_in.items():
+            keys_by_slot[slot].append(key)
+        keys_by_slot.pop(_ALLOWED_SLOT, None)
+        for slot, keys in keys_by_slot.items():
             count = requests.get(slot, 0)
             has_most_keys = len(keys) >= _MIN_KEYS and 2 * len(keys) > len(slots)
             has_most_requests = count >= _MIN_REQUESTS and 2 * count > request_count
@@ -69,5 +73,5 @@ class SlotDistribution:
                     shapes=[shape_of(keys[0])],
                     count=count,
                     example=f"{len(keys)} of {len(slots)} keys, {count} of {request_count} requests",
-                    slots=slots_by_key(keys[:_EXAMPLES]),
+                    slots=slots_by_key(keys[:_MAX_EXAMPLE_KEYS]),
                 )

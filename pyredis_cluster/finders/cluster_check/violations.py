@@ -1,4 +1,7 @@
-"""Decides which rules a request breaks. Keys and slots are found by the code that routes in a cluster."""
+"""Decides which rules of a cluster a request breaks.
+
+Keys and slots are determined by the same code with which a cluster node routes requests.
+"""
 
 from __future__ import annotations
 
@@ -32,32 +35,39 @@ class Violation(NamedTuple):
 
 
 def check_request(session: Session, entry: Entry, argv: Request, keys: list[bytes]) -> list[Violation]:
-    """Return the rules that a client's request with these keys breaks. Call this before the request runs."""
+    """Return a violation for each rule of a cluster that a request breaks.
+
+    `keys` are those by which a cluster would route it. Call this before the request runs.
+    """
     name = entry.command.name
     if name == "exec":
         return list(_check_transaction(session, keys))
-    found = _check_command(session, entry, argv, keys)
+    violations = _check_command(session, entry, argv, keys)
     if len(keys) > 1 and len(slots_of(keys)) > 1:
         is_split = name in _SPLIT_BY_CLIENTS and session.transaction is None
-        found.append(Violation(rules.SPLIT if is_split else rules.CROSS_SLOT, name, keys, [argv]))
-    return found
+        violations.append(Violation(rules.SPLIT if is_split else rules.CROSS_SLOT, name, keys, [argv]))
+    return violations
 
 
 def check_script_call(
     caller: Session, script: Request, entry: Entry, argv: Request, keys: list[bytes]
 ) -> list[Violation]:
-    """Return the rules that the command `argv` breaks inside `script`."""
-    found = _check_command(caller, entry, argv, keys)
+    """Return a violation for each rule of a cluster that a script breaks by calling the command `argv`.
+
+    `keys` are those of `argv`. `script` is the request that runs the script, such as EVAL, and `caller` is
+    the client that has sent it.
+    """
+    violations = _check_command(caller, entry, argv, keys)
     key_count = int(script[2])
     declared = script[3 : 3 + key_count]
     undeclared = [key for key in keys if key not in declared]
     if not undeclared:
-        return found
+        return violations
     declared_slots = slots_of(declared)
-    if outside := [key for key in undeclared if key_slot(key) not in declared_slots]:
+    if keys_in_other_slots := [key for key in undeclared if key_slot(key) not in declared_slots]:
         name = script[0].decode("latin-1").lower()
-        found.append(Violation(rules.UNDECLARED_KEY, name, outside + declared[:1], [argv]))
-    return found
+        violations.append(Violation(rules.UNDECLARED_KEY, name, keys_in_other_slots + declared[:1], [argv]))
+    return violations
 
 
 def _check_transaction(session: Session, keys: list[bytes]) -> Iterator[Violation]:
@@ -66,7 +76,7 @@ def _check_transaction(session: Session, keys: list[bytes]) -> Iterator[Violatio
         return
     queued = session.transaction.requests
     watched = [key for _, key in session.watched]
-    # A command whose own keys are in several slots is reported by itself, so its first key stands for it.
+    # Use only the first key of each command. One with keys in several slots gets a finding of its own.
     first_keys = []
     for entry, argv in queued:
         first_keys += routed_keys(session, entry, argv)[:1]
@@ -87,15 +97,15 @@ def transaction_requests(session: Session) -> list[Request]:
 def _check_command(session: Session, entry: Entry, argv: Request, keys: list[bytes]) -> list[Violation]:
     """Return the violations of the rules that apply both inside and outside of scripts."""
     name = entry.command.name
-    found = []
+    violations = []
     if name in _RULES_BY_COMMAND:
         rule, is_broken = _RULES_BY_COMMAND[name]
         if is_broken(session, entry, argv):
-            found.append(Violation(rule, name, keys[:1], [argv]))
+            violations.append(Violation(rule, name, keys[:1], [argv]))
     for key in keys:
         if b"{}" in key and key.index(b"{") == key.index(b"{}"):  # Only the first brace can begin a hash tag.
-            return [*found, Violation(rules.EMPTY_TAG, name, [key], [argv])]
-    return found
+            return [*violations, Violation(rules.EMPTY_TAG, name, [key], [argv])]
+    return violations
 
 
 def _always(session: Session, entry: Entry, argv: Request) -> bool:
@@ -103,7 +113,7 @@ def _always(session: Session, entry: Entry, argv: Request) -> bool:
 
 
 def _lacks_database(session: Session, word: bytes) -> bool:
-    """Return whether a word is the index of a database that a cluster would not have."""
+    """Return whether the argument `word` is the index of a database that a cluster would not have."""
     config = session.server.config
     count = config.integer("cluster-databases") if config.has("cluster-databases") else 1
     index = integer_or_none(word)
@@ -128,15 +138,18 @@ def _copies_to_missing_database(session: Session, entry: Entry, argv: Request) -
 
 
 def _has_refused_pattern(session: Session, entry: Entry, argv: Request) -> bool:
+    """Return whether SORT has a BY or GET pattern that a cluster refuses."""
     return bool(patterns_refused_in_cluster(session.server.version, argv))
 
 
 def _declares_no_cluster(session: Session, entry: Entry, argv: Request) -> bool:
-    declared = scripting_of(session.server).declared_flags(entry.command, argv)
-    return declared is not None and ScriptFlag.NO_CLUSTER in declared
+    """Return whether the request runs a script or function with the flag `no-cluster`."""
+    flags = scripting_of(session.server).declared_flags(entry.command, argv)
+    return flags is not None and ScriptFlag.NO_CLUSTER in flags
 
 
 def _names_keyspace_channel(session: Session, entry: Entry, argv: Request) -> bool:
+    """Return whether the request subscribes to keyspace events, such as `__keyevent@0__:expired`."""
     return any(channel.startswith(b"__key") for channel in argv[1:])
 
 
@@ -155,4 +168,4 @@ _RULES_BY_COMMAND: Final[dict[str, tuple[rules.Rule, Callable[[Session, Entry, R
     )
     for name in names.split()
 }
-"""For each command with a rule of its own, that rule, and whether a request breaks it."""
+"""Maps a command to the rule that it may break, and to a function that tells whether a request does."""
