@@ -1,4 +1,7 @@
-"""Works through a plan of faulted runs. The strict mode and the bug search are two policies for this."""
+"""The loop that repeats tests with one fault at a time, and confirms their failures.
+
+The strict mode and the bug search are subclasses of `Engine`, which differ in the runs that they report.
+"""
 
 from __future__ import annotations
 
@@ -35,10 +38,11 @@ class RunSpec(NamedTuple):
     calls: tuple[Call, ...] = ()
     """For the fault `concurrent_call`, the two calls that are to overlap."""
     end_s: float = math.inf
-    """The monotonic time at which the point has used its share of the search."""
+    """The monotonic time by which all runs for this injection point must have finished."""
 
 
 Execute = Callable[[RunSpec], Awaitable[Run]]
+"""A function that runs a test once, and returns the record. pytest and `run` each provide one."""
 
 
 _Reported = TypeVar("_Reported", bound=ReportedRun)
@@ -47,7 +51,8 @@ _Reported = TypeVar("_Reported", bound=ReportedRun)
 class Engine(ABC, Generic[_Reported]):
     """The loop that runs a test once for each planned fault, and repeats a failing run to confirm it.
 
-    It makes at most `budget` steps of `plan`. Subclasses decide which runs are reported.
+    Each step of `plan` is one fault in one test. At most `budget` steps are run, and `tally` counts those
+    that were tried or skipped. Subclasses decide which runs are reported.
     """
 
     def __init__(self, plan: list[Step], budget: int, tally: PointCounts) -> None:
@@ -55,16 +60,16 @@ class Engine(ABC, Generic[_Reported]):
         self.tally = tally
         self.reported_runs: list[_Reported] = []
         self.unrepeatable: dict[Test, Failure] = {}
-        """The tests whose control run has failed."""
-        self._waiting = iter(plan)
-        """Shared by all calls of `work`. Change `plan` only in place."""
-        self._budget = budget
-        self._confirmed: set[object] = set()
-        self._hangs: Counter[object] = Counter()
+        """The tests that have failed when they were repeated without a fault."""
+        self._remaining_steps = iter(plan)
+        """All calls of `work` share this iterator, so `plan` must be changed in place, never replaced."""
+        self._runs_left = budget
+        self._confirmed_keys: set[object] = set()
+        self._hang_counts: Counter[object] = Counter()
 
     @abstractmethod
     def limit_s(self, test: Test, step: Step | None) -> float:
-        """Return the time limit for the run of a step, or with None for a run without a fault."""
+        """Return the time limit for running `test` with the fault of `step`, or with none if that is None."""
 
     @abstractmethod
     def hang_key(self, step: Step) -> object:
@@ -72,11 +77,11 @@ class Engine(ABC, Generic[_Reported]):
 
     @abstractmethod
     async def find_obstacle(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
-        """Return why to skip a step, or None. `hangs` counts the timeouts of similar steps."""
+        """Return the reason to skip a step, or None to run it. `hangs` counts timeouts of similar steps."""
 
     @abstractmethod
     async def judge(self, step: Step, run: Run, execute: Execute) -> _Reported | None:
-        """Evaluate the first run of a step. Return it if it should be reported, or else None."""
+        """Evaluate the first run of a step. Return a record for the report, or None if nothing is found."""
 
     @abstractmethod
     async def is_reproduced(self, reported: _Reported, step: Step, run: Run, execute: Execute) -> bool:
@@ -87,28 +92,29 @@ class Engine(ABC, Generic[_Reported]):
         return reported.group
 
     def limit_to_share(self, step: Step, execute: Execute) -> Execute:
-        """Return `execute`, limited to the time that this step may use.
+        """Wrap `execute` so that all runs for this step together stay within a time limit.
 
-        By default, there is no limit. The returned function may raise NotReachedError when that time is up.
+        The returned function may raise NotReachedError when that time is up. By default, there is no such
+        limit, and `execute` is returned unchanged.
         """
         return execute
 
     async def work(self, execute: Execute, advance: Callable[[], object] = lambda: None) -> None:
-        """Run steps until none is left, and call `advance` after each.
+        """Run or skip each remaining step of the plan, and call `advance` after each to report progress.
 
-        Several workers may run this at once.
+        Several workers may run this at once. Each step goes to only one of them.
         """
-        for step in self._waiting:
+        for step in self._remaining_steps:
             if obstacle := await self._find_reason_to_skip(step, execute):
                 self.skip_step(step, obstacle)
             else:
                 if step.needs_run:
-                    self._budget -= 1
+                    self._runs_left -= 1
                 await self._try_step(step, execute)
             advance()
 
     def skip_step(self, step: Step, obstacle: Obstacle) -> None:
-        """Count a step that is not tried."""
+        """Count a step as left out, and record `obstacle` as the reason for not checking its functions."""
         self.tally.left_out[obstacle.reason] += 1
         self.tally.skip(step.functions, step.point.fault.kind, obstacle)
 
@@ -118,21 +124,21 @@ class Engine(ABC, Generic[_Reported]):
         The subclass may have a reason, the test may fail even without a fault, or the budget may be used up.
         """
         obstacle = None
-        if self._budget > 0 and step.test not in self.unrepeatable:
-            obstacle = await self.find_obstacle(step, self._hangs[self.hang_key(step)], execute)
+        if self._runs_left > 0 and step.test not in self.unrepeatable:
+            obstacle = await self.find_obstacle(step, self._hang_counts[self.hang_key(step)], execute)
         # Meanwhile, a control run may have failed, or another worker may have used up the budget.
         if step.test in self.unrepeatable:
             return UNREPEATABLE
-        if obstacle is None and self._budget <= 0:
+        if obstacle is None and self._runs_left <= 0:
             return _BEYOND_BUDGET
         return obstacle
 
     async def _try_step(self, step: Step, execute: Execute) -> None:
         """Run and judge a step, count it, and confirm any new finding."""
-        limited = self.limit_to_share(step, execute)
+        limited_execute = self.limit_to_share(step, execute)
         try:
-            step, run = await self._run_first(step, limited)
-            reported = await self.judge(step, run, limited)
+            step, run = await self._run_first(step, limited_execute)
+            reported = await self.judge(step, run, limited_execute)
         except NotReachedError as error:
             if error.obstacle is OUT_OF_TIME:
                 self.skip_step(step, OUT_OF_TIME)
@@ -143,8 +149,8 @@ class Engine(ABC, Generic[_Reported]):
         if reported is None:
             return
         self.reported_runs.append(reported)
-        if reported.needs_proof and self.confirmation_key(reported) not in self._confirmed:
-            # This may exceed the share. Dropping the finding would turn the run green.
+        if reported.needs_confirmation and self.confirmation_key(reported) not in self._confirmed_keys:
+            # Confirm it without the step's time limit. Dropping the finding would let the run pass.
             await self._confirm(reported, step, execute)
 
     async def _run_first(self, step: Step, execute: Execute) -> tuple[Step, Run]:
@@ -154,15 +160,16 @@ class Engine(ABC, Generic[_Reported]):
         keys, run again and select the request only by its command and count, such as the second INCR.
         """
         run = await self.run(step, execute)
-        if run.faulted_request is None and step.point.exact and not (run.injection.obstacle or run.failure):
-            step = step._replace(point=step.point._replace(exact=None))  # Its keys may be random.
+        has_other_cause = run.injection.obstacle or run.failure
+        if run.faulted_request is None and step.point.exact and not has_other_cause:
+            step = step._replace(point=step.point._replace(exact=None))
             run = await self.run(step, execute)
         return step, run
 
     def _count_run(self, step: Step, run: Run) -> None:
         """Update the statistics after a step's run: whether it hung, and whether its fault was injected."""
         if run.failure and run.failure.is_timeout:
-            self._hangs[self.hang_key(step)] += 1
+            self._hang_counts[self.hang_key(step)] += 1
         if run.faulted_request is None:
             self._count_not_reached(step, run.injection.obstacle or DIFFERING)
             return
@@ -171,17 +178,18 @@ class Engine(ABC, Generic[_Reported]):
         if obstacle is OUT_OF_SHARE or obstacle is OUT_OF_TIME:
             self.tally.skip(step.subjects, step.point.fault.kind, obstacle)
         else:
-            self.tally.checked.update((each, step.point.fault.kind) for each in step.subjects)
+            self.tally.checked.update((subject, step.point.fault.kind) for subject in step.subjects)
 
     def _count_not_reached(self, step: Step, obstacle: Obstacle) -> None:
+        """Count a step whose run did not get its fault, or proves nothing. `obstacle` is the reason."""
         self.tally.not_reached[obstacle.reason] += 1
         self.tally.skip(step.subjects, step.point.fault.kind, obstacle)
 
     async def _confirm(self, reported: _Reported, step: Step, execute: Execute) -> None:
         """Check a finding by running its test again, first without the fault and then with it.
 
-        If the test fails even without the fault, the finding is marked as void. Otherwise, it is confirmed if
-        it shows again, and flaky if it does not.
+        If the test fails even without the fault, the finding proves nothing, and is marked as void.
+        Otherwise, it is marked as confirmed if it shows again, and as flaky if it does not.
         """
         control = await self.run_control(step.test, execute)
         if control.failure is not None:
@@ -190,7 +198,7 @@ class Engine(ABC, Generic[_Reported]):
         second_run = await self.run(step, execute)
         if await self.is_reproduced(reported, step, second_run, execute):
             reported.is_confirmed = True
-            self._confirmed.add(self.confirmation_key(reported))
+            self._confirmed_keys.add(self.confirmation_key(reported))
         else:
             reported.is_flaky = True
 

@@ -1,4 +1,4 @@
-"""The strict policy, under which a test must pass with every fault."""
+"""The strict mode (`--faults`), in which a test must pass with every fault."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pyredis_cluster.finders.report.texts import RESENT, describe_fault, untried
 
 _MIN_LIMIT_S: Final = 30.0
 _MAX_HANGS: Final = 3
-"""A kind beyond `KINDS` is given up after so many timeouts, each of which takes the whole limit."""
+"""A non-default kind of fault is skipped after this many timeouts, since each takes the whole limit."""
 
 
 class StrictRunner(Engine[FailedRun]):
@@ -46,12 +46,16 @@ class StrictRunner(Engine[FailedRun]):
             point_count=self.point_count,
             planned_count=len(plan),
             possible_kinds=self.possible_kinds,
-            most_hangs=_MAX_HANGS,
+            max_hangs=_MAX_HANGS,
         )
         super().__init__(plan, choice.budget, self._results)
         self._results.failed_runs = self.reported_runs  # The engine fills this list.
 
     def limit_s(self, test: Test, step: Step | None) -> float:
+        """Return the time limit of a run: the user's, or else 30 s plus five times the normal run.
+
+        A fault that lasts a while, such as an outage, adds its duration.
+        """
         limit_s = self._choice.timeout_s
         if limit_s is None:
             limit_s = _MIN_LIMIT_S + 5 * test.run.duration_s
@@ -82,7 +86,7 @@ class StrictRunner(Engine[FailedRun]):
     async def judge(self, step: Step, run: Run, execute: Execute) -> FailedRun | None:
         """Return a `FailedRun` if the test has failed. Otherwise, count the run as passed or allowed."""
         if _differs_before_fault(run, step.test.run):
-            self._results.is_unsteady = True
+            self._results.has_varying_requests = True
         if run.is_allowed:
             self._results.allowed_count += 1
             return None
@@ -93,23 +97,27 @@ class StrictRunner(Engine[FailedRun]):
         return None
 
     async def is_reproduced(self, reported: FailedRun, step: Step, run: Run, execute: Execute) -> bool:
+        """Return whether the second run has failed, too, with an error that the user does not allow."""
         return run.failure is not None and not run.is_allowed
 
     @property
     def has_tried_nothing(self) -> bool:
         """Whether the test must be reported because no fault was injected into it.
 
-        A budget of 0, and a client that prevents stale reads with WAIT, are acceptable causes, and give
-        False.
+        This is False if the cause is acceptable: the budget is 0, or the client prevents stale reads with
+        WAIT.
         """
         return self._results.has_tried_nothing
 
     def summary(self) -> str:
-        """Return the last line of the report."""
+        """Return the last line of the report, which counts the injection points that were tried or failed."""
         return strict_summary(self._results)
 
     def notes(self, *, for_run: bool = False) -> list[str]:
-        """Return notes on the kinds that could not apply, with the option that would enable each."""
+        """Return notes on the kinds of faults that applied to no request, and on how to enable each.
+
+        With `for_run`, they name options of `pyredis-cluster run` instead of fixtures.
+        """
         return untried_kinds_notes(self._choice.kinds, self.possible_kinds, for_run=for_run)
 
     def as_json(self) -> dict[str, Any]:
@@ -117,9 +125,9 @@ class StrictRunner(Engine[FailedRun]):
         return strict_json(self._results)
 
     def report(self, replay: Callable[[Point], str], notes: Sequence[str] = ()) -> str:
-        """Describe each distinct failure, then add the lines `notes` and the summary.
+        """Return the text report: each distinct failure, then the lines in `notes`, and the summary.
 
-        `replay` returns the instruction with which the user repeats the run of a point.
+        `replay` returns the instruction with which the user repeats the run of an injection point.
         """
         return strict_text(self._results, replay, notes)
 
@@ -133,10 +141,10 @@ def _differs_before_fault(run: Run, normal_run: Run) -> bool:
 
 
 def _build_failed_run(run: Run, failure: Failure, normal_run: Run) -> FailedRun:
-    """Return the record of a failed run for the report, which does not need its requests."""
+    """Return the report's record of a failed run. It omits the run's requests, which are not needed."""
     condition = describe_fault(run)
     if is_resent(run, normal_run):
         condition += RESENT
-    has_lost_listener = any(listener.is_absent for listener in run.injection.listeners)
-    group = str((failure.verdict, failure.group_key, has_lost_listener))
+    has_lost_waiting_client = any(listener.is_absent for listener in run.injection.listeners)
+    group = str((failure.verdict, failure.group_key, has_lost_waiting_client))
     return FailedRun(group=group, condition=condition, failure=failure, run=replace(run, requests=()))

@@ -35,7 +35,8 @@ class TextOptions:
 def format_heading(finding: SearchFinding) -> str:
     """Return the first line of a finding: its level, its rule, and where it was found.
 
-    A rule that concerns no particular line shows the cause, if any, in place of the location.
+    If the rule concerns no particular line of code, the heading shows the cause, if any, in place of a
+    location.
     """
     example = finding.example
     rule = finding.rule
@@ -63,7 +64,7 @@ def format_one_line(finding: SearchFinding, style: TextOptions) -> str:
 
 
 def _failure_headline(finding: SearchFinding) -> str:
-    """Return the first error of a finding's runs in one line, or "" if they have all passed."""
+    """Summarize in one line how a finding's runs have failed. Return "" if they have all passed."""
     if failed_runs := _one_run_per_exception_class(finding):
         first, *others = failed_runs
         headline = _truncate(first.exception, _HEADLINE_WIDTH)
@@ -72,14 +73,14 @@ def _failure_headline(finding: SearchFinding) -> str:
         return headline
     for matched in finding.runs:
         if matched.text:
-            # The text for a command ends with the line of its error, and then its exit code or time limit.
+            # An external command has no exception. Its text ends with its error, and its exit code or limit.
             last_lines = matched.text.splitlines()[-2:]
             return " ".join(_truncate(line.strip(), _HEADLINE_WIDTH) for line in last_lines)
     return ""
 
 
 def format_in_full(finding: SearchFinding, style: TextOptions, replay: Replay) -> str:
-    """Return the heading of a finding, and a labelled row for each of its details."""
+    """Format a finding as its heading, followed by labelled rows such as `when`, `fix` and `replay`."""
     rows = _general_rows(finding, style) if finding.rule.is_general else _site_rows(finding, style)
     rows["fix"] = finding.example.advice
     rows["replay"] = replay(finding.example)
@@ -98,7 +99,7 @@ def _general_rows(finding: SearchFinding, style: TextOptions) -> dict[str, str]:
     if style.for_run:
         rows["output"] = _failure_text(example)
     else:
-        # The example must not hide another class of exception.
+        # List each class of exception, because the example shows only one.
         failed_runs = _one_run_per_exception_class(finding)
         exceptions = [f"{matched.exception[:_WIDTH]} ({matched.site})" for matched in failed_runs]
         rows["test"] = "\n".join(style.abridge(exceptions))
@@ -119,7 +120,10 @@ def _site_rows(finding: SearchFinding, style: TextOptions) -> dict[str, str]:
 
 
 def _one_run_per_exception_class(finding: SearchFinding) -> list[MatchedRun]:
-    """Return the first run with each class of exception. The classes are ordered by their last run."""
+    """Return one run for each class of exception among a finding's runs: the first that has raised it.
+
+    The result is ordered by the position of each class's last run.
+    """
     first_runs: dict[str, MatchedRun] = {}
     for matched in reversed(finding.runs):
         if matched.exception:
@@ -135,10 +139,10 @@ def _add_label(label: str, text: str) -> str:
 
 
 def _event_lines(matched: MatchedRun) -> list[str]:
-    """Return the lines for the servers' events after the fault."""
+    """Return the report's lines for the events on the servers after the fault. An outage gets none."""
     if matched.point.startswith(Fault.OUTAGE.kind):
-        return []  # Their times would mislead, because the client's pauses were skipped.
-    events = matched.timeline[1:]  # The first is the request, which the condition already shows.
+        return []  # The times would mislead, because the search skips the client's pauses between retries.
+    events = matched.timeline[1:]  # The first is the faulted request, which the `when` row shows.
     return [line.strip() for line in events if not line.endswith(" is stopped")]
 
 
@@ -151,7 +155,7 @@ def _failure_text(matched: MatchedRun) -> str:
 
 
 def _elide_middle(lines: list[str]) -> list[str]:
-    """Return at most `_MAX_LINES` lines, with dots in place of the others."""
+    """Shorten a list to `_MAX_LINES` lines, by replacing its middle with "..."."""
     if len(lines) <= _MAX_LINES:
         return lines
     head_count = _MAX_LINES // 2

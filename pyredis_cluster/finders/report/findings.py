@@ -10,7 +10,7 @@ from pyredis_cluster.finders.judge.rules.rule import Level, Rule
 from pyredis_cluster.finders.report.results import MatchedRun
 
 Replay = Callable[[MatchedRun], str]
-"""Returns the instruction with which the user repeats a run."""
+"""A function that returns the instruction with which the user repeats a run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ class SearchFindings:
         self.new = _group_into_findings(run for run in new_runs if not run.is_flaky)
         self.failing = [finding for finding in self.new if finding.example.fails]
 
-        # A flaky run adds nothing if another run has confirmed the same cause.
+        # Do not report a flaky run if another run with the same cause already fails the search.
         failing_groups = {finding.example.group for finding in self.failing}
         self.flaky = _group_into_findings(
             run for run in new_runs if run.is_flaky and run.group not in failing_groups

@@ -19,7 +19,7 @@ from pyredis_cluster.finders.project import PROJECT
 from pyredis_cluster.finders.report.results import Results
 
 COMMENT: Final = "# pyredis-cluster: ignore[{}]"
-_PATTERN: Final = re.compile(
+_IGNORE_PATTERN: Final = re.compile(
     r"""
     \bpyredis(?:[-_ ]cluster)?
     (?: \s*:\s* (?:ignore|disable|noqa)\b | \s+ ignore (?=\[) )
@@ -28,11 +28,14 @@ _PATTERN: Final = re.compile(
     """,
     re.IGNORECASE | re.VERBOSE,
 )
-_ANY_VERB: Final = re.compile(r"\bpyredis[-_ ]cluster\s*:\s*(?P<verb>\w+)\[", re.IGNORECASE)
+_PATTERN_WITH_ANY_VERB: Final = re.compile(r"\bpyredis[-_ ]cluster\s*:\s*(?P<verb>\w+)\[", re.IGNORECASE)
 
 
 class _Comment(NamedTuple):
-    """One rule of the comment at `line`, such as `shop.py:31`. It covers the line numbers in `scope`."""
+    """An ignore comment for one `rule`. A comment that names several rules gives one of these for each.
+
+    `line` is its location, such as `shop.py:31`, and `scope` has the numbers of the lines that it covers.
+    """
 
     line: str
     rule: str
@@ -71,16 +74,16 @@ class IgnoreComments:
 
     def _comments_at(self, line: str) -> list[_Comment]:
         """Return the comments that cover a line such as `shop.py:31`. Each file is read only once."""
-        name, _, number = line.rpartition(":")
-        if not number.isdecimal():  # The site is the shape of a request.
+        file_name, _, number = line.rpartition(":")
+        if not number.isdecimal():  # No line is known, only a command and key pattern such as `GET cart:*`.
             return []
-        if name not in self._files:
-            self._files[name] = list(self._read(name))
-        return [comment for comment in self._files[name] if int(number) in comment.scope]
+        if file_name not in self._files:
+            self._files[file_name] = list(self._read(file_name))
+        return [comment for comment in self._files[file_name] if int(number) in comment.scope]
 
-    def _read(self, name: str) -> Iterator[_Comment]:
-        """Yield the ignore comments in the file with this name, and note them in the results."""
-        source = _read_source(name)
+    def _read(self, file_name: str) -> Iterator[_Comment]:
+        """Yield the ignore comments in a file, and record them in the results."""
+        source = _read_source(file_name)
         if "pyredis" not in source.lower():
             return
         try:
@@ -89,24 +92,24 @@ class IgnoreComments:
             return
         for token, scope in comments:
             line_number, _ = token.start
-            line = f"{name}:{line_number}"
+            line = f"{file_name}:{line_number}"
             self._check_verb(token.string, line)
-            for found in _PATTERN.finditer(token.string):
-                rule_list = "".join(found.groups(default=""))  # At most one of the groups has matched.
+            for match in _IGNORE_PATTERN.finditer(token.string):
+                rule_list = "".join(match.groups(default=""))  # At most one of the groups has matched.
                 for rule in self._parse_rules(rule_list, line):
                     self._results.comments.add((line, rule))
                     yield _Comment(line, rule, scope)
 
     def _check_verb(self, comment: str, line: str) -> None:
-        """Note a comment with an unknown verb in place of `ignore`, such as `skip[lost_ttl]`."""
-        found = _ANY_VERB.search(comment)
-        if found and not _PATTERN.search(comment):
+        """Record a problem if a comment has another word in place of `ignore`, as in `skip[lost_ttl]`."""
+        match = _PATTERN_WITH_ANY_VERB.search(comment)
+        if match and not _IGNORE_PATTERN.search(comment):
             self._results.wrong_comments.add(
-                f"{line}: the comment says {found['verb']!r}. Did you mean ignore?"
+                f"{line}: the comment says {match['verb']!r}. Did you mean ignore?"
             )
 
     def _parse_rules(self, text: str, line: str) -> set[str]:
-        """Return the known rules that a comment names. Missing and unknown names are noted as problems."""
+        """Return the existing rules that a comment names. Record a problem for a missing or unknown name."""
         problems = self._results.wrong_comments
         names = set(re.findall(r"\w+", text.lower().replace("-", "_")))
         if not names:
@@ -122,22 +125,26 @@ class IgnoreComments:
 def _find_comments(source: str) -> Iterator[tuple[tokenize.TokenInfo, range]]:
     """Yield each comment with the line numbers that it covers. Raises the errors of `ast` and `tokenize`."""
     definitions = _find_definitions(source)
-    waiting: list[tokenize.TokenInfo] = []
+    pending_comments: list[tokenize.TokenInfo] = []
     first_line = 1
     for token in tokenize.generate_tokens(io.StringIO(source).readline):
         if token.type == tokenize.COMMENT:
-            waiting.append(token)
+            pending_comments.append(token)
         elif token.type in (tokenize.NEWLINE, tokenize.ENDMARKER):
             last_line, _ = token.start
             statement = range(first_line, last_line + 1)
-            for comment in waiting:
+            for comment in pending_comments:
                 yield comment, _covered_lines(comment, statement, definitions)
-            waiting = []
+            pending_comments = []
             first_line = statement.stop
 
 
 def _covered_lines(comment: tokenize.TokenInfo, statement: range, definitions: dict[int, ast.stmt]) -> range:
-    """Return the lines that a comment covers: its statement, or the whole definition which that begins."""
+    """Return the numbers of the lines that a comment covers.
+
+    These are usually the lines of its `statement`. If that is a `def`, a `class` or a decorator, the comment
+    covers the whole definition.
+    """
     header_line = next((number for number in statement if number in definitions), None)
     if header_line is None:
         return statement
@@ -149,7 +156,7 @@ def _covered_lines(comment: tokenize.TokenInfo, statement: range, definitions: d
 
 
 def _find_definitions(source: str) -> dict[int, ast.stmt]:
-    """Return the functions and classes, by the line numbers of their keywords and decorators."""
+    """Map the line number of each `def`, `class` and decorator to the definition that it belongs to."""
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # A project may treat an invalid escape sequence as an error.
         tree = ast.parse(source)
@@ -162,9 +169,12 @@ def _find_definitions(source: str) -> dict[int, ast.stmt]:
     return definitions
 
 
-def _read_source(name: str) -> str:
-    """Return the text of a source file, or "" if it cannot be read."""
+def _read_source(file_name: str) -> str:
+    """Return the text of a source file under the project root or `sys.path`, or "" if it cannot be read."""
     for folder in (PROJECT.root, *sys.path):
-        with contextlib.suppress(OSError, ValueError, SyntaxError), tokenize.open(Path(folder, name)) as file:
+        with (
+            contextlib.suppress(OSError, ValueError, SyntaxError),
+            tokenize.open(Path(folder, file_name)) as file,
+        ):
             return file.read()
     return ""

@@ -1,4 +1,7 @@
-"""Shows overlapping calls as columns of requests, and compares their outcome with the serial orders."""
+"""Formats two overlapping calls as columns of requests.
+
+Their outcome is compared with that of the two serial orders, in which one call runs after the other.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +19,14 @@ from pyredis_cluster.finders.values import Value
 
 _MAX_ROWS: Final = 14
 _MAX_KEYS: Final = 2
-_WIDTH: Final = 50
+_VALUE_WIDTH: Final = 50
 _COLUMN_GAP: Final = 3
+_REQUEST_WIDTH: Final = 40
+_REPLY_WIDTH: Final = 16
 
 
 def format_race(race: Race) -> str:
-    """Format a race: its requests, its outcome, and the outcomes of both serial orders."""
+    """Format a race: its requests in two columns, its outcome, and the outcomes without an overlap."""
     overlap = race.overlap
     run = overlap.runs[0]
     call_a = overlap.paused
@@ -34,20 +39,23 @@ def format_race(race: Race) -> str:
     rows = _select_rows(race, raced_keys.union(damaged_keys[:1]))
     lines = [*format_columns(run, order, names, rows), ""]
 
-    compared = {
+    runs_by_label = {
         "this order:": run,
         "A, then B:": overlap.serial[call_a][0],
         "B, then A:": overlap.serial[call_b][0],
     }
-    varying = _varying_fields(overlap.serial[0], damaged_keys)
-    outcomes = format_outcomes(list(compared.values()), order, damaged_keys, varying)
-    for label, outcome in zip(compared, outcomes, strict=True):
+    varying_fields = _varying_fields(overlap.serial[0], damaged_keys)
+    outcomes = format_outcomes(list(runs_by_label.values()), order, damaged_keys, varying_fields)
+    for label, outcome in zip(runs_by_label, outcomes, strict=True):
         lines.append(f"{label:12}{outcome}")
     return "\n".join(lines)
 
 
 def _select_rows(race: Race, keys: set[bytes]) -> Sequence[SentRequest]:
-    """Return the requests to show. For a long run, keep only those with `keys` near the pause."""
+    """Return the requests of a race that the report shows: those between or near its two racing requests.
+
+    In a long run, only the requests that use one of `keys` are considered.
+    """
     rows: Sequence[SentRequest] = race.overlap.runs[0].requests
     if len(rows) > _MAX_ROWS:
         rows = [sent for sent in rows if sent.command != "exec" and not keys.isdisjoint(sent.keys)]
@@ -59,13 +67,16 @@ def _select_rows(race: Race, keys: set[bytes]) -> Sequence[SentRequest]:
 
 
 def _varying_fields(runs: Sequence[Run], keys: Sequence[bytes]) -> set[object]:
-    """Return the fields of hashes that differ between runs in the same order, such as times."""
+    """Return the hash fields among `keys` whose final value differs between `runs`, such as timestamps.
+
+    All `runs` have the calls in the same order, so these differences do not come from a race.
+    """
     first_items = _hash_items_after(runs[0], keys)
-    varying: set[object] = set()
+    varying_fields: set[object] = set()
     for run in runs[1:]:
         differing_items = first_items.symmetric_difference(_hash_items_after(run, keys))
-        varying.update(field for field, _ in differing_items)
-    return varying
+        varying_fields.update(field for field, _ in differing_items)
+    return varying_fields
 
 
 def _hash_items_after(run: Run, keys: Sequence[bytes]) -> set[tuple[Value, Value]]:
@@ -79,7 +90,10 @@ def _hash_items_after(run: Run, keys: Sequence[bytes]) -> set[tuple[Value, Value
 
 
 def _call_name(call: Call, keys: Collection[bytes]) -> str:
-    """Return the outermost function of the project that uses these keys, such as a view."""
+    """Return the name for a call's column: its outermost function in the application, such as a view.
+
+    The name is taken from a request that uses one of `keys`, if possible.
+    """
 
     def relevance(sent: SentRequest) -> tuple[bool, bool]:
         has_call_site = bool(sent.caller.source)
@@ -101,7 +115,8 @@ def format_columns(
 ) -> Iterator[str]:
     """Yield a header, and a line for each request in `rows`, indented to the column of its call.
 
-    `order` has the index of the call in each column, and `names` the name for each such index.
+    `order` lists the calls from left to right, by their index in `run.calls`. `names` has the name of each
+    call, under that same index.
     """
     headers = []
     column_of: dict[SentRequest, int] = {}
@@ -118,8 +133,8 @@ def format_columns(
     yield "".join(header.ljust(width) for header in headers).rstrip()
     for column, text in cells:
         yield " " * (width * column) + text
-    if hidden := len(column_of) - len(cells):
-        yield f"(and {counted(hidden, 'other request')})"
+    if hidden_count := len(column_of) - len(cells):
+        yield f"(and {counted(hidden_count, 'other request')})"
 
 
 def _format_cell(sent: SentRequest) -> str:
@@ -132,15 +147,17 @@ def _format_cell(sent: SentRequest) -> str:
             reply = "(as above)"
     elif sent.effect is Effect.NONE and sent.reply is None:
         reply = "(waits)" if sent.ending is When.WAITING else "QUEUED"
-    return f"{os.path.basename(sent.caller.source)} {_truncate(request, 40)} -> {_truncate(reply, 16)}"
+    call_site = os.path.basename(sent.caller.source)
+    return f"{call_site} {_truncate(request, _REQUEST_WIDTH)} -> {_truncate(reply, _REPLY_WIDTH)}"
 
 
 def format_outcomes(
-    runs: Sequence[Run], order: Sequence[int], keys: Sequence[bytes], varying: Collection[object] = ()
+    runs: Sequence[Run], order: Sequence[int], keys: Sequence[bytes], varying_fields: Collection[object] = ()
 ) -> Iterator[str]:
-    """Yield one line for each run, with the results of its calls and its first few keys.
+    """Yield one line for each run, with the results of its calls and the final state of the first `keys`.
 
-    The `varying` fields of a hash come last, so that they do not hide the difference.
+    An example is `A returns 1, B returns 1; n = 1`. `order` has the index of call A, call B and so on. In a
+    hash, the `varying_fields` come last, so that they do not hide the difference between the runs.
     """
     results_by_run: list[list[str]] = [[] for _ in runs]
     for column, call_index in enumerate(order):
@@ -149,7 +166,7 @@ def format_outcomes(
             results.append(f"{_letter(column)} {text}")
     lines = [", ".join(results) for results in results_by_run]
     for key in keys[:_MAX_KEYS]:
-        texts = _truncate_keeping_difference([_final_state_text(run, key, varying) for run in runs])
+        texts = _truncate_keeping_difference([_final_state_text(run, key, varying_fields) for run in runs])
         lines = [f"{line}; {word_text(key)} {text}" for line, text in zip(lines, texts, strict=True)]
     yield from lines
 
@@ -160,25 +177,25 @@ def _format_result(call: Call) -> str:
     return f"returns {result_text(call.result)}" if call.has_ended else "does not end"
 
 
-def _final_state_text(run: Run, key: bytes, varying: Collection[object]) -> str:
+def _final_state_text(run: Run, key: bytes, varying_fields: Collection[object]) -> str:
     """Return the state of a key after a run, such as `= [a b]` or `is deleted`."""
     if key not in run.whole.after:
         return "is unchanged"
     state = run.whole.after[key]
     if state is None:
         return "is deleted"
-    content = _content_text(state, varying)
+    content = _content_text(state, varying_fields)
     if content is None:
         return f"is a {state.type} of size {state.size}"
     if state.type != "string":
         return f"= [{content}]"
-    if len(content) > _WIDTH:
+    if len(content) > _VALUE_WIDTH:
         return f"({state.size} bytes) = {content}"
     return f"= {content}"
 
 
-def _content_text(state: KeyState, varying: Collection[object]) -> str | None:
-    """Format a key's elements, with `varying` hash fields last. Return None if they are unrecorded."""
+def _content_text(state: KeyState, varying_fields: Collection[object]) -> str | None:
+    """Format a key's elements, with the `varying_fields` of a hash last. Return None if unrecorded."""
     if not state.items:
         return None
     steady_texts = []
@@ -189,7 +206,7 @@ def _content_text(state: KeyState, varying: Collection[object]) -> str | None:
         text = _element_text(element)
         if value is not None:
             text += f" {_element_text(value)}"
-        if state.type == "hash" and element in varying:
+        if state.type == "hash" and element in varying_fields:
             varying_texts.append(text)
         else:
             steady_texts.append(text)
@@ -197,6 +214,7 @@ def _content_text(state: KeyState, varying: Collection[object]) -> str | None:
 
 
 def _element_text(element: Value) -> str:
+    """Format one element of a key. Bytes are shown with Python's escapes, but without quotes."""
     if not isinstance(element, bytes):
         return reply_text(element)
     if not element:
@@ -208,10 +226,10 @@ def _truncate_keeping_difference(texts: list[str]) -> list[str]:
     """Truncate the texts so that their first difference stays visible."""
     shared_length = len(os.path.commonprefix(texts))  # noqa: RUF071 - no paths
     are_different = len(set(texts)) > 1
-    if are_different and shared_length > _WIDTH - 10:
+    if are_different and shared_length > _VALUE_WIDTH - 10:
         # Keep the beginning, and some context before the difference.
         texts = [f"{text[:11]}...{text[shared_length - 16 :]}" for text in texts]
-    return [_truncate(text, _WIDTH) for text in texts]
+    return [_truncate(text, _VALUE_WIDTH) for text in texts]
 
 
 def _letter(column: int) -> str:

@@ -13,11 +13,12 @@ from pyredis_cluster.finders.judge.rules.rule import Match, Rule
 from pyredis_cluster.finders.plan.steps import Step
 from pyredis_cluster.finders.record.runs import keys_of
 
-_MAX_REQUESTS: Final = 300
+_OLD_MAX_REQUESTS: Final = 300
+"""The version that wrote old-format baselines tried few or no faults after this many requests."""
 
 
 def baseline_entry(step: Step, rule: Rule, match: Match) -> str:
-    """Return the line of a baseline for a finding."""
+    """Return the line that lists a finding in a baseline, such as `lost_ttl shop.py::pay`."""
     function = match.location.function if match.location else step.function
     return f"{rule.name} {function}"
 
@@ -33,33 +34,38 @@ def is_listed(baseline: Baseline, step: Step, evidence: Evidence, rule: Rule, ma
 def _possible_entries(step: Step, evidence: Evidence, rule: Rule, match: Match) -> list[str]:
     """Return the lines with which this version or an earlier one may have listed a finding."""
     functions = [location.function for location in (match.location, match.call_site) if location]
-    entries = [f"{rule.name} {function}" for function in functions or [step.function]]
+    current_functions = functions or [step.function]
+    entries = [f"{rule.name} {function}" for function in current_functions]
     former_functions = [*functions, step.function]
     if evidence.failure and evidence.failure.location:
         former_functions.append(evidence.failure.location.function)
-    for name in rule.formerly:
-        entries += [f"{name} {function}" for function in former_functions]
+    for former_rule in rule.formerly:
+        entries += [f"{former_rule} {function}" for function in former_functions]
     return [*entries, legacy_entry(step)]
 
 
 def is_newer_than_baseline(baseline: Baseline, rule: Rule, evidence: Evidence) -> bool:
-    """Return whether the version that wrote the baseline could not have made this finding."""
+    """Return whether the baseline is from an older version that could not have found this problem."""
     return baseline.is_outdated and not _was_findable(rule, evidence)
 
 
 def legacy_entry(step: Step) -> str:
-    """Return the line with which an old-format baseline lists any finding at this step."""
+    """Return the line that lists this step's findings in an old-format baseline: its fault and function."""
     return f"{step.point.fault.kind} {step.function}"
 
 
 def _was_findable(rule: Rule, evidence: Evidence) -> bool:
-    """Return whether the old release that wrote first-format baselines could have found this problem.
+    """Return whether the version that wrote old-format baselines could have found this problem.
 
     If not, its absence from such a baseline does not mean that the problem is new.
     """
     fault = evidence.fault
-    if fault.has(Trait.SLOW) or fault.has(Trait.OF_SEARCH) or evidence.faulted_request.number > _MAX_REQUESTS:
-        return False  # It tried few or none of these.
+    if (
+        fault.has(Trait.SLOW)
+        or fault.has(Trait.OF_SEARCH)
+        or evidence.faulted_request.number > _OLD_MAX_REQUESTS
+    ):
+        return False  # That version tried few or none of these faults.
     if rule in (ttls.lost_ttl, ttls.stuck_lock):
         return _leaves_keys_until_end(evidence)
     failure = evidence.failure
@@ -68,18 +74,17 @@ def _was_findable(rule: Rule, evidence: Evidence) -> bool:
     if rule is recovery.no_recovery:
         return failure.is_connection_error
     if evidence.run.breaks or failure.is_connection_error:
-        return False  # It accepted a connection error that was raised or logged.
+        return False  # That version accepted a connection error that was raised or logged.
     if fault is Fault.EXPIRY or evidence.run.injection.expired:
-        return bool(
-            failure.crash_location or failure.last_error
-        )  # After an expiry, it reported only crashes.
+        # After an expiry, that version reported only crashes.
+        return bool(failure.crash_location or failure.last_error)
     return True
 
 
 def _leaves_keys_until_end(evidence: Evidence) -> bool:
-    """Return whether the keys that the call has left behind still exist at the end of the test.
+    """Return whether the keys that the faulted call has left behind still exist at the end of the test.
 
-    Keys that only a script uses, without any request naming them, give False.
+    The result is False if one of them is used only inside a script, without any request naming it.
     """
     run = evidence.run
     if any(sent.command in FLUSHES for sent in run.requests[evidence.faulted_request.number :]):

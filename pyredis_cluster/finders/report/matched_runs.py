@@ -23,7 +23,10 @@ from pyredis_cluster.finders.report.timeline import summarize_timeline
 
 
 class _RankedMatch(NamedTuple):
-    """A match, and whether the user has accepted it with a comment or in the baseline."""
+    """A rule's match, and whether the user has accepted it.
+
+    `is_ignored` means that an ignore comment covers it, and `is_listed` that the baseline has it.
+    """
 
     rule: Rule
     match: Match
@@ -37,7 +40,7 @@ class _RankedMatch(NamedTuple):
 
 
 class MatchedRunBuilder:
-    """Builds the `MatchedRun` of each run, applying the baseline and the ignore comments."""
+    """Builds the report's record of each run that a rule matches, applying baseline and ignore comments."""
 
     def __init__(self, baseline: Baseline, comments: IgnoreComments, *, fails_on_warnings: bool) -> None:
         self._baseline = baseline
@@ -47,7 +50,8 @@ class MatchedRunBuilder:
     def describe(self, step: Step, evidence: Evidence, matches: list[tuple[Rule, Match]]) -> MatchedRun:
         """Build the report's record of a run from its most important rule match.
 
-        A match that is neither ignored nor in the baseline is preferred, and then an error to a warning.
+        A new match is preferred to one that is ignored or in the baseline. Among equals, an error is
+        preferred to a warning.
         """
         ranked_matches = [self._rank_match(step, evidence, rule, match) for rule, match in matches]
         ranked_matches.sort(key=lambda ranked: ranked.rank)
@@ -56,11 +60,13 @@ class MatchedRunBuilder:
         run = evidence.run
         location = match.location or SourceLocation(step.site, step.function)
         failure = match.failure or run.failure
+        is_accepted = is_listed or is_ignored
+        explanation = match.template.format(*map(_fact_text, match.facts))
         return MatchedRun(
             group=f"{rule.name} {_grouping_cause(rule, match, location)}",
             is_ignored=is_ignored,
             is_known=is_listed and level is not Level.DISMISSED,
-            needs_proof=fails and step.needs_run and not (is_listed or is_ignored),
+            needs_confirmation=fails and step.needs_run and not is_accepted,
             rule=rule.name,
             level=level.value,
             fails=fails,
@@ -76,7 +82,7 @@ class MatchedRunBuilder:
             condition=_describe_condition(evidence, location),
             text=sanitize_for_report(run, failure.text) if failure is not None else "",
             line=failure.line if failure is not None else "",
-            seen=sanitize_for_report(run, match.template.format(*map(_fact_text, match.facts))).splitlines(),
+            seen=sanitize_for_report(run, explanation).splitlines(),
             timeline=summarize_timeline(run.injection.events),
             advice=match.advice or rule.advice,
             effort=_complexity_rank(evidence),
@@ -85,17 +91,19 @@ class MatchedRunBuilder:
 
     def _rank_match(self, step: Step, evidence: Evidence, rule: Rule, match: Match) -> _RankedMatch:
         """Return a match together with whether an ignore comment or the baseline covers it."""
-        lines = [
-            location.line for location in (match.location, match.call_site, match.later_site) if location
-        ]
-        is_ignored = any(
-            self._comments.ignore(name, lines or [step.site]) for name in (rule.name, rule.alias)
-        )
+        locations = (match.location, match.call_site, match.later_site)
+        lines = [location.line for location in locations if location]
+        if not lines:
+            lines = [step.site]
+        is_ignored = any(self._comments.ignore(name, lines) for name in (rule.name, rule.alias))
         is_listed = known.is_listed(self._baseline, step, evidence, rule, match)
         return _RankedMatch(rule, match, is_ignored, is_listed)
 
     def _decide_severity(self, evidence: Evidence, rule: Rule, match: Match) -> tuple[Level, bool]:
-        """Return the level of a match, and whether it fails the search."""
+        """Return the level of a match, and whether it fails the search.
+
+        A match is only a warning if the baseline is from an older version that could not have found it.
+        """
         level = rule.level_of(match)
         if level is Level.DISMISSED:
             return level, False
@@ -105,7 +113,10 @@ class MatchedRunBuilder:
 
 
 def _grouping_cause(rule: Rule, match: Match, location: SourceLocation) -> str:
-    """Return the text by which the matches of one rule are grouped into findings."""
+    """Return the text by which the matches of one rule are grouped into findings.
+
+    This is the match's own cause, or else its function. With "", all matches of the rule form one finding.
+    """
     if match.cause:
         return match.cause
     if rule.is_general or rule.level is Level.DISMISSED:
@@ -121,7 +132,10 @@ def _exception_headline(failure: Failure | None) -> str:
 
 
 def _describe_condition(evidence: Evidence, location: SourceLocation) -> str:
-    """Describe the fault. Name the request's line only if it differs from the blamed `location`."""
+    """Describe a run's fault for the report, and say whether the client sent the request again.
+
+    The request's line is included only if it differs from `location`, the line that the finding names.
+    """
     condition = describe_fault(evidence.run, with_line=location.line != evidence.faulted_request.caller.line)
     if evidence.client_repeats:
         return condition + RESENT
@@ -129,13 +143,17 @@ def _describe_condition(evidence: Evidence, location: SourceLocation) -> str:
 
 
 def _complexity_rank(evidence: Evidence) -> list[int]:
-    """Return a sort key that prefers simple faults, then those before a request, and then short runs."""
+    """Return a sort key that puts the runs first that are easiest to understand.
+
+    It prefers faults that come early in `Fault`, then faults before a request, and then runs with few
+    requests.
+    """
     run = evidence.run
     return [list(Fault).index(evidence.fault), run.injection.when is not When.BEFORE, len(run.requests)]
 
 
 def _fact_text(fact: object) -> str:
-    """Format a value for the message of a match, such as a race, a request, an error or a key."""
+    """Format a value that fills a placeholder in a match's message, such as a race, a request or a key."""
     match fact:
         case Race():
             return format_race(fact)
@@ -152,7 +170,7 @@ def _fact_text(fact: object) -> str:
 
 
 def _default_outcome(evidence: Evidence) -> str:
-    """Return the JSON report's `outcome`, for a rule that does not determine it."""
+    """Return the JSON report's `outcome`, such as `applied_twice`, if the rule has no fixed one."""
     if not evidence.ends_with(Verdict.WRONG_RESULT) and evidence.is_applied_twice(evidence.client_repeats):
         return "applied_twice"
     failure = evidence.run.failure

@@ -1,4 +1,4 @@
-"""Reports progress where the output is a log, such as that of a CI job."""
+"""Reports the progress of fault runs as plain lines, for logs such as that of a CI job."""
 
 from __future__ import annotations
 
@@ -12,22 +12,22 @@ _INTERVAL_S: Final = 30.0
 
 
 class ProgressLines:
-    """Counts up to `total` injection points, and passes a line to `write` about twice a minute."""
+    """Counts finished injection points out of `total`, and calls `write` with a status line every 30 s."""
 
     def __init__(self, total: int, write: Callable[[str], object]) -> None:
         self._total = total
         self._write = write
         self._done = 0
         self._began_s = real_time.monotonic()
-        self._written_s = self._began_s
+        self._last_written_s = self._began_s
 
     def advance(self) -> None:
-        """Count one more point."""
+        """Count one more injection point as done, and write a status line if it is time for one."""
         self._done = min(self._done + 1, self._total)
         now_s = real_time.monotonic()
-        if now_s - self._written_s < _INTERVAL_S:
+        if now_s - self._last_written_s < _INTERVAL_S:
             return
-        self._written_s = now_s
+        self._last_written_s = now_s
         self._write(
             f"{self._done} of {counted(self._total, 'point')} done after {now_s - self._began_s:.0f} s"
         )

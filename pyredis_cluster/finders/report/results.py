@@ -17,31 +17,38 @@ _INTERRUPTED: Final = "after the interruption"
 class ReportedRun:
     """The base class of the runs that appear in a report.
 
-    Runs with the same `group` show the same problem. If `needs_proof` is set, the engine repeats one run of
-    the group, and marks it as confirmed, flaky or void.
+    Runs with the same `group` show the same problem. If `needs_confirmation` is set, the engine repeats one
+    run of the group. It is then confirmed if the problem shows again, and flaky if it does not.
     """
 
     group: str
-    needs_proof: bool = True
+    needs_confirmation: bool = True
     is_confirmed: bool = False
     is_flaky: bool = False
     is_void: bool = False
-    """Whether the test has failed without a fault, too."""
+    """Whether the run proves nothing, because the test has failed without a fault, too."""
 
 
 @dataclass(kw_only=True)
 class MatchedRun(ReportedRun):
-    """One run that a rule has matched. Most fields are those of the JSON report."""
+    """The report's record of one run in which a rule has found something.
+
+    Most fields appear in the JSON report, and docs/reference/bug-search.md describes them.
+    """
 
     rule: str
     level: str
     fails: bool
-    """Whether it makes the exit code 1, unless it is known or flaky."""
+    """Whether its level fails the search. A known, ignored or flaky run does not, even if this is true."""
     is_known: bool
+    """Whether the baseline lists it."""
     is_ignored: bool
+    """Whether an ignore comment covers it."""
     outcome: str
     site: str
+    """The line that the finding names, such as `shop.py:31`, or else the command and key pattern."""
     call_site: str
+    """The project's line that leads to `site`, if that is in an installed package. Otherwise, `site`."""
     exception: str
     """The error that the test has seen, in one line."""
     function: str
@@ -52,15 +59,19 @@ class MatchedRun(ReportedRun):
     test: str
     point: str
     condition: str
+    """The description of the fault, as in "when the reply to request 4, `INCR n`, is lost"."""
     text: str
+    """The error or output of the failed test, or "" if it has passed."""
     line: str
+    """The line at which the test has failed, if that is known."""
     seen: list[str]
+    """The lines in which the rule explains what it has observed."""
     timeline: list[str]
     advice: str
     effort: list[int]
     """A sort key for how complicated the run is. The report shows the simplest run of each finding."""
     shows_in_test: bool
-    """Whether one run with the fault shows the bug as the failure of the test."""
+    """Whether the bug makes the test itself fail, so that it can be replayed without the search."""
 
 
 class MissedFault(NamedTuple):
@@ -74,20 +85,25 @@ class MissedFault(NamedTuple):
 
 @dataclass
 class PointCounts:
-    """How many points were tried, and why the others were not."""
+    """Counts the injection points that were tried, and by reason those that were not.
+
+    A point is `not_reached` if its run began, but did not get the fault or proves nothing. It is `left_out`
+    if it was skipped, as for lack of time.
+    """
 
     tried: int = 0
     not_reached: Counter[str] = field(default_factory=Counter)
     left_out: Counter[str] = field(default_factory=Counter)
     checked: set[tuple[str, str]] = field(default_factory=set)
-    """The functions that have met a fault, each with its kind."""
+    """A pair (function, kind of fault) for each function in which that kind was tried."""
     skipped: set[tuple[str, str, str, str]] = field(default_factory=set)
     """The fields of each `MissedFault`, as plain tuples for xdist."""
 
     def skip(self, functions: Iterable[str], kind: str, obstacle: Obstacle) -> None:
         """Record that a kind of fault was not tried in these functions, so that the report can list them.
 
-        An obstacle without advice is harmless, and is not recorded.
+        `obstacle` is the reason. If it has no advice, skipping the fault is harmless, and nothing is
+        recorded.
         """
         if not obstacle.advice:
             return
@@ -97,19 +113,22 @@ class PointCounts:
 
     @property
     def unchecked(self) -> list[MissedFault]:
-        """The skipped faults whose kind no other run has tried in the same function."""
+        """The faults that were skipped in a function, and that no other run has tried there either."""
         skipped = [MissedFault(*fields) for fields in self.skipped]
         return sorted(missed for missed in skipped if (missed.function, missed.kind) not in self.checked)
 
 
 @dataclass
 class Results(PointCounts):
-    """Everything that a search has counted and found.
+    """Everything that a bug search has counted and found.
 
     `breaks` is the number of runs with a lost request, and `retries` the number in which the client sent it
     again. `not_passed` counts the tests that used Redis, but failed or were skipped, and `excluded` those
-    that a marker leaves out. `unrepeatable` describes the tests that failed when repeated without a fault.
-    `errors` has the reasons why the search is incomplete.
+    that a marker leaves out.
+
+    `chosen` has the kinds of faults that the options select, and `possible` those that apply to some request.
+    `unrepeatable` describes the tests that failed when repeated without a fault. `errors` has the reasons why
+    the search is incomplete.
     """
 
     tests: int = 0
@@ -127,6 +146,7 @@ class Results(PointCounts):
     functions: set[str] = field(default_factory=set)
     """The functions of the application that have sent requests."""
     wrong_comments: set[str] = field(default_factory=set)
+    """A message for each invalid ignore comment."""
     comments: set[tuple[str, str]] = field(default_factory=set)
     """The line and rule of each ignore comment. One is unused only if no xdist worker has used it."""
     used_comments: set[tuple[str, str]] = field(default_factory=set)
@@ -137,22 +157,22 @@ class Results(PointCounts):
 
     def interrupt(self) -> None:
         """Count the remaining points as left out because of Ctrl-C or another signal."""
-        self._leave_out_rest(_INTERRUPTED)
+        self._leave_out_remaining_points(_INTERRUPTED)
 
     def abort(self, error: Exception) -> None:
         """Count the remaining points as left out because our own code has raised `error`."""
         trace = "".join(traceback.format_exception(error)).rstrip()
         self.errors.append(f"An error in pyredis-cluster has stopped the search:\n{trace}")
-        self._leave_out_rest("after the error")
+        self._leave_out_remaining_points("after the error")
 
-    def _leave_out_rest(self, reason: str) -> None:
+    def _leave_out_remaining_points(self, reason: str) -> None:
         """Count the remaining points as left out: at least one, since the plan may be incomplete."""
         done = self.tried + self.not_reached.total() + self.left_out.total()
         self.left_out[reason] = max(self.points - done, 1)
 
     @property
     def is_interrupted(self) -> bool:
-        """Whether `interrupt` was called."""
+        """Whether Ctrl-C or another signal has stopped the search."""
         return _INTERRUPTED in self.left_out
 
     def export(self) -> dict[str, Any]:
@@ -165,7 +185,7 @@ class Results(PointCounts):
         }
 
     def merge(self, exported: dict[str, Any]) -> None:
-        """Add the result of `export`."""
+        """Add the results that another process, such as an xdist worker, has returned from `export`."""
         for name, value in exported.items():
             current = getattr(self, name)
             if name == "matched_runs":

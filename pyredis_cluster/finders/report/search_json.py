@@ -38,6 +38,7 @@ def search_json(results: Results, findings: SearchFindings, replay: Replay) -> d
 
 
 def _finding_json(finding: SearchFinding, replay: Replay) -> dict[str, Any]:
+    """Return the JSON object for one finding: the details of its example, and a list of all its runs."""
     example = finding.example
     return {
         "level": example.level,

@@ -26,11 +26,15 @@ _OUTDATED: Final = (
     "The baseline is from an older version. Until you update it, some errors are only warnings."
 )
 _ROUTINE_HEADING: Final = "Routine warnings (-v shows each in full, with a fix and a replay command):"
-_RULES_THAT_EXCUSE_CACHES: Final = ("race_condition", "lost_data", "swallowed_error")
+_RULES_THAT_IGNORE_CACHE_KEYS: Final = ("race_condition", "lost_data", "swallowed_error")
 
 
 class SearchReport:
-    """The report of a search. `strict_option` is the option that makes warnings fail the run, if any."""
+    """The report of a bug search. `str(report)` formats it as text, and `save` writes its files.
+
+    `replay` returns the instruction with which the user repeats a run. `for_run` is true under `run`, and
+    false under pytest. `strict_option` is the option that makes warnings fail the run, if any.
+    """
 
     def __init__(
         self,
@@ -46,8 +50,9 @@ class SearchReport:
         self._style = TextOptions(for_run=for_run, is_verbose=is_verbose)
         self._strict_option = strict_option
         self._findings = SearchFindings(results.matched_runs)
-        self._routine = [finding for finding in self._findings.new if finding.rule.is_routine]
-        self._notable = [finding for finding in self._findings.new if not finding.rule.is_routine]
+        self._routine_findings = [finding for finding in self._findings.new if finding.rule.is_routine]
+        """Warnings that most projects get, and that are rarely bugs. By default, each gets one line."""
+        self._notable_findings = [finding for finding in self._findings.new if not finding.rule.is_routine]
         self._file_messages: list[str] = []
         self.failures = dict(self._reasons_to_fail())
         """The title and text of each reason for the exit code 1."""
@@ -68,7 +73,10 @@ class SearchReport:
             yield "the search is incomplete", "\n".join(self._notes())
 
     def save(self, json_path: Path | None, baseline: Baseline) -> None:
-        """Write the files that the options ask for. A failure to do so becomes part of the report."""
+        """Write the JSON report if there is a `json_path`, and update the baseline if the user has asked to.
+
+        If a file cannot be written, the report says so, and the run fails.
+        """
         self._file_messages += baseline.problems
         if baseline.is_outdated:
             self._file_messages.append(_OUTDATED)
@@ -107,17 +115,22 @@ class SearchReport:
         return printable("\n\n".join(paragraph for paragraph in paragraphs if paragraph))
 
     def _finding_paragraphs(self) -> Iterator[str]:
-        """Yield a paragraph for each new finding. Routine warnings come last, and by default share one."""
-        for finding in self._notable:
+        """Yield a paragraph for each new finding.
+
+        Routine warnings come last. They share one paragraph, except in a verbose report or if warnings fail
+        the run.
+        """
+        for finding in self._notable_findings:
             yield format_in_full(finding, self._style, self._replay)
         if self._style.is_verbose or self._strict_option:
-            for finding in self._routine:
+            for finding in self._routine_findings:
                 yield format_in_full(finding, self._style, self._replay)
-        elif self._routine:
-            lines = [format_one_line(finding, self._style) for finding in self._routine]
+        elif self._routine_findings:
+            lines = [format_one_line(finding, self._style) for finding in self._routine_findings]
             yield "\n".join([_ROUTINE_HEADING, *lines])
 
     def _flaky_and_dismissed_lines(self) -> Iterator[str]:
+        """Yield a line for each flaky finding and, in a verbose report, for each expected test failure."""
         for finding in self._findings.flaky:
             yield self._replay_line("flaky", finding.example)
         if self._style.is_verbose:
@@ -137,18 +150,18 @@ class SearchReport:
         warnings fail the run.
         """
         yield from self._style.abridge(ineffective_declarations(self._results))
-        shown = self._notable + self._routine
-        if not shown:
+        shown_findings = self._notable_findings + self._routine_findings
+        if not shown_findings:
             return
         prefix = "--" if self._style.for_run else "--redis-"
-        example = shown[0].example
+        example = shown_findings[0].example
         if example.function:  # Otherwise no line is known that could have a comment.
             yield f"To accept a finding, add `{COMMENT.format(example.rule)}` to the reported line."
         else:
             yield f"To accept these findings, use {prefix}baseline FILE with {prefix}baseline-update."
         if not self._style.for_run:
             yield "To leave a test out, mark it with redis_no_bug_search."
-        if any(finding.rule.name in _RULES_THAT_EXCUSE_CACHES for finding in shown):
+        if any(finding.rule.name in _RULES_THAT_IGNORE_CACHE_KEYS for finding in shown_findings):
             yield f"If the keys are only a cache, declare them with {prefix}cache-keys PATTERN."
         if self._has_failing_warning():
             yield (
@@ -157,7 +170,7 @@ class SearchReport:
             )
 
     def _has_failing_warning(self) -> bool:
-        """Return whether a warning makes the run fail. It no longer does once it is added to the baseline."""
+        """Return whether a warning fails the run. One that was just added to the baseline does not."""
         return any(
             finding.example.level == Level.WARNING.value and format_heading(finding) in self.failures
             for finding in self._findings.failing

@@ -25,18 +25,19 @@ _WIDTH: Final = 400
 _NO_POINT: Final = "No fault was tried, because the options have left no injection point."
 _NONE_PASSED: Final = "No fault was tried, because none of the tests that send requests has passed."
 _REQUEST_DEPENDENT_KINDS: Final = {fault.kind for fault in Fault if fault.need and not fault.need.for_run}
-"""The kinds of faults that need a certain request, which no option can provide."""
+"""The kinds of faults that need the test to send a certain request, so that no option can enable them."""
 
 
 def search_notes(results: Results, findings: SearchFindings, style: TextOptions) -> Iterator[str]:
-    """Yield the report's notes on what the search has left out.
+    """Yield the report's notes on the tests, faults and functions that the search has left out.
 
-    They also say whether the client retries, and how many failures were expected results of their fault.
+    Further notes say whether the client retries, and how many test failures were dismissed as the expected
+    result of their fault.
     """
     if results.excluded:
         yield f"Not searched: {counted(results.excluded, 'test')} with the marker redis_no_bug_search."
     if not results.requests:
-        if not (results.errors or results.excluded):  # These would already explain it.
+        if not (results.errors or results.excluded):  # Otherwise, the report already gives a reason.
             yield _NONE_PASSED if results.not_passed else NO_REQUESTS
         return
     if results.unrepeatable:
@@ -79,7 +80,7 @@ def _impossible_kinds_notes(results: Results, style: TextOptions) -> list[str]:
     """Return lines on the chosen kinds of faults that applied to no request."""
     kinds = results.chosen
     if results.points:
-        # If there was anything to try, only the kinds matter that other servers would allow.
+        # The search had faults to try, so mention only the kinds that another server setup would enable.
         kinds = [kind for kind in kinds if kind not in _REQUEST_DEPENDENT_KINDS]
     return untried_kinds_notes(kinds, results.possible, for_run=style.for_run)
 
@@ -94,7 +95,7 @@ def _dismissed_note(findings: SearchFindings, style: TextOptions) -> str:
 
 
 def ineffective_declarations(results: Results) -> list[str]:
-    """Return a message for each wrong or unused ignore comment, package name and cache pattern."""
+    """Return a message for each ignore comment, harmless package or cache pattern without effect."""
     messages = sorted(results.wrong_comments)
     for name in sorted(results.missing_packages):
         messages.append(f"The harmless package `{name}` was not found. Use the name by which it is imported.")
@@ -111,7 +112,7 @@ def ineffective_declarations(results: Results) -> list[str]:
 
 
 def summary_line(results: Results, findings: SearchFindings, style: TextOptions) -> str:
-    """Return the report's last line: the counts of findings, points and functions, and the status."""
+    """Return the report's last line, with the counts of findings, injection points and checked functions."""
     sentences = [_findings_text(findings), _points_text(results, style)]
     if results.functions:
         sentences.append(str(FunctionCoverage.from_results(results)))
@@ -125,6 +126,7 @@ def summary_line(results: Results, findings: SearchFindings, style: TextOptions)
 
 
 def _findings_text(findings: SearchFindings) -> str:
+    """Return the counts of findings, such as "1 error and 2 warnings; 3 more in the baseline"."""
     levels = Counter(finding.example.level for finding in findings.new)
     text = f"{counted(levels['error'], 'error')} and {counted(levels['warning'], 'warning')}"
     if findings.known:
@@ -135,7 +137,7 @@ def _findings_text(findings: SearchFindings) -> str:
 
 
 def _points_text(results: Results, style: TextOptions) -> str:
-    """Return how many points were tried or not reached, and the main reasons for leaving out others."""
+    """Return how many injection points were tried or not reached, and why others were left out."""
     text = f"{results.tried} of {counted(results.points, 'point')} tried"
     if not style.for_run:
         text += f" in {counted(results.tests, 'test')}"
@@ -143,9 +145,9 @@ def _points_text(results: Results, style: TextOptions) -> str:
         text += f"; {results.not_reached.total()} not reached"
     if not results.left_out:
         return text
-    shown = results.left_out.most_common(None if style.is_verbose else _MAX_LEFT_OUT)
-    reasons = [f"{count} {reason}" for reason, count in shown]
-    other_count = results.left_out.total() - sum(count for _, count in shown)
+    main_reasons = results.left_out.most_common(None if style.is_verbose else _MAX_LEFT_OUT)
+    reasons = [f"{count} {reason}" for reason, count in main_reasons]
+    other_count = results.left_out.total() - sum(count for _, count in main_reasons)
     if other_count:
         reasons.append(f"{other_count} for other reasons")
     return f"{text}; left out: {', '.join(reasons)}"

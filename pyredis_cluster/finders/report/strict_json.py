@@ -28,6 +28,7 @@ def strict_json(results: StrictResults) -> dict[str, Any]:
 
 
 def _failure_json(failed: FailedRun) -> dict[str, Any]:
+    """Return one item of the report's "failures"."""
     injection = failed.run.injection
     return {
         "point": str(injection.point),

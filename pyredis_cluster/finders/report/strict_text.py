@@ -27,7 +27,11 @@ _UNREPEATABLE: Final = (
 
 
 def strict_text(results: StrictResults, replay: Callable[[Point], str], notes: Sequence[str]) -> str:
-    """Format each distinct failure, the `notes` and the summary, or why the test was not checked."""
+    """Return the report of one test's strict runs: each distinct failure, the `notes` and the summary.
+
+    If the test could not be checked, say why instead. `replay` returns the instruction with which the user
+    repeats the run of an injection point.
+    """
     if results.control_failure is not None:
         return "\n".join([_UNREPEATABLE, *_failure_lines(results.control_failure, results.normal_run)])
     if not results.point_count:
@@ -43,7 +47,7 @@ def strict_text(results: StrictResults, replay: Callable[[Point], str], notes: S
 
 
 def strict_summary(results: StrictResults) -> str:
-    """Return one line with the numbers of points that were tried, have failed, and were not reached."""
+    """Return one line that counts the injection points that were tried, failed, or were not reached."""
     requests = counted(len(results.normal_run.requests), "request")
     tried = f"{results.tried} of {counted(results.point_count, 'point')} tried in {requests}"
     if results.planned_count < results.point_count:
@@ -55,7 +59,7 @@ def strict_summary(results: StrictResults) -> str:
         parts.append(f"{count} not reached, because {reason}")
     if results.control_failure is None:  # Otherwise timeouts are not the reason for leaving points out.
         for kind, count in results.left_out.items():
-            parts.append(f"{count} of {kind} left out after {results.most_hangs} timeouts")
+            parts.append(f"{count} of {kind} left out after {results.max_hangs} timeouts")
     return "; ".join(parts)
 
 
@@ -81,13 +85,18 @@ def _group_lines(
 
 
 def _point_to_replay(failed: FailedRun, results: StrictResults) -> Point:
-    """Return the point of a run. It needs its exact name if the order of the requests varies."""
+    """Return the injection point with which the user can repeat a failed run.
+
+    If the requests vary between runs, the point gets its exact name, which identifies the script and key
+    pattern, too.
+    """
     point = failed.run.injection.point
     assert point is not None
-    return point.with_exact_name() if results.is_unsteady else point
+    return point.with_exact_name() if results.has_varying_requests else point
 
 
 def _failure_lines(failure: Failure, run: Run) -> Iterator[str]:
+    """Yield a heading with the kind and location of a failure, and then its indented text."""
     location = f" at {failure.line}" if failure.line else ""
     yield f"  {failure.verdict.value}{location}:"
     yield textwrap.indent(sanitize_for_report(run, failure.text), "    ")

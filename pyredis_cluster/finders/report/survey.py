@@ -1,4 +1,4 @@
-"""Notes what a search could check, so that the report can tell what it has missed."""
+"""Lists the functions and settings that a search covers, so that the report can name the unused ones."""
 
 from __future__ import annotations
 
@@ -37,5 +37,5 @@ def survey_tests(tests: Sequence[Test], caches: Caches, results: Results) -> Ign
 
 
 def missing_packages(names: Iterable[str]) -> set[str]:
-    """Return the names of top-level packages that cannot be found. None of them is imported."""
+    """Return those of the top-level package `names` that cannot be found, without importing any."""
     return {name for name in names if name not in sys.modules and importlib.util.find_spec(name) is None}

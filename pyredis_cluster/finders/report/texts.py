@@ -1,4 +1,4 @@
-"""The words for requests, values and faults, which the reports of the search and the strict mode share."""
+"""Formats requests, values and faults for the reports of both the bug search and the strict mode."""
 
 from __future__ import annotations
 
@@ -36,13 +36,13 @@ def sent_text(sent: SentRequest) -> str:
 
 
 def listener_text(listener: Listener) -> str:
-    """Return a line that tells whether a client has waited again after the fault."""
+    """Return a line that says whether a subscribed or blocked client resumed waiting after the fault."""
     verb = "did not come" if listener.is_absent else "came"
     return f"the client that waited in `{request_text(list(listener.request))}` {verb} back"
 
 
 def reply_text(reply: Value) -> str:
-    """Return a reply in one line."""
+    """Format a server's reply in one line, such as `[a b nil]`."""
     if isinstance(reply, tuple):
         return f"[{' '.join(map(reply_text, reply))}]"
     if isinstance(reply, bytes):
@@ -93,9 +93,13 @@ def describe_fault(run: Run, *, with_line: bool = True) -> str:
 
 
 def untried_kinds_notes(chosen: Collection[str], possible: Collection[str], *, for_run: bool) -> list[str]:
-    """Return notes on the `chosen` kinds that applied to no request, or are weaker on this system."""
+    """Return notes on the `chosen` kinds of faults that applied to no request, and on how to enable them.
+
+    `possible` has the kinds that did apply. With `for_run`, the notes name options of `pyredis-cluster run`
+    instead of fixtures. A further note says if this system cannot really drop packets.
+    """
     lines = []
-    for need, kinds in _unmet_needs(chosen, possible).items():
+    for need, kinds in _unmet_requirements(chosen, possible).items():
         line = f"Not tried: {', '.join(kinds)}. Requires {need.what}."
         option = need.for_run if for_run else need.for_python
         if option:
@@ -106,14 +110,15 @@ def untried_kinds_notes(chosen: Collection[str], possible: Collection[str], *, f
     return lines
 
 
-def _unmet_needs(chosen: Collection[str], possible: Collection[str]) -> dict[Requirement, list[str]]:
+def _unmet_requirements(chosen: Collection[str], possible: Collection[str]) -> dict[Requirement, list[str]]:
     """Return the chosen kinds of faults that applied to no request, grouped by what they would need."""
     unmet: dict[Requirement, list[str]] = {}
     for fault in Fault:
         need = fault.need
         if need is None or fault.kind not in chosen or fault.kind in possible:
             continue
-        if fault is Fault.LOST_WRITE and Fault.DEAD.kind in possible:  # The servers can fail over.
+        # If `dead` applies, the servers can fail over, so `lost_write` can only lack a write.
+        if fault is Fault.LOST_WRITE and Fault.DEAD.kind in possible:
             need = Requirement("a request that changes data")
         kinds = unmet.setdefault(need, [])
         if fault.kind not in kinds:

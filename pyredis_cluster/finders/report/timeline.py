@@ -10,19 +10,27 @@ from pyredis_cluster.deployment.events.timeline import Event
 
 _FIRST_LINES: Final = 14
 _LAST_LINES: Final = 6
-_DETAILS: Final = frozenset({"fault_began", "fault_ended", "heard_again"})
+_DETAIL_KINDS: Final = frozenset({"fault_began", "fault_ended", "heard_again"})
 """The kinds of events that only tell how a fault is made and undone."""
-_SMALL_STEPS: Final = ("+failover-state", "+slave", "-slave", "+config-update", "+new-epoch", "+vote")
+_SENTINEL_DETAIL_CHANNELS: Final = (
+    "+failover-state",
+    "+slave",
+    "-slave",
+    "+config-update",
+    "+new-epoch",
+    "+vote",
+)
 """The prefixes of the channels on which sentinels publish the small steps of a failover."""
 
 
 def summarize_timeline(events: Sequence[Event]) -> list[str]:
-    """Return one line for each distinct event since the last faulted request, without details.
+    """Return one line for each distinct event, from the last request that got a fault onwards.
 
-    The middle of a long timeline is left out.
+    Minor events, such as the single steps of a sentinel failover, are left out. So is the middle of a long
+    timeline.
     """
     equal_events: dict[str, list[Event]] = {}
-    for event in _since_last_hit(events):
+    for event in _since_last_faulted_request(events):
         if not _is_detail(event):
             equal_events.setdefault(event.what, []).append(event)
     lines = [_format_event_group(group) for group in equal_events.values()]
@@ -32,8 +40,8 @@ def summarize_timeline(events: Sequence[Event]) -> list[str]:
     return [*lines[:_FIRST_LINES], f"   ... {hidden_count} more events", *lines[-_LAST_LINES:]]
 
 
-def _since_last_hit(events: Sequence[Event]) -> Sequence[Event]:
-    """Return the events from the last request with a fault on; all of them if there is no such request."""
+def _since_last_faulted_request(events: Sequence[Event]) -> Sequence[Event]:
+    """Return the events from the last request that got a fault onwards, or all events if none got one."""
     for index in reversed(range(len(events))):
         if events[index].kind == "request_hit":
             return events[index:]
@@ -41,8 +49,9 @@ def _since_last_hit(events: Sequence[Event]) -> Sequence[Event]:
 
 
 def _is_detail(event: Event) -> bool:
+    """Return whether an event is too minor for the report, such as one vote in a sentinel failover."""
     channel = str(event.fields.get("channel"))
-    return event.kind in _DETAILS or channel.startswith(_SMALL_STEPS)
+    return event.kind in _DETAIL_KINDS or channel.startswith(_SENTINEL_DETAIL_CHANNELS)
 
 
 def _format_event_group(equal_events: list[Event]) -> str:

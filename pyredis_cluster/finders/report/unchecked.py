@@ -16,7 +16,7 @@ _MAX_REASONS: Final = 6
 _MAX_KINDS: Final = 2
 _REASON_WIDTH: Final = 120
 _NAMES_WIDTH: Final = 60
-_PAIR: Final = re.compile(r"(.+::\S+) with (.+::\S+)")
+_FUNCTION_PAIR: Final = re.compile(r"(.+::\S+) with (.+::\S+)")
 _ADDRESS_OR_NAME: Final = re.compile(r"\S*[\d./\\`]\S*")
 
 
@@ -34,15 +34,15 @@ class FunctionCoverage(NamedTuple):
         A partly checked function got some faults, but a kind of fault or a race search was skipped for it.
         """
         tried = results.functions & {function for function, _ in results.checked}
-        missed: set[str] = set()
-        for fault in results.unchecked:
-            if pair := _PAIR.fullmatch(fault.function):
-                missed.update(pair.groups())
+        missed_functions: set[str] = set()
+        for missed_fault in results.unchecked:
+            if pair := _FUNCTION_PAIR.fullmatch(missed_fault.function):
+                missed_functions.update(pair.groups())
             else:
-                missed.add(fault.function)
+                missed_functions.add(missed_fault.function)
         return cls(
-            checked=sorted(tried - missed),
-            partly_checked=sorted(tried & missed),
+            checked=sorted(tried - missed_functions),
+            partly_checked=sorted(tried & missed_functions),
             not_checked=sorted(results.functions - tried),
         )
 
@@ -55,7 +55,7 @@ class FunctionCoverage(NamedTuple):
 
 
 @dataclass
-class _Gap:
+class _CoverageGap:
     """One reason why faults were skipped, with the affected functions (`names`) and `kinds` of faults."""
 
     reason: str
@@ -65,14 +65,14 @@ class _Gap:
 
 
 def is_out_of_time(results: Results) -> bool:
-    """Return whether the time limit made the search skip any point or normal run."""
+    """Return whether the search has skipped an injection point or a traced run for lack of time."""
     if OUT_OF_TIME.reason in results.left_out:
         return True
     return any(reason == OUT_OF_TIME.reason for _, _, reason, _ in results.skipped)
 
 
 def full_listing(results: Results) -> Iterator[str]:
-    """Yield the verbose list of what was not checked: each reason, its functions, and the advice."""
+    """Yield the lines of a verbose report on what was not checked: each reason, its functions and advice."""
     for reason, count in results.not_reached.items():
         yield _not_reached_line(reason, count)
     for gap in _group_gaps(results):
@@ -92,21 +92,21 @@ def short_listing(results: Results) -> Iterator[str]:
     if not (gaps or unexplained):
         return
     yield "Not checked (-v lists all functions, and what you can do):"
-    # Only variants of a reason are cut, so that a rare reason is never hidden.
-    shown = max(_MAX_REASONS, len({_generic_reason(gap) for gap in gaps}))
-    for gap in gaps[:shown]:
+    # Show each distinct reason at least once. Only those that repeat it with another name may be left out.
+    shown_count = max(_MAX_REASONS, len({_generic_reason(gap) for gap in gaps}))
+    for gap in gaps[:shown_count]:
         yield f"  {_shorten(gap.reason)}: {_kinds_text(gap.kinds)} in {_names_text(gap.names)}"
-    if len(gaps) > shown:
-        yield f"  and {counted(len(gaps) - shown, 'similar reason')}"
+    if len(gaps) > shown_count:
+        yield f"  and {counted(len(gaps) - shown_count, 'similar reason')}"
     if unexplained:
         yield f"  no fault was tried in {_names_text(unexplained)}"
 
 
 def _unexplained_functions(results: Results) -> set[str]:
     """Return the unchecked functions for which no reason was recorded."""
-    return set(FunctionCoverage.from_results(results).not_checked) - {
-        missed.function for missed in results.unchecked
-    }
+    not_checked = set(FunctionCoverage.from_results(results).not_checked)
+    explained = {missed.function for missed in results.unchecked}
+    return not_checked - explained
 
 
 def _short_not_reached_lines(results: Results, *, except_for: set[str]) -> Iterator[str]:
@@ -127,28 +127,31 @@ def _not_reached_line(reason: str, count: int) -> str:
     return f"{count} not reached, because {reason}."
 
 
-def _group_gaps(results: Results) -> list[_Gap]:
-    """Group the missed faults by reason and advice. The gaps with the most functions come first."""
-    gaps: dict[tuple[str, str], _Gap] = {}
+def _group_gaps(results: Results) -> list[_CoverageGap]:
+    """Group the skipped faults by reason and advice. The groups with the most functions come first."""
+    gaps: dict[tuple[str, str], _CoverageGap] = {}
     for name, kind, reason, advice in results.unchecked:
-        gap = gaps.setdefault((reason, advice), _Gap(reason, advice))
+        gap = gaps.setdefault((reason, advice), _CoverageGap(reason, advice))
         gap.names.add(name)
         gap.kinds.add(kind)
     return sorted(gaps.values(), key=lambda gap: (-len(gap.names), gap.reason))
 
 
-def _move_similar_reasons_last(gaps: list[_Gap]) -> list[_Gap]:
-    """Move reasons to the end that differ from an earlier one only in an address or a file name."""
-    seen: Counter[str] = Counter()
+def _move_similar_reasons_last(gaps: list[_CoverageGap]) -> list[_CoverageGap]:
+    """Reorder the gaps so that each distinct reason comes once before any near-duplicates.
+
+    A near-duplicate differs from an earlier reason only in an address or a file name.
+    """
+    wording_counts: Counter[str] = Counter()
     ranks: dict[str, int] = {}
     for gap in gaps:
         wording = _generic_reason(gap)
-        ranks.setdefault(gap.reason, seen[wording])
-        seen[wording] += 1
+        ranks.setdefault(gap.reason, wording_counts[wording])
+        wording_counts[wording] += 1
     return sorted(gaps, key=lambda gap: ranks[gap.reason])
 
 
-def _generic_reason(gap: _Gap) -> str:
+def _generic_reason(gap: _CoverageGap) -> str:
     """Return the reason of a gap, without its addresses and file names."""
     return _ADDRESS_OR_NAME.sub("", gap.reason)
 
@@ -162,13 +165,14 @@ def _shorten(reason: str) -> str:
 
 
 def _kinds_text(kinds: set[str]) -> str:
+    """Return the names of a few kinds of faults, or only their number if there are more."""
     if len(kinds) > _MAX_KINDS:
         return f"{len(kinds)} kinds of faults"
     return " and ".join(sorted(kinds))
 
 
 def _names_text(names: set[str]) -> str:
-    """Return the names if they are short, or else their number."""
+    """Join the names if they fit on a line. Otherwise, count them, as in "7 functions and 2 pairs"."""
     text = ", ".join(sorted(names))
     if len(text) <= _NAMES_WIDTH:
         return text
@@ -177,8 +181,8 @@ def _names_text(names: set[str]) -> str:
 
 
 def _classify_name(name: str) -> str:
-    """Return the noun for a name in the report: "pair", "function" or "request shape"."""
-    if _PAIR.fullmatch(name):
+    """Return what a name stands for: a "pair" of functions, a "function", or a "request shape"."""
+    if _FUNCTION_PAIR.fullmatch(name):
         return "pair"
     if "::" in name:
         return "function"
