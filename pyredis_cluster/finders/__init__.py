@@ -1,1 +1,1 @@
-"""The two tools that find bugs in an application, for both pytest and `run`."""
+"""The bug finders of pytest and `run`: the cluster check, the strict fault runs and the bug search."""

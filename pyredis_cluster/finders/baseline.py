@@ -1,4 +1,4 @@
-"""The file of known findings, with which a run fails only on new ones."""
+"""Reads and writes the baseline, a file of known findings. Only new findings fail a run."""
 
 from __future__ import annotations
 
@@ -15,16 +15,20 @@ from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.finders.faults import ALL_KINDS
 from pyredis_cluster.finders.project import PROJECT
 
-_HEAD: Final = "# Known findings of pyredis-cluster: a rule and a function."
-_OLD_HEAD: Final = "# Known findings of pyredis-cluster: a rule or a kind of fault, and a function."
+_HEADER: Final = "# Known findings of pyredis-cluster: a rule and a function."
+_OLD_HEADER: Final = "# Known findings of pyredis-cluster: a rule or a kind of fault, and a function."
 _COMMENT: Final = re.compile(r"(?:^|\s)[#;].*")
 _FUNCTION: Final = re.compile(r"(?P<path>.+\.py\w?) ?:: ?(?P<name>[\w.<>]+)(?:\(\))?")
-_was_test_name = re.compile(r"test.*|.*_test\.py").fullmatch
-_is_file_alone = re.compile(r"\S+\.py\b").match
+_was_taken_for_test = re.compile(r"test.*|.*_test\.py").fullmatch
+_is_file_without_function = re.compile(r"\S+\.py\b").match
 
 
 class _Entry(NamedTuple):
-    """One line of a baseline. `subject` is a function in the file `path`, or else the shape of a request."""
+    """One line of a baseline, such as `lost_ttl shop.py::Cart.pay`.
+
+    `name` is the rule, and `subject` is a function in the file `path`. If the function is unknown, `path` is
+    empty, and `subject` is the shape of the request: its command and key pattern, such as `GET cart:*`.
+    """
 
     name: str
     path: str
@@ -40,28 +44,29 @@ class _Entry(NamedTuple):
             return cls(name, path, function["name"])
         return cls(name, "", rest)
 
-    def has_same_subject(self, found: _Entry) -> bool:
-        """Return whether both entries name the same function, or the same request shape.
+    def has_same_subject(self, other: _Entry) -> bool:
+        """Return whether this entry and that of a finding name the same function or request shape.
 
         One path may be a suffix of the other, because the baseline may have been written from another
         directory.
         """
-        if self.subject != found.subject:
+        if self.subject != other.subject:
             return False
-        if self.path == found.path:
+        if self.path == other.path:
             return True
         if not os.path.isabs(self.path) and Path(PROJECT.root, self.path).exists():
             return False  # It names another file of this project.
-        shorter, longer = sorted((self.path, found.path), key=len)
+        shorter, longer = sorted((self.path, other.path), key=len)
         return longer.endswith(f"/{shorter}")
 
 
 class Baseline:
     """The file of known findings. Each line is an entry, such as `cross_slot shop.py::pay`.
 
-    An entry begins with one of the rule `names`.
-    Without `path`, nothing is known. With `updates`, every finding is accepted, and `save` adds it to the
-    file. `update_option` is the name of the option for that. Raises ValueError if the file cannot be read.
+    `names` are the rule names with which an entry may begin. Without a `path`, the baseline is empty.
+    `updates` means that the user wants all findings accepted and added to the file, which `save` does.
+    `update_option` is the name of the option for that, for error messages. Raises ValueError if the file
+    cannot be read.
     """
 
     def __init__(
@@ -86,40 +91,40 @@ class Baseline:
         except (OSError, ValueError) as error:
             raise ValueError(f"the baseline {path} cannot be read: {error}") from None
         self._add_entries(lines, names)
-        is_old = _OLD_HEAD in lines or any(entry.name in ALL_KINDS for entry in self._entries)
-        self.is_outdated = is_old and _HEAD not in lines and not updates
-        """Whether the file is in the first format, whose lines for the search begin with a kind of fault."""
-        has_head = _HEAD in lines or _OLD_HEAD in lines
-        if updates and self.problems and not has_head:  # The option may name an unrelated file.
-            raise ValueError(f"{path} is left as it is, because it does not begin with the line: {_HEAD}")
+        is_old = _OLD_HEADER in lines or any(entry.name in ALL_KINDS for entry in self._entries)
+        self.is_outdated = is_old and _HEADER not in lines and not updates
+        """Whether the file has the old format, which lists the search's findings by fault, not by rule."""
+        has_header = _HEADER in lines or _OLD_HEADER in lines
+        if updates and self.problems and not has_header:  # Do not overwrite an unrelated file.
+            raise ValueError(f"{path} is left as it is, because it does not begin with the line: {_HEADER}")
 
     def _add_entries(self, lines: list[str], names: Collection[str]) -> None:
-        """Parse the lines of the file, and note a problem for each invalid one."""
+        """Parse and store the lines of the file. Add a message to `problems` for each invalid line."""
         for number, line in enumerate(lines, 1):
             entry = _Entry.parse(_COMMENT.sub("", line))
             self._entries.add(entry)
-            self._entries.add(_Entry.parse(line))  # A key may look like a comment.
+            self._entries.add(_Entry.parse(line))  # The apparent comment may be part of a key.
             if not entry.name:
                 continue
             if problem := _find_problem(entry, names):
                 self.problems.append(f"{self.path}:{number}: {line.strip()!r} is ignored: {problem}.")
 
     def _read_lines(self) -> list[str]:
-        """Read the file's lines. Return only the heading if there is no file to read yet."""
+        """Read the file's lines. Return only the header if there is no file to read yet."""
         if self.path is None or (self.updates and not self.path.exists()):
-            return [_HEAD]
+            return [_HEADER]
         return as_utf8(self.path.read_bytes()).decode().splitlines()
 
     def has(self, entry: str) -> bool:
-        """Return whether the file has this entry."""
-        found = _Entry.parse(entry)
-        return any(listed.name == found.name and listed.has_same_subject(found) for listed in self._entries)
+        """Return whether the file lists this entry, such as `lost_ttl shop.py::pay`, in any spelling."""
+        wanted = _Entry.parse(entry)
+        return any(listed.name == wanted.name and listed.has_same_subject(wanted) for listed in self._entries)
 
     def has_legacy_entry(self, name: str, command: str, wrappers: Iterable[str]) -> bool:
-        """Return whether an old-format baseline lists a finding without its real call site.
+        """Return whether an old-format baseline lists a finding under its command, or under a wrapper.
 
-        When the old version could not find the call site, it listed the command, or one of the `wrappers`:
-        functions that pass on every command, such as a custom `execute_command`.
+        The old version did that when it could not find the call site. `name` is the rule or kind of fault.
+        `wrappers` are functions that pass on every command, such as a custom `execute_command`.
         """
         if not self.is_outdated:
             return False
@@ -129,14 +134,15 @@ class Baseline:
         return any(self.has(f"{name} {wrapper}") for wrapper in wrappers if wrapper)
 
     def was_classified_as_test(self, entry: str) -> bool:
-        """Return whether an old-format baseline lacks this entry because its file was taken for a test.
+        """Return whether the baseline is old, and its version took the file in this entry for a test file.
 
-        The old version decided that by the name of the file or its folder, such as `test*`.
+        That would explain why the baseline lacks the entry. The old version went by the name of the file or
+        its folder, such as `test*`.
         """
         if not self.is_outdated:
             return False
         folder_and_file = _Entry.parse(entry).path.split("/")[-2:]
-        return any(_was_test_name(name) for name in folder_and_file)
+        return any(_was_taken_for_test(name) for name in folder_and_file)
 
     def save(self, entries: Iterable[str], superseded: Iterable[str] = ()) -> str:
         """Add `entries` to the file, and remove the old-format lines in `superseded`.
@@ -144,24 +150,24 @@ class Baseline:
         Returns a line for the report. Raises OSError.
         """
         assert self.path is not None
-        new = sorted({entry for entry in entries if not self.has(entry)})
+        new_entries = sorted({entry for entry in entries if not self.has(entry)})
         removed = {_Entry.parse(entry) for entry in superseded}
-        lines = [_HEAD]
+        lines = [_HEADER]
         for line in self._read_lines():
             if _Entry.parse(_COMMENT.sub("", line)) in removed:
-                if _COMMENT.search(line):  # The user's comment stays.
+                if _COMMENT.search(line):  # Comment the line out, to keep the user's comment.
                     lines.append(f"# {line}")
-            elif line not in (_HEAD, _OLD_HEAD):
+            elif line not in (_HEADER, _OLD_HEADER):
                 lines.append(line)
-        _write_atomically(self.path.resolve(), [*lines, *new])
-        return f"Added {counted(len(new), 'line')} to {self.path}."
+        _write_atomically(self.path.resolve(), [*lines, *new_entries])
+        return f"Added {counted(len(new_entries), 'line')} to {self.path}."
 
 
 def _find_problem(entry: _Entry, names: Collection[str]) -> str:
-    """Return why an entry is invalid, or "" if it is valid. `names` are the known rules."""
+    """Return why an entry is invalid, or "" if it is valid. `names` are the existing rules."""
     if entry.name not in names:
         return f"there is no rule {entry.name!r}"
-    if not entry.subject or _is_file_alone(entry.subject):
+    if not entry.subject or _is_file_without_function(entry.subject):
         return "the rule must be followed by a function, such as app/shop.py::Cart.pay, or by a command"
     return ""
 

@@ -17,17 +17,20 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
 
 _is_sentinel_name = re.compile(rb"sentinel-\w{8}-(cmd|pubsub)").fullmatch
-_is_set_up = re.compile(r"(async)?(set_?up|tear_?down)_?(class|module|method|function)?", re.I).fullmatch
+_is_set_up_name = re.compile(r"(async)?(set_?up|tear_?down)_?(class|module|method|function)?", re.I).fullmatch
 
 
 class Caller(NamedTuple):
     """The code that has sent a request. Each field is empty if it is unknown.
 
-    `line` is the innermost line outside of installed packages, such as `shop.py:31`. `source` is the same,
-    unless a test calls an installed package: that is then the application, and has the line. `function` is
-    the function of `source`, such as `shop.py::Cart.pay`. The requests of one call share their `origin`: the
-    line of the test, or in another thread or task its outermost function. `is_sent_by_test` tells that the
-    test or its set-up sends the request, and not the application.
+    `line` is the innermost line outside of installed packages, such as `shop.py:31`. `source` is the call
+    site, which is usually the same line. If a test calls an installed package directly, that package counts
+    as the application, and `source` is a line in it. `function` contains `source`, and has the form
+    `shop.py::Cart.pay`.
+
+    `origin` is equal for all requests of one call into the application. It is the test's line that makes the
+    call or, in another thread or task, the outermost function. `is_sent_by_test` is true if the test or its
+    set-up sends the request, and false if the application does.
     """
 
     line: str = ""
@@ -36,9 +39,9 @@ class Caller(NamedTuple):
     origin: str = ""
     is_sent_by_test: bool = False
     test: str = ""
-    """The id of the running test of pytest."""
+    """The id of the test that pytest is running."""
     is_in_test_file: bool = False
-    """Whether `source` is in a file of the suite. An application that a fixture starts is not."""
+    """Whether `source` is in a test file or conftest.py. False for application code that a fixture runs."""
     path: Sequence[tuple[str, str]] = ()
     """The lines and functions of the application from the test down to `source`."""
     in_packages: Sequence[tuple[str, str]] = ()
@@ -66,14 +69,14 @@ class Caller(NamedTuple):
 
 UNKNOWN: Final = Caller()
 Locate = Callable[[str], Caller]
-"""A function such as `find_caller`."""
+"""A function that returns the `Caller` for the address of a client, as `find_caller` does."""
 
 
 def is_application(session: Session) -> bool:
     """Return whether the client is the application's, and not a sentinel, a primary or our own tool."""
-    return not (
-        session.obeys or type(session.connection) is LocalClient or is_internal_client_name(session.name)
-    )
+    if session.obeys or type(session.connection) is LocalClient:
+        return False
+    return not is_internal_client_name(session.name)
 
 
 def is_internal_client_name(name: bytes | None) -> bool:
@@ -84,7 +87,7 @@ def is_internal_client_name(name: bytes | None) -> bool:
 
 
 def find_caller(address: str) -> Caller:
-    """Return the code that waits for a reply to the client at `address`."""
+    """Return the code that is waiting for a reply on the client connection at `address`, or `UNKNOWN`."""
     return common_caller(find_sender_stacks(address))
 
 
@@ -102,16 +105,17 @@ def common_caller(stacks: Iterable[Stack]) -> Caller:
 
 def _describe_caller(stack: Stack) -> Caller:
     """Build a `Caller` from one stack: the call site, the test, and the settings of the connection."""
-    with_wrappers = _calling_frames(stack)
+    frames_with_wrappers = _calling_frames(stack)
     frames = _calling_frames(_strip_wrappers(stack))
     if not frames or _is_test(frames[0]):  # A test that calls a wrapper itself is a test of the wrapper.
-        frames = with_wrappers
+        frames = frames_with_wrappers
     if not frames:
         return UNKNOWN
     project_frames = [frame for frame in frames if PROJECT.file_of(frame).is_project_code]
     source = _find_call_site(frames, project_frames)
-    wrapper_frames = with_wrappers[: -len(frames)]
+    wrapper_frames = frames_with_wrappers[: -len(frames)]
     package_frames = frames[: frames.index(source)]
+    # pytest sets this variable to a text such as "test_shop.py::test_pay (setup)".
     test, _, phase = os.environ.get("PYTEST_CURRENT_TEST", " (call)").rpartition(" ")
     is_in_set_up = phase != "(call)" or any(map(_is_set_up_method, project_frames))
     settings = _find_connection_settings(stack)
@@ -144,7 +148,11 @@ def _find_call_site(frames: Stack, project_frames: Stack) -> FrameType:
 
 
 def _find_origin(frames: Stack) -> str:
-    """Return the test's line at which a call begins, or else the outermost function."""
+    """Return `Caller.origin`, which identifies the call into the application that these frames belong to.
+
+    This is the current line of the test. Without a test's frame, as in another thread, the outermost frame is
+    used: its line if it is in a test file, and otherwise its function.
+    """
     test_frames = (frame for frame in frames if PROJECT.file_of(frame).is_project_code and _is_test(frame))
     origin = next(test_frames, frames[-1])
     if _is_in_tests(origin):
@@ -152,29 +160,29 @@ def _find_origin(frames: Stack) -> str:
     return PROJECT.function_of(origin)
 
 
-def _find_wrapper(wrapper_frames: Stack, source: FrameType) -> str:
+def _find_wrapper(wrapper_frames: Stack, call_site: FrameType) -> str:
     """Return the name of the application's function that passes on every command, or "" if there is none.
 
-    An example is a custom `execute_command`. It must be the same kind of code as the call site `source`, so
-    that a wrapper in an installed package is not attributed to the project.
+    An example is a custom `execute_command`. It must be the same kind of code as `call_site`, so that a
+    wrapper in an installed package is not attributed to the project.
     """
     for frame in wrapper_frames:
-        if _role_and_owner(frame) == _role_and_owner(source):
+        if _role_and_owner(frame) == _role_and_owner(call_site):
             return PROJECT.function_of(frame)
     return ""
 
 
-def _frames_from_test_to(source: FrameType, frames: Stack) -> Stack:
-    """Return the application's frames that lead from the test to the call site `source`, outermost first.
+def _frames_from_test_to(call_site: FrameType, frames: Stack) -> Stack:
+    """Return the application's frames that lead from the test to `call_site`, outermost first.
 
     Frames of another kind of code, such as a framework between two functions of the project, are left out.
     """
-    path = [source]
-    outer_frames = frames[frames.index(source) + 1 :]
+    path = [call_site]
+    outer_frames = frames[frames.index(call_site) + 1 :]
     for frame in outer_frames:
         if _is_test(frame):
             break
-        if _role_and_owner(frame) == _role_and_owner(source):
+        if _role_and_owner(frame) == _role_and_owner(call_site):
             path.append(frame)
     path.reverse()
     return path
@@ -187,7 +195,7 @@ def _role_and_owner(frame: FrameType) -> tuple[Role, bool]:
 
 
 def _calling_frames(stack: Stack) -> Stack:
-    """Return the frames of tests, their helpers and the application."""
+    """Return the frames of tests, their helpers and the application, without the runner and the client."""
     return [frame for frame in stack if Role.MACHINERY < PROJECT.file_of(frame).role < Role.CLIENT]
 
 
@@ -196,18 +204,18 @@ def _strip_wrappers(stack: Stack) -> Stack:
 
     Otherwise, such a wrapper would be reported as the call site of every request.
     """
-    first_outside = 0
+    first_kept = 0
     client_function = ""
     for position, frame in enumerate(stack):
         function = frame.f_code.co_name
         if PROJECT.file_of(frame).role is Role.CLIENT:
             client_function = function
-            # Any code that a command method such as `get` calls only passes the command on.
+            # This is a command method such as `get`. The frames inside it only pass the command on.
             if ".commands" in frame.f_globals["__name__"]:
-                first_outside = position
+                first_kept = position
         elif client_function == "execute_command" and function.lstrip("_") == "execute_command":
-            first_outside = position + 1
-    return stack[first_outside:]
+            first_kept = position + 1
+    return stack[first_kept:]
 
 
 class _ConnectionSettings(NamedTuple):
@@ -219,7 +227,7 @@ class _ConnectionSettings(NamedTuple):
 
 
 def _find_connection_settings(stack: Stack) -> _ConnectionSettings:
-    """Return the settings of the innermost redis-py connection, or the defaults."""
+    """Return the class, timeout and keepalive of the innermost redis-py connection in a stack, if any."""
     for connection, _ in find_connections(stack):
         if hasattr(connection, "socket_connect_timeout"):
             connection_class = type(connection)
@@ -233,7 +241,7 @@ def _find_connection_settings(stack: Stack) -> _ConnectionSettings:
 
 def _is_set_up_method(frame: FrameType) -> bool:
     """Return whether a frame runs a function of the suite such as `setUp` or `teardown_method`."""
-    return _is_in_tests(frame) and _is_set_up(frame.f_code.co_name) is not None
+    return _is_in_tests(frame) and _is_set_up_name(frame.f_code.co_name) is not None
 
 
 def _is_test(frame: FrameType) -> bool:
@@ -246,7 +254,7 @@ def _is_in_tests(frame: FrameType) -> bool:
 
 
 def first_project_line(entries: Iterable[tuple[FrameType, int]]) -> str:
-    """Return the first of these traceback entries that is in the project's code, or ""."""
+    """Return the first line of the project among these traceback entries, such as `shop.py:31`, or ""."""
     for frame, line_number in entries:
         if PROJECT.file_of(frame).is_project_code:
             return PROJECT.line_of(frame, line_number)

@@ -12,12 +12,12 @@ CONSUMING: Final = POPS | MOVES | {"xreadgroup"}
 """Commands with which a worker takes a job from a queue."""
 PUSHES: Final = frozenset({"lpush", "rpush"})
 PRODUCING: Final = PUSHES | {"rpoplpush", "brpoplpush", "xadd"}
-"""These add a job to a queue."""
+"""Commands that add a job to a queue."""
 WAITING: Final = frozenset({
     "blpop", "brpop", "blmpop", "blmove", "blmovem", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop",
     "xread", "xreadgroup",
 })  # fmt: skip
-"""These can wait until another client adds an element."""
+"""Commands that can block until another client adds an element."""
 
 PUBLISHES: Final = frozenset({"publish", "spublish"})
 SUBSCRIBES: Final = frozenset({"subscribe", "psubscribe", "ssubscribe"})

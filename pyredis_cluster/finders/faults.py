@@ -11,33 +11,36 @@ OUTAGE_S: Final = 10.0
 
 
 class Trait(Flag):
-    """The properties of faults that plans and rules depend on."""
+    """Flags that describe a fault, such as whether it breaks the connection. Plans and rules read them.
+
+    In the descriptions below, the strict mode is `--faults`, and the search is `--find-bugs`.
+    """
 
     NONE = 0
     DEFAULT = auto()
-    """The strict mode tries it if the user names no kinds. Tests that survive these must stay green."""
+    """The strict mode tries it by default. Adding a default could fail tests that pass today."""
     OPT_IN = auto()
     """The search tries it only on request, because most applications accept the risk."""
     OF_SEARCH = auto()
-    """Only the bug search has it, and not the strict mode."""
+    """It is available only in the search."""
     OF_CALL = auto()
     """It happens to a call of the application, not to the servers."""
     DERIVED = auto()
-    """It needs no run, because its effect can be read from the normal run."""
+    """It needs no run of its own, because its effect can be derived from the run without a fault."""
     REFUSES = auto()
-    """The server answers with an error until the client reacts, so the requests show whether it does."""
+    """The server refuses requests until the client reacts, so later requests show whether it recovers."""
     OF_NODES = auto()
     """It stops a node or changes its role, replication or slots, and so clashes with a test's own faults."""
     ANY_TIME = auto()
     """It can happen before a request, after its reply, or while the client waits; see `When`."""
     PREPARED = auto()
-    """It is prepared at an earlier request, which its points name as `since`."""
+    """It must be set up at an earlier request, which `Point.since` names."""
     CUTS = auto()
     """The client's connection no longer works afterwards."""
     UNANSWERED = auto()
     """The request runs, but the client does not learn that in time."""
     SILENT = auto()
-    """It drops packets."""
+    """It drops packets, so that the client gets neither a reply nor an error."""
     SLOW = auto()
     """Its runs wait in real time, for the fault or for a client's timeout."""
     TIMED = auto()
@@ -45,10 +48,10 @@ class Trait(Flag):
 
 
 class Requirement(NamedTuple):
-    """What a test must have for a fault to apply, such as a replica.
+    """A precondition of a fault, such as a replica that can take over.
 
-    `what` describes it in the report. `for_run` and `for_python` name the options or fixtures that provide
-    it.
+    `what` describes it in the report. `for_run` names the options of `pyredis-cluster run` that provide it,
+    and `for_python` the fixtures. Both are empty if it depends on the test's requests.
     """
 
     what: str
@@ -56,23 +59,25 @@ class Requirement(NamedTuple):
     for_python: str = ""
 
 
-_SUCCESSOR: Final = Requirement(
+_NEEDS_FAILOVER: Final = Requirement(
     "a replica that takes over",
     "a cluster of three primaries, --sentinels, or --standalone --replicas 1 --endpoint",
     "redis_cluster or redis_sentinel",
 )
-_SLOT: Final = Requirement("a key in a cluster", "neither --standalone nor --sentinels", "redis_cluster")
-_ENDPOINT: Final = Requirement(
+_NEEDS_CLUSTER: Final = Requirement(
+    "a key in a cluster", "neither --standalone nor --sentinels", "redis_cluster"
+)
+_NEEDS_ENDPOINT: Final = Requirement(
     "an endpoint that keeps connections open after a failover",
     "--standalone --replicas 1 --endpoint",
     "the marker redis_sentinel(sentinels=0, endpoint=True)",
 )
 IDEMPOTENT: Final = "Make the write idempotent, for example with an id for each operation."
 BROKEN: Final = "Let the connection error reach the caller, or retry until the work is done."
-_NEW_PRIMARY: Final = "Ask for the primary again after an error."
-_REDIRECT: Final = "Declare all keys of a script. Send ASKING after ASK, and retry after TRYAGAIN."
-_DERIVED: Final = Trait.OF_SEARCH | Trait.OF_CALL | Trait.DERIVED
-_DOWN: Final = Trait.OF_NODES | Trait.ANY_TIME | Trait.CUTS
+_NEW_PRIMARY_ADVICE: Final = "Ask for the primary again after an error."
+_REDIRECT_ADVICE: Final = "Declare all keys of a script. Send ASKING after ASK, and retry after TRYAGAIN."
+_DERIVED_TRAITS: Final = Trait.OF_SEARCH | Trait.OF_CALL | Trait.DERIVED
+_NODE_DOWN_TRAITS: Final = Trait.OF_NODES | Trait.ANY_TIME | Trait.CUTS
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -83,8 +88,9 @@ class FaultDescription:
     """The wording in a report. `{}` stands for the request, and `{when}` for a `When`."""
     traits: Trait = Trait.NONE
     advice: str = ""
-    """Shown for a failure whose cause no rule names."""
+    """The fix that the report suggests if no rule has more specific advice."""
     need: Requirement | None = None
+    """The precondition that the report names if the fault applied to no request."""
     kind: str | None = None
     """The name in options, if several faults share it. The default is the member's name in lower case."""
 
@@ -110,32 +116,32 @@ class Fault(Enum):
         text="{} is acknowledged, but the primary dies before a replica has it",
         traits=Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES,
         advice="Send WAIT on the connection of the write, and repeat both if no replica has it.",
-        need=_SUCCESSOR,
+        need=_NEEDS_FAILOVER,
     )
     KILL = FaultDescription(
         text="the primary dies just before {} and is replaced",
         traits=Trait.DEFAULT | Trait.OF_NODES | Trait.CUTS,
-        advice=_NEW_PRIMARY,
-        need=_SUCCESSOR,
+        advice=_NEW_PRIMARY_ADVICE,
+        need=_NEEDS_FAILOVER,
     )
     FAILOVER = FaultDescription(
         text="a planned failover comes just before {}",
         traits=Trait.DEFAULT | Trait.OF_NODES,
-        advice=_NEW_PRIMARY,
-        need=_SUCCESSOR,
+        advice=_NEW_PRIMARY_ADVICE,
+        need=_NEEDS_FAILOVER,
     )
     RESHARD_HALF = FaultDescription(
         text="the slot of {} is half-way to another node",
         traits=Trait.DEFAULT | Trait.OF_NODES,
-        advice=_REDIRECT,
-        need=_SLOT,
+        advice=_REDIRECT_ADVICE,
+        need=_NEEDS_CLUSTER,
         kind="reshard",
     )
     RESHARD_MOVED = FaultDescription(
         text="the slot of {} has just moved",
         traits=Trait.DEFAULT | Trait.OF_NODES,
-        advice=_REDIRECT,
-        need=_SLOT,
+        advice=_REDIRECT_ADVICE,
+        need=_NEEDS_CLUSTER,
         kind="reshard",
     )
     STALE_READ = FaultDescription(
@@ -152,25 +158,25 @@ class Fault(Enum):
     )
     RESTART = FaultDescription(
         text="the server restarts {when} {}",
-        traits=_DOWN,
+        traits=_NODE_DOWN_TRAITS,
         advice=BROKEN,
     )
     OUTAGE = FaultDescription(
         text="an outage begins {when} {}",
-        traits=_DOWN | Trait.SLOW | Trait.TIMED,
+        traits=_NODE_DOWN_TRAITS | Trait.SLOW | Trait.TIMED,
         advice="Retry for longer, in a worker forever. Treat LOADING like a lost connection.",
     )
     DEAD = FaultDescription(
         text="the primary dies for good {when} {}",
-        traits=_DOWN,
-        advice=_NEW_PRIMARY,
-        need=_SUCCESSOR,
+        traits=_NODE_DOWN_TRAITS,
+        advice=_NEW_PRIMARY_ADVICE,
+        need=_NEEDS_FAILOVER,
     )
     FROZEN = FaultDescription(
         text="the primary and its port fall silent for good {when} {}",
-        traits=_DOWN | Trait.SILENT | Trait.SLOW,
-        advice=_NEW_PRIMARY,
-        need=_SUCCESSOR,
+        traits=_NODE_DOWN_TRAITS | Trait.SILENT | Trait.SLOW,
+        advice=_NEW_PRIMARY_ADVICE,
+        need=_NEEDS_FAILOVER,
     )
     BLACK_HOLE = FaultDescription(
         text="the connection falls silent {when} {}",
@@ -186,7 +192,7 @@ class Fault(Enum):
         text="the endpoint moves just before {} and the connection stays on the old primary",
         traits=Trait.OF_NODES | Trait.REFUSES,
         advice="Close the connection after READONLY, and try again.",
-        need=_ENDPOINT,
+        need=_NEEDS_ENDPOINT,
     )
     EXPIRY = FaultDescription(
         text="a key expires just before {}",
@@ -211,12 +217,12 @@ class Fault(Enum):
     )
     APP_CRASH = FaultDescription(
         text="the application dies just before {}",
-        traits=_DERIVED,
+        traits=_DERIVED_TRAITS,
         need=Requirement("a call with two writes"),
     )
     NO_FAULT = FaultDescription(
         text="{} runs without any fault",
-        traits=_DERIVED,
+        traits=_DERIVED_TRAITS,
         need=Requirement("a SET of a key with a TTL"),
     )
 
@@ -249,9 +255,10 @@ def kinds_with(trait: Trait) -> tuple[str, ...]:
 
 
 KINDS: Final = kinds_with(Trait.DEFAULT)
+"""The kinds of faults that the strict mode tries by default."""
 SEARCH_KINDS: Final = kinds_with(Trait.OF_SEARCH)
 ALL_KINDS: Final = tuple(kind for kind in kinds_with(Trait.NONE) if kind not in SEARCH_KINDS)
-"""All kinds of the strict mode."""
+"""All kinds of faults that the strict mode accepts. The bug search also has `SEARCH_KINDS`."""
 
 
 def split_kinds(text: str) -> list[str]:
@@ -260,12 +267,16 @@ def split_kinds(text: str) -> list[str]:
 
 
 def resolve_strict_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
-    """Return the kinds that these names select for strict runs. Raises ValueError for an unknown one."""
+    """Return the kinds of faults for strict runs, given the names that the user has passed.
+
+    `all` selects every kind, and an empty list selects the defaults. Raises ValueError for an unknown name,
+    and for a kind that only the bug search has.
+    """
     kinds = tuple(kinds)
     for kind in kinds:
         if kind in SEARCH_KINDS:
             raise ValueError(f"only the bug search has the kind {kind}")
-        _check_known(kind, ALL_KINDS)
+        _check_kind_exists(kind, ALL_KINDS)
     if "all" in kinds:
         return ALL_KINDS
     if not kinds:
@@ -273,16 +284,20 @@ def resolve_strict_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
     return kinds
 
 
-def _check_known(kind: str, known: Sequence[str]) -> None:
-    if kind not in (*known, "all"):
-        raise ValueError(f"there is no kind of fault {kind!r}; choose from {', '.join(known)}, or all")
+def _check_kind_exists(kind: str, valid_kinds: Sequence[str]) -> None:
+    if kind not in (*valid_kinds, "all"):
+        raise ValueError(f"there is no kind of fault {kind!r}; choose from {', '.join(valid_kinds)}, or all")
 
 
 def resolve_search_kinds(names: Sequence[str]) -> tuple[str, ...]:
-    """Return the kinds that these names select for a search. Raises ValueError for an unknown one."""
+    """Return the kinds of faults for a bug search, given the names that the user has passed.
+
+    `all` selects every kind, and an empty list selects those without the trait `OPT_IN`. Raises ValueError
+    for an unknown name.
+    """
     every_kind = (*ALL_KINDS, *SEARCH_KINDS)
     for name in names:
-        _check_known(name, every_kind)
+        _check_kind_exists(name, every_kind)
     if "all" in names:
         return every_kind
     if names:

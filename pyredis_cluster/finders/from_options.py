@@ -16,7 +16,7 @@ from pyredis_cluster.finders.search import SearchRequest, find_strict_option
 
 
 def choice_overrides(values: OptionValues) -> dict[str, Any]:
-    """Return the fields of `FaultChoice` that the options set, except `kinds`."""
+    """Return keyword arguments for `FaultChoice` from the options that the user has set, except `kinds`."""
     fields = {
         "budget": values.get(options.FAULT_BUDGET),
         "seed": values.get(options.FAULT_SEED),
@@ -28,7 +28,8 @@ def choice_overrides(values: OptionValues) -> dict[str, Any]:
 
 def build_choice(values: OptionValues) -> FaultChoice:
     """Build the selection of faults for strict runs from the options."""
-    # Tests with the marker `redis_faults` have strict runs even during a search.
+    # Tests with the marker `redis_faults` get strict runs even during a search, so drop the kinds that only
+    # the search accepts.
     kinds = [kind for kind in _named_kinds(values) if kind not in SEARCH_KINDS]
     return FaultChoice(kinds, **choice_overrides(values))
 
@@ -44,7 +45,11 @@ def read_baseline(values: OptionValues) -> Baseline:
 
 
 def build_search_request(values: OptionValues, default_budget: int = BUDGET) -> SearchRequest:
-    """Build a search request from the options. Raises ValueError for an unreadable baseline."""
+    """Collect the options of the bug search in a `SearchRequest`.
+
+    `default_budget` is the number of runs if the user has limited neither the runs nor the time. Raises
+    ValueError for an unreadable baseline.
+    """
     kinds = _named_kinds(values)
     replayed = values.get(options.FAULT_AT)
     has_budget = values.is_set(options.FAULT_BUDGET)
@@ -53,13 +58,12 @@ def build_search_request(values: OptionValues, default_budget: int = BUDGET) -> 
     time_s = values.get(options.FIND_BUGS_TIME)
     if not has_budget:
         choice.budget = default_budget if time_s is None else sys.maxsize
+    strict_option = find_strict_option(values.front_end.value, values.get(options.FAIL_ON), kinds, replayed)
     return SearchRequest(
         choice,
         read_baseline(values),
         only=replayed,
-        strict_option=find_strict_option(
-            values.front_end.value, values.get(options.FAIL_ON), kinds, replayed
-        ),
+        strict_option=strict_option,
         caches=Caches(values.get_all(options.CACHE_KEYS)),
         harmless_packages=tuple(values.get_all(options.HARMLESS_PACKAGES)),
         has_budget=has_budget,
@@ -68,5 +72,6 @@ def build_search_request(values: OptionValues, default_budget: int = BUDGET) -> 
 
 
 def _named_kinds(values: OptionValues) -> list[str]:
+    """Return the kinds of faults that the user has listed in `--fault-kinds`, if any."""
     kinds = values.get(options.FAULT_KINDS)
     return [] if kinds is None else list(kinds)

@@ -1,9 +1,12 @@
-"""The words with which a line of a baseline can begin. All bug finders may share one file."""
+"""The names of rules and faults with which a line of a baseline can begin.
+
+All bug finders may share one baseline file, so each must accept the names of the others.
+"""
 
 from typing import Final
 
-from pyredis_cluster.finders.cluster_check.rules import RULES as OF_CHECK
+from pyredis_cluster.finders.cluster_check.rules import RULES as CLUSTER_CHECK_RULES
 from pyredis_cluster.finders.faults import ALL_KINDS
-from pyredis_cluster.finders.judge.rules import RULES as OF_SEARCH
+from pyredis_cluster.finders.judge.rules import RULES as SEARCH_RULES
 
-NAMES: Final = frozenset({*OF_CHECK, *OF_SEARCH, *ALL_KINDS})
+NAMES: Final = frozenset({*CLUSTER_CHECK_RULES, *SEARCH_RULES, *ALL_KINDS})

@@ -53,22 +53,22 @@ class Option(Generic[_Value]):
     help: str
     """The help text. It spells other options as `run` does; `help_in` adapts them for pytest."""
     parse: Callable[[str], _Value | None] | None = None
-    """Converts a text, or raises ValueError. A result of None leaves the option unset. Flags have none."""
+    """Converts a text, or raises ValueError. If it returns None, the option is unset. A flag has none."""
     metavar: str | None = None
     is_repeatable: bool = False
     is_path: bool = False
     is_replayed: bool = True
     """Whether a replay command keeps the option. False if it selects faults, or concerns the whole report."""
     only_in: FrontEnd | None = None
-    """The only command line that has the option; None for both."""
+    """The only program that has the option, or None if both pytest and `run` have it."""
     short_flag: str = ""
     """A second name of a flag under `run`, such as `-v`."""
     run_note: str = ""
-    """Follows `help` under `run`."""
+    """Text that is appended to `help` under `run`."""
     pytest_note: str = ""
-    """Follows `help` under pytest."""
+    """Text that is appended to `help` under pytest."""
     ini_help: str = ""
-    """If this is set, pytest's ini file has the option, too."""
+    """The help text for pytest's ini file. Only an option with such a text can be set there."""
 
     @property
     def is_flag(self) -> bool:
@@ -84,7 +84,7 @@ class Option(Generic[_Value]):
         return self.name_in(front_end).removeprefix("--").replace("-", "_")
 
     def help_in(self, front_end: FrontEnd) -> str:
-        """Return the help text, with the names of options as that front end spells them."""
+        """Return the help text for pytest or `run`, with that program's note and its names of options."""
         note = self.run_note if front_end is FrontEnd.RUN else self.pytest_note
         return f"{self.help} {note}".rstrip().replace("--", front_end.value)
 
@@ -140,6 +140,7 @@ def _parse_package(text: str) -> str:
 
 
 def _parse_file(text: str) -> Path | None:
+    """Return the path of a file, or None for an empty text. Raises ValueError for a directory."""
     if not text:
         return None
     if os.path.isdir(text):
@@ -170,12 +171,13 @@ OPTIONS: Final[list[Option[Any]]] = []
 
 
 def _declare(option: Option[_Value]) -> Option[_Value]:
+    """Add an option to `OPTIONS`, and return it."""
     OPTIONS.append(option)
     return option
 
 
 def options_in(front_end: FrontEnd) -> list[Option[Any]]:
-    """Return the options on the command line of a front end."""
+    """Return the options that the given program, pytest or `run`, accepts on its command line."""
     return [option for option in OPTIONS if option.only_in in (None, front_end)]
 
 
@@ -447,7 +449,8 @@ BASELINE_UPDATE: Final = _declare(
 class OptionValues:
     """The validated options of one command line. Raises ValueError for a wrong value or combination.
 
-    `arguments` is the result of the front end's parser, and `resolve_path` finds the file that a path means.
+    `arguments` is the result of the argument parser of pytest or `run`. `resolve_path` turns the argument of
+    a file option into a path.
     """
 
     def __init__(
@@ -460,7 +463,8 @@ class OptionValues:
             argument = arguments[option.key_in(front_end)]
             try:
                 self._given[option] = _parse_argument(option, argument, resolve_path)
-                # In pytest, an empty value overrides `addopts`. Under `run`, it would only turn a tool off.
+                # In pytest, an empty value is a way to override `addopts`. Under `run`, it has no such use,
+                # and would silently turn a bug finder off.
                 if argument == "" and not self._given[option] and front_end is FrontEnd.RUN:
                     raise ValueError("must not be empty")
             except ValueError as error:
@@ -469,7 +473,10 @@ class OptionValues:
         self._check_kinds()
 
     def set_default(self, option: Option[Any], setting: object, resolve_path: Callable[[str], Path]) -> None:
-        """Set an option's default from the ini file, without turning its tool on. Raises ValueError."""
+        """Set an option's default from the ini file. Raises ValueError for a wrong value.
+
+        Unlike an option on the command line, a default does not turn a bug finder on.
+        """
         try:
             self._defaults[option] = _parse_argument(option, setting, resolve_path)
         except ValueError as error:
@@ -492,7 +499,7 @@ class OptionValues:
         return self.get(option) is not None
 
     def name_of(self, option: Option[Any]) -> str:
-        """Return the name of an option on this command line."""
+        """Return the name of an option on this command line, such as `--redis-fault-at` under pytest."""
         return option.name_in(self.front_end)
 
     def given_in(self, group: Group) -> list[Option[Any]]:
@@ -517,7 +524,7 @@ class OptionValues:
         return point.fault.has(Trait.OF_CALL)
 
     def replay_notes(self) -> list[str]:
-        """Return a warning for each given search option that has no effect in a replay."""
+        """Return a warning for each given option that has no effect in a replay without `--find-bugs`."""
         return [
             f"{self.name_of(option)} has no effect in a replay without {self.name_of(FIND_BUGS)}."
             for option in self._options_without_tool()
@@ -547,7 +554,7 @@ class OptionValues:
             raise ValueError(f"{self.name_of(option)} needs {needed}")
 
     def _check_kinds(self) -> None:
-        """Raise ValueError for a kind of fault that the chosen tool does not have."""
+        """Raise ValueError if `--fault-kinds` names a kind that is unknown, or that needs the bug search."""
         kinds = self.get(FAULT_KINDS)
         if kinds is None:
             return

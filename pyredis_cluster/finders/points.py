@@ -18,7 +18,7 @@ class RequestPosition(NamedTuple):
     """Identifies a request by its command and count: `incr:2` is the second INCR of a run.
 
     The position among all requests would not be stable, because a fault adds requests such as retries. An
-    *exact* moment, such as `eval@9f2c:1`, counts only the requests with the same script and key pattern.
+    *exact* position, such as `eval@9f2c:1`, counts only the requests with the same script and key pattern.
     """
 
     command: str
@@ -31,9 +31,12 @@ class RequestPosition(NamedTuple):
 class Point(NamedTuple):
     """An injection point: one `fault` at the request `at`, such as `lost_reply:incr:2`.
 
-    For a stale read, `since` is the first write that the replica lacks. For a concurrent call, it is the
-    first request of the other call. If the command is used with several scripts or key patterns, `exact`
-    identifies the request more precisely; it is not part of the point's name.
+    `when` says whether the fault comes before that request, after its reply, or while the client waits. Two
+    faults involve an earlier request, `since`. For a stale read, that is the first write that the replica
+    lacks. For a concurrent call, it is the first request of the other call.
+
+    If the command is used with several scripts or key patterns, `exact` identifies the request more
+    precisely. It is not part of the point's name.
     """
 
     fault: Fault
@@ -43,9 +46,10 @@ class Point(NamedTuple):
     exact: RequestPosition | None = None
 
     def with_exact_name(self) -> Point:
-        """Return this point with its `exact` moment as its name, such as `lost_reply:eval@9f2c:1`.
+        """Return a copy that is named by its `exact` position, such as `lost_reply:eval@9f2c:1`.
 
-        That name finds the same request even if the order of the requests varies between runs.
+        That name finds the same request even if the order of the requests varies between runs. A point
+        without an exact position is returned unchanged.
         """
         if self.exact is None:
             return self
@@ -62,20 +66,20 @@ class Point(NamedTuple):
 
 def parse_point(text: str) -> Point:
     """Parse a point as reports print it, such as `lost_reply:incr:2`. Raises ValueError."""
-    complaint = f"{text!r} is not an injection point from a report, such as lost_reply:incr:2"
+    error_message = f"{text!r} is not an injection point from a report, such as lost_reply:incr:2"
     parts = _POINT.fullmatch(text.lower())
     if parts is None:
-        raise ValueError(complaint)
+        raise ValueError(error_message)
     fault = Fault.__members__.get(parts["fault"].upper())
     if fault is None:
-        raise ValueError(complaint)
+        raise ValueError(error_message)
     point = Point(fault, RequestPosition(parts["command"], int(parts["occurrence"])))
     if parts["since_command"]:
         point = point._replace(since=RequestPosition(parts["since_command"], int(parts["since_occurrence"])))
     if parts["when"]:
         point = point._replace(when=When[parts["when"].upper()])
     if not _is_valid_for_fault(point):
-        raise ValueError(complaint)
+        raise ValueError(error_message)
     return point
 
 
@@ -93,7 +97,8 @@ def _is_valid_for_fault(point: Point) -> bool:
 class Obstacle(NamedTuple):
     """The reason why an injection point was not tried, with advice for the user.
 
-    Without `advice`, skipping it does no harm, and its function is not reported as unchecked.
+    An empty `advice` means that skipping the point does no harm, so the report does not list its function as
+    unchecked. `is_our_failure` marks a failure of pyredis-cluster itself, which makes the search incomplete.
     """
 
     reason: str

@@ -1,7 +1,7 @@
-"""The private names of Python, pytest and other packages on which the search and the fault runs rely.
+"""Lists the private names of Python, pytest and other packages on which the bug finders rely.
 
-Any release may drop such a name. Code that reads it with a default would then go on with wrong results, so
-the finders first look for all names, and leave out the part that needs a missing one.
+Any release may drop such a name. Code that reads it with a default would then go on with wrong results. The
+finders therefore first check that all names exist, and turn off each feature that needs a missing one.
 """
 
 from __future__ import annotations
@@ -108,7 +108,7 @@ PRIVATE_NAMES: Final = (
     PrivateName(Part.RACES, "starlette.testclient", "_TestClientTransport.portal_factory", since=(0, 21)),
     PrivateName(Part.RACES, "werkzeug.local", "LocalProxy._get_current_object"),
     PrivateName(Part.RACES, "werkzeug.test", "Client._cookies", since=(2, 3)),
-    # finders/guard/ watches the effects of extra calls.
+    # finders/guard/ watches for side effects of the calls that the race search repeats.
     PrivateName(Part.RACES, "uvloop.loop", "UVBaseTransport"),
     PrivateName(Part.RACES, "uvloop.loop", "UVProcessTransport"),
     PrivateName(Part.RACES, "django.db.backends.utils", "CursorWrapper._execute_with_wrappers"),
@@ -117,12 +117,12 @@ PRIVATE_NAMES: Final = (
 
 
 def missing_names(part: Part) -> list[PrivateName]:
-    """Return the private names that a part needs, but the imported packages do not have."""
+    """Return the private names that the feature `part` needs, but the imported packages do not have."""
     return [name for name in PRIVATE_NAMES if name.part is part and _is_missing(name)]
 
 
 def describe_missing_names(part: Part) -> str:
-    """Return a clause that lists the private names that a part lacks, or "" if it has all."""
+    """Return a clause for the report that lists the missing names of a feature, or "" if none is missing."""
     names = ", ".join(map(str, missing_names(part)))
     return f"we rely on {names}, which the installed version lacks" if names else ""
 
@@ -130,7 +130,8 @@ def describe_missing_names(part: Part) -> str:
 def _is_missing(name: PrivateName) -> bool:
     """Return whether a module lacks this private name, although its version should have it.
 
-    A module that is not imported does not count, except for those of pytest.
+    The result is False for a module that has not been imported. Only the modules of pytest are imported here,
+    to check that they still exist.
     """
     if name.package == "_pytest" and name.package in sys.modules:
         try:
@@ -140,22 +141,25 @@ def _is_missing(name: PrivateName) -> bool:
     owner = sys.modules.get(name.module)
     if owner is None:
         return False
-    *outer_names, last = name.path.split(".")
+    *outer_names, alternatives = name.path.split(".")
     for outer_name in outer_names:
         owner = getattr(owner, outer_name, None)
-    if owner is not None and any(_defines_or_uses(owner, word) for word in last.split("|")):
+    if owner is not None and any(_defines_or_uses(owner, attribute) for attribute in alternatives.split("|")):
         return False
     return not _is_older(name.package.lstrip("_"), name.since)
 
 
-def _defines_or_uses(owner: object, word: str) -> bool:
-    """Return whether a module, class or function has or uses this name."""
+def _defines_or_uses(owner: object, name: str) -> bool:
+    """Return whether a module, class or function has an attribute `name`, or uses that name in its code.
+
+    Looking at the code finds instance attributes, which the class itself does not have.
+    """
     if isinstance(owner, FunctionType):
         code = owner.__code__
-        return word in (*code.co_cellvars, *code.co_names, *code.co_consts)
-    if hasattr(owner, word):
+        return name in (*code.co_cellvars, *code.co_names, *code.co_consts)
+    if hasattr(owner, name):
         return True
-    return isinstance(owner, type) and any(word in code.co_names for code in _method_codes(owner))
+    return isinstance(owner, type) and any(name in code.co_names for code in _method_codes(owner))
 
 
 def _method_codes(cls: type) -> Iterator[CodeType]:
@@ -169,7 +173,7 @@ def _method_codes(cls: type) -> Iterator[CodeType]:
 
 
 def _own_and_wrapped_code(function: FunctionType) -> Iterator[CodeType]:
-    """Yield the code of a function, and that behind its decorators."""
+    """Yield the code object of a function, and that of the original function inside any decorators."""
     yield function.__code__
     if code := getattr(inspect.unwrap(function), "__code__", None):
         yield code

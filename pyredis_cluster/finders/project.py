@@ -1,4 +1,4 @@
-"""Tells the tests, the application and the libraries apart, and names their files and functions."""
+"""Classifies source files as tests, application or library, and names their lines and functions."""
 
 from __future__ import annotations
 
@@ -18,7 +18,9 @@ from typing import Final, NamedTuple
 import pyredis_cluster
 
 CLIENT_LIBRARIES: Final = frozenset({"redis", "valkey", "coredis", "aioredis", "glide", "glide_shared"})
-_RUNNERS: Final = frozenset({"_pytest", "pluggy", "pytest_asyncio", "pyredis_cluster", "anyio", "uvloop"})
+_MACHINERY_PACKAGES: Final = frozenset(
+    {"_pytest", "pluggy", "pytest_asyncio", "pyredis_cluster", "anyio", "uvloop"}
+)
 _TEST_FOLDERS: Final = frozenset({"test", "tests"})
 _is_test_name = re.compile(r"(tests?|test_.*|.*_test)\.py").fullmatch
 
@@ -35,10 +37,15 @@ class Role(IntEnum):
     APPLICATION = 3
     """The project's other files, and installed packages."""
     CLIENT = 4
+    """A Redis client library, such as redis-py."""
 
 
 class SourceFile(NamedTuple):
-    """A classified source file. Its `name` does not depend on the working directory."""
+    """A source file, with the role of its code.
+
+    `name` is the path that reports show, such as `app/shop.py`. `is_project_code` is false for Python's own
+    files and installed packages.
+    """
 
     name: str
     role: Role
@@ -46,28 +53,31 @@ class SourceFile(NamedTuple):
 
 
 class Project:
-    """The project whose tests run in this process. Without pytest, it is in the working directory."""
+    """Classifies the source files of the project whose tests run in this process.
+
+    Under pytest, the project is in pytest's root directory. Otherwise, it is in the working directory.
+    """
 
     def __init__(self, root: str = "") -> None:
         self._root = root
         self._files: dict[str, SourceFile] = {}
-        self._ownership: dict[str, bool] = {}
-        self._collected: set[str] = set()
+        self._is_project_path: dict[str, bool] = {}
+        self._collected_paths: set[str] = set()
         self.test_names: set[str] = set()
         """The names of the test functions that pytest has collected."""
 
     @contextlib.contextmanager
     def use_root(self, root: Path) -> Iterator[None]:
-        """Reset the project to the root directory of a pytest session, until the block exits."""
-        if root.name in _TEST_FOLDERS:  # pytest's configuration is among the tests.
+        """Use `root` as the project's directory during the `with` block, then restore the old state."""
+        if root.name in _TEST_FOLDERS:  # pytest's configuration file is in the test folder.
             root = root.parent
-        before = vars(self).copy()
+        saved_state = vars(self).copy()
         fresh = Project(str(root))
         vars(self).update(vars(fresh))  # in place, because other modules have imported this object
         try:
             yield
         finally:
-            vars(self).update(before)
+            vars(self).update(saved_state)
 
     @property
     def root(self) -> str:
@@ -75,10 +85,10 @@ class Project:
         return self._root or os.getcwd()
 
     def add_test_file(self, path: str) -> None:
-        """Note a file from which pytest collects tests."""
-        if path not in self._collected:
-            self._collected.update(_given_and_real_paths(path))
-            self._files.clear()  # It may have been classified under the name of any link to it.
+        """Register a file from which pytest collects tests, so that it is classified as a test file."""
+        if path not in self._collected_paths:
+            self._collected_paths.update(_given_and_real_paths(path))
+            self._files.clear()  # The file may already be cached as application code, under any link to it.
 
     def file_of(self, frame: FrameType) -> SourceFile:
         """Return the file whose code a frame runs."""
@@ -91,12 +101,12 @@ class Project:
 
     def is_project_file(self, path: str) -> bool:
         """Return whether a source file belongs to the project, and not to Python or an installed package."""
-        if path not in self._ownership:
-            self._ownership[path] = self._classify(path, "").is_project_code
-        return self._ownership[path]
+        if path not in self._is_project_path:
+            self._is_project_path[path] = self._classify(path, "").is_project_code
+        return self._is_project_path[path]
 
     def role_of(self, frame: FrameType) -> Role:
-        """Return whether a frame belongs to a test, a helper, the application, a client or the machinery."""
+        """Return the kind of code that a frame runs. In a test file, this tells tests from their helpers."""
         role = self.file_of(frame).role
         if role is not Role.HELPER:
             return role
@@ -106,26 +116,27 @@ class Project:
         return Role.HELPER
 
     def function_of(self, frame: FrameType) -> str:
-        """Return the name of a frame's function in a baseline, such as `shop.py::Cart.pay`."""
+        """Return the name of a frame's function as a baseline lists it, such as `shop.py::Cart.pay`."""
         return f"{self.file_of(frame).name.replace(os.sep, '/')}::{_qualified_name(frame)}"
 
     def line_of(self, frame: FrameType, number: int = 0) -> str:
-        """Return a line in a frame's file, such as `shop.py:31`; by default the current one."""
+        """Return the frame's file and current line, such as `shop.py:31`. `number` selects another line."""
         return f"{self.file_of(frame).name}:{number or frame.f_lineno}"
 
     def _classify(self, path: str, package: str) -> SourceFile:
-        """Determine the name and role of a source file in this top-level package."""
+        """Determine the name and role of the source file at `path`. `package` is its top-level package."""
         spellings = _given_and_real_paths(path)
         name = self._relative_name(spellings)
         is_project_code = not any(spelling.startswith(_library_folders()) for spelling in spellings)
         is_installed = any(spelling.startswith(_package_folders()) for spelling in spellings)
-        if package in _RUNNERS or not (is_project_code or is_installed):
+        if package in _MACHINERY_PACKAGES or not (is_project_code or is_installed):
             return SourceFile(name, Role.MACHINERY, is_project_code=False)
         if package in CLIENT_LIBRARIES:
             return SourceFile(name, Role.CLIENT, is_project_code=False)
         if os.path.basename(path) == "conftest.py":
             return SourceFile(name, Role.TEST, is_project_code)
-        if self._collected.intersection(spellings) or (is_project_code and self._is_named_like_tests(name)):
+        is_collected = not self._collected_paths.isdisjoint(spellings)
+        if is_collected or (is_project_code and self._is_named_like_tests(name)):
             return SourceFile(name, Role.HELPER, is_project_code)
         return SourceFile(name, Role.APPLICATION, is_project_code)
 
@@ -139,10 +150,14 @@ class Project:
         return _is_test_name(os.path.basename(name)) is not None
 
     def _relative_name(self, spellings: tuple[str, ...]) -> str:
-        """Return a file's path relative to the project root, or else to its import directory."""
+        """Return a file's path relative to site-packages, the project root or a folder on `sys.path`.
+
+        `spellings` has the path as it was given, and with its links resolved. A file outside all these
+        folders keeps its given path.
+        """
         import_folders = filter(os.path.isabs, sys.path)
         prefixes = (*_package_folders(), *_path_prefixes([self.root, *import_folders]))
-        for path in spellings:  # The given one comes first, because baselines have its name.
+        for path in spellings:  # The given path comes first, because existing baselines use that name.
             for prefix in prefixes:
                 if path.startswith(prefix):
                     return path.removeprefix(prefix)
@@ -157,7 +172,7 @@ class SourceLocation(NamedTuple):
 
     @classmethod
     def from_frame(cls, frame: FrameType, line: int = 0) -> SourceLocation:
-        """Return a line of a frame's function; by default the current one."""
+        """Return the location of a frame's current line, or of the given `line` in its function."""
         return cls(PROJECT.line_of(frame, line), PROJECT.function_of(frame))
 
 
@@ -176,8 +191,8 @@ def _qualified_name(frame: FrameType) -> str:
 def _given_and_real_paths(path: str) -> tuple[str, ...]:
     """Return a path as it is given, and with its symbolic links resolved.
 
-    Either may be the one that shows where the file belongs: Homebrew links to the folder of Python, and Nix
-    and uv can fill a folder with links to files.
+    Both are needed to tell whether a file is part of Python, of a package or of the project. Homebrew links
+    to the whole folder of Python, whereas Nix and uv can fill a folder with links to single files.
     """
     given = os.path.normpath(path)
     if not os.path.isabs(path):  # such as `<string>`
@@ -186,7 +201,7 @@ def _given_and_real_paths(path: str) -> tuple[str, ...]:
 
 
 def _path_prefixes(folders: Iterable[str]) -> tuple[str, ...]:
-    """Return the texts with which the paths of files in these folders can begin."""
+    """Return each folder as a prefix that ends in a separator, both as given and with its links resolved."""
     return tuple(
         os.path.join(spelling, "") for folder in folders for spelling in _given_and_real_paths(folder)
     )

@@ -12,8 +12,8 @@ from pyredis_cluster.finders.plan.pauses import choose_pauses
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
 from pyredis_cluster.finders.record.runs import Call, PairEvidence, Run
 
-_ROUNDS: Final = 3
-"""A race must show so often, because a random choice between two values easily repeats itself."""
+_CONFIRMATION_ROUNDS: Final = 3
+"""A race must show this many times in a row. In fewer runs, a random value could look like a race."""
 NOT_SERIAL: Final = Obstacle(
     "their two calls fail or hang even one after the other",
     "They may depend on their thread, or on state outside Redis. Check them with try_interleavings.",
@@ -25,43 +25,49 @@ _DIVERGED: Final = Obstacle(
 _STUCK: Final = Obstacle(
     "their two calls hang when they overlap", "This may be a deadlock. Check them with try_interleavings."
 )
-_ALL_RANDOM: Final = Obstacle(
+_VALUE_IS_RANDOM: Final = Obstacle(
     "all or most of a value that their calls overwrite varies between runs",
     "A lost update would not show in it. Check them with try_interleavings.",
 )
-_STRAGGLERS: Final = Obstacle(
+_LEAVES_BACKGROUND_TASKS: Final = Obstacle(
     "their calls leave background tasks that use Redis", "Add a test that calls the task's function."
 )
 
 
 async def find_races(
-    stage: CallScheduler,
+    scheduler: CallScheduler,
     pausable: Sequence[int],
-    usual: Mapping[int, Call],
+    original_calls: Mapping[int, Call],
     caches: Caches,
-    found: dict[object, Race],
+    races: dict[object, Race],
 ) -> None:
     """Search two calls for races, by pausing one at each useful place while the other runs.
 
-    `pausable` has the numbers of the calls to pause. `usual` maps a call's number to its record from the
-    test, if that began with the same data. Every new race is added to `found`, because the user may have
-    accepted the first. Raises NotReachedError if the pair cannot be checked fully.
+    The calls have the numbers 0 and 1, and `pausable` says which of them to pause. `original_calls` maps a
+    call's number to its record from the test, if the call began there with the same data as it does here.
+
+    Every new race is added to `races`, under its `identity`. The search goes on after the first race, because
+    the user may have accepted that one. Raises NotReachedError if the pair cannot be checked fully.
     """
-    await _RaceSearch(stage, usual, caches, found).try_pauses(pausable)
+    await _RaceSearch(scheduler, original_calls, caches, races).try_pauses(pausable)
 
 
 class _RaceSearch:
     """The search for races between two calls, which have the numbers 0 and 1."""
 
     def __init__(
-        self, stage: CallScheduler, usual: Mapping[int, Call], caches: Caches, found: dict[object, Race]
+        self,
+        scheduler: CallScheduler,
+        original_calls: Mapping[int, Call],
+        caches: Caches,
+        races: dict[object, Race],
     ) -> None:
-        self._stage = stage
-        self._usual = usual
+        self._scheduler = scheduler
+        self._original_calls = original_calls
         self._caches = caches
-        self._found = found
-        self._serial: list[list[Run]] = [[], []]
-        """For each call, the serial runs in which it came first."""
+        self._races = races
+        self._serial_runs: list[list[Run]] = [[], []]
+        """For each call, the runs without overlap in which it ran before the other call."""
         self._has_hung = False
         self._may_have_missed_race = False
 
@@ -72,40 +78,40 @@ class _RaceSearch:
         """
         await self._run_serial_orders()
         for paused in pausable:
-            as_first = self._serial[paused][0]
-            as_second = self._serial[1 - paused][0]
+            as_first = self._serial_runs[paused][0]
+            as_second = self._serial_runs[1 - paused][0]
             for round_trips in choose_pauses(paused, as_first, as_second):
                 if race := await self._find_confirmed_race(paused, round_trips):
-                    self._found[race.identity] = race
+                    self._races[race.identity] = race
         if self._has_hung:
             raise NotReachedError(_STUCK)
         if self._may_have_missed_race:
-            raise NotReachedError(_ALL_RANDOM)
+            raise NotReachedError(_VALUE_IS_RANDOM)
 
     async def _run_serial_orders(self) -> None:
         """Run the calls one after the other, once in each order, and keep the records for comparison."""
         for first in (0, 1):
-            async with self._stage.run_schedule([first], is_serial=True) as scheduled:
-                _check_serial(scheduled, first, self._usual.get(first))
-                self._serial[first].append(scheduled.run)
+            async with self._scheduler.run_schedule([first], is_serial=True) as scheduled:
+                _check_serial(scheduled, first, self._original_calls.get(first))
+                self._serial_runs[first].append(scheduled.run)
 
     async def _find_confirmed_race(self, paused: int, round_trips: int) -> Race | None:
-        """Pause a call after this many round trips while the other runs, and repeat that a few times.
+        """Try one overlap: stop the call number `paused` after `round_trips` round trips, and run the other.
 
-        Return the race if it is new and shows every time, or else None.
+        Repeat that a few times. Return the race if it is new and shows every time, or else None.
         """
         turns = [paused] * round_trips + [1 - paused]
         runs: list[Run] = []
-        for _ in range(_ROUNDS):
-            async with self._stage.run_schedule(turns) as scheduled:
+        for _ in range(_CONFIRMATION_ROUNDS):
+            async with self._scheduler.run_schedule(turns) as scheduled:
                 runs.append(scheduled.run)
             if scheduled.is_stuck:
                 self._has_hung = True
                 return None
-            knows_random_parts = len(self._serial[0]) > 1
+            knows_random_parts = len(self._serial_runs[0]) > 1
             if knows_random_parts and self._find_new_race(paused, runs) is None:
                 return None
-            # Serial runs before and after each overlapping one show what is random, or depends on the time.
+            # Runs without overlap, before and after this one, show which values are random or depend on time.
             await self._run_serial_orders()
             race = self._find_new_race(paused, runs)
             if race is None:
@@ -113,44 +119,49 @@ class _RaceSearch:
         return race
 
     def _find_new_race(self, paused: int, runs: list[Run]) -> Race | None:
-        """Return the race in these overlapping runs, unless it has been found before."""
-        serial = tuple(tuple(order) for order in self._serial)
+        """Return the race that these overlapping runs show, or None if there is none or it is not new.
+
+        If there is none, also record whether a random value could have hidden one.
+        """
+        serial = tuple(tuple(order) for order in self._serial_runs)
         overlap = PairEvidence(paused, tuple(runs), serial)
         race = find_race(overlap, self._caches)
         if race is None and may_hide_race(overlap, self._caches):
             self._may_have_missed_race = True
-        if race is None or race.identity in self._found:
+        if race is None or race.identity in self._races:
             return None
         return race
 
 
-def _check_serial(scheduled: ScheduledRun, first: int, usual: Call | None) -> None:
+def _check_serial(scheduled: ScheduledRun, first: int, original: Call | None) -> None:
     """Raise NotReachedError if the repeated calls misbehave even when they run one after the other.
 
-    They may hang, fail, leave background tasks, or send other commands than in the test. Overlapping them
-    would then prove nothing.
+    They may hang, fail, leave background tasks, or omit commands that they sent in the test. Overlapping them
+    would then prove nothing. `first` is the number of the call that ran first, and `original` is its record
+    from the test, if that is comparable.
     """
     call = scheduled.run.calls[first]
-    errors = [each.error for each in scheduled.run.calls if each.error]
-    # Any other error comes from compiled code, such as that of a SQLite connection in the wrong thread.
+    errors = [repeated.error for repeated in scheduled.run.calls if repeated.error]
+    # The application's own errors are raised on purpose, or are crashes in its code. Any other error comes
+    # from compiled code, as when a SQLite connection is used in the wrong thread.
     are_own_errors = all(error.is_deliberate or error.crash_location for error in errors)
     if scheduled.is_stuck or not are_own_errors:
         raise NotReachedError(NOT_SERIAL)
-    if usual is not None and _fails_only_when_repeated(call, usual):
+    if original is not None and _fails_only_when_repeated(call, original):
         raise NotReachedError(NOT_SERIAL)
     if scheduled.schedule.has_stragglers:
-        raise NotReachedError(_STRAGGLERS)
-    if usual is not None and not _key_commands(call).issuperset(_key_commands(usual)):
+        raise NotReachedError(_LEAVES_BACKGROUND_TASKS)
+    if original is not None and not _key_commands(call).issuperset(_key_commands(original)):
         raise NotReachedError(_DIVERGED)
 
 
-def _fails_only_when_repeated(call: Call, usual: Call) -> bool:
+def _fails_only_when_repeated(call: Call, original: Call) -> bool:
     """Return whether a repeated call sends nothing, or fails although the original did not."""
     if not call.requests:
         return True
-    if call.error and not usual.error:
+    if call.error and not original.error:
         return True
-    return call.returns_error and not usual.returns_error
+    return call.returns_error and not original.returns_error
 
 
 def _key_commands(call: Call) -> set[str]:

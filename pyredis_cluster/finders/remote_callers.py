@@ -1,6 +1,7 @@
-"""Lets the servers of `pyredis-cluster run` ask a pytest that it has started for the caller of a request.
+"""Lets the servers of `pyredis-cluster run` ask pytest which line of code has sent a request.
 
-Each process of pytest connects to the port in `VARIABLE`. A question is the address of a client on one line,
+When `run` starts pytest, the servers and the tests are in different processes. Each pytest process therefore
+connects to the port in the environment variable `VARIABLE`. A query is the address of a client on one line,
 and the answer is its `Caller` as a line of JSON.
 """
 
@@ -19,7 +20,10 @@ _TIMEOUT_S: Final = 1.0
 
 
 class RemoteCallers:
-    """Asks pytest processes for the callers of requests. The command's environment needs `variables`."""
+    """Asks pytest processes which code has sent a request.
+
+    Add `variables` to the environment of the command that starts pytest, so that its processes can connect.
+    """
 
     def __init__(self) -> None:
         self._listener = socket.create_server(("127.0.0.1", 0))
@@ -36,7 +40,7 @@ class RemoteCallers:
         waiting for its reply while its stack is inspected.
         """
         with contextlib.suppress(BlockingIOError):
-            while True:  # Accept all processes that have connected since the last question.
+            while True:  # Accept all processes that have connected since the last query.
                 peer, _ = self._listener.accept()
                 self._peers.append(peer)
         for peer in self._peers.copy():
@@ -45,7 +49,7 @@ class RemoteCallers:
                 peer.sendall(address.encode() + b"\n")
                 with peer.makefile("rb") as answers:
                     caller = Caller(*json.loads(answers.readline()))
-            except (OSError, ValueError, TypeError):  # The process has ended, or stands still.
+            except (OSError, ValueError, TypeError):  # The process has exited, or does not answer.
                 self._peers.remove(peer)
                 peer.close()
             else:
@@ -54,24 +58,27 @@ class RemoteCallers:
         return UNKNOWN
 
     def close(self) -> None:
-        """Close all sockets."""
+        """Stop listening, and close the connections to the pytest processes."""
         for sock in (self._listener, *self._peers):
             sock.close()
 
 
 def serve_caller_queries(port: int) -> None:
-    """Answer the caller queries of `run` in a thread, until it closes the connection."""
+    """In a pytest process, start a thread that tells `run` which code has sent each request.
+
+    `port` is the one on which `run` listens. The thread stops when `run` closes the connection.
+    """
     connection = real_time.unpatched("socket", "socket")()
 
-    def answer() -> None:
-        with contextlib.suppress(OSError), connection, connection.makefile("rb") as questions:
-            for address in questions:
+    def answer_queries() -> None:
+        with contextlib.suppress(OSError), connection, connection.makefile("rb") as queries:
+            for address in queries:
                 caller = find_caller(address.decode().strip())
                 connection.sendall(json.dumps(caller).encode() + b"\n")
 
     try:
         connection.connect(("127.0.0.1", port))
-    except OSError:  # The variable is left from a `run` that has ended.
+    except OSError:  # The environment variable is left over from a `run` that has exited.
         connection.close()
     else:
-        real_time.start_thread(answer, "pyredis-cluster callers")
+        real_time.start_thread(answer_queries, "pyredis-cluster callers")

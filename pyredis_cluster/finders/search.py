@@ -39,16 +39,22 @@ from pyredis_cluster.finders.report.texts import sanitize_for_report
 from pyredis_cluster.finders.time_share import TimeShare
 from pyredis_cluster.server import errors as node_errors
 
-_SETTLED: Final = Obstacle("because they repeat a settled case")
-_PLAIN_TEST: Final = "Add a test that leaves the servers alone."
-_OWN_FAULTS: Final = Obstacle("because their test injects its own faults", _PLAIN_TEST)
-_NODE_IS_DOWN: Final = Obstacle("the test controls a node that is down", _PLAIN_TEST)
+_ALREADY_SETTLED: Final = Obstacle("because they repeat a settled case")
+_ADD_PLAIN_TEST: Final = "Add a test that leaves the servers alone."
+_OWN_FAULTS: Final = Obstacle("because their test injects its own faults", _ADD_PLAIN_TEST)
+_NODE_IS_DOWN: Final = Obstacle("the test controls a node that is down", _ADD_PLAIN_TEST)
 _ONLY_WARNINGS: Final = Obstacle("because they could only give warnings", "Set a fault budget to try them.")
-_SPOILED: Final = "Most tests fail when they are repeated. Does one of them leave state behind?"
+_MOST_TESTS_UNREPEATABLE: Final = (
+    "Most tests fail when they are repeated. Does one of them leave state behind?"
+)
 
 
 def find_strict_option(prefix: str, fail_on: str | None, kinds: Sequence[str], replayed: Point | None) -> str:
-    """Return the option that makes warnings fail the run, or "" if none does."""
+    """Return the name of the option that makes warnings fail the run, or "" if only errors fail it.
+
+    Warnings fail the run with `--fail-on=warning`. Without `--fail-on`, they also fail it if the user has
+    selected faults: by naming `kinds`, or a point to replay. `prefix` is `--` or `--redis-`.
+    """
     if fail_on == "warning":
         return f"{prefix}fail-on=warning"
     if fail_on is not None:
@@ -62,26 +68,28 @@ def find_strict_option(prefix: str, fail_on: str | None, kinds: Sequence[str], r
 
 @dataclass(frozen=True, slots=True)
 class SearchRequest:
-    """The user's options for a search. With `only`, it tries just that point."""
+    """The user's options for a bug search."""
 
     choice: FaultChoice
     baseline: Baseline
     only: Point | None = None
+    """For a replay, the single injection point to try."""
     strict_option: str = ""
-    """The option because of which warnings fail the run, if they do."""
+    """The option that makes warnings fail the run. It is empty if only errors fail it."""
     caches: Caches = Caches()  # noqa: RUF009 - a tuple
     harmless_packages: tuple[str, ...] = ()
-    """The packages that extra calls may use, although their effects cannot be seen."""
+    """Compiled packages that the user declares free of side effects, so calls into them may be repeated."""
     has_budget: bool = False
     """Whether the user has set a number of runs, which lifts the default limits."""
     time_s: float | None = None
-    """The time that the user has set for the search."""
+    """The time limit that the user has set for the whole search, if any."""
 
     def limit_s(self, default_s: float) -> float:
         """Return the time limit of the whole search, in seconds.
 
-        It is the user's limit, or infinite if the user has set a number of runs, or else `default_s`. A
-        baseline update gets twice the default, so that it also lists what a faster machine would find later.
+        A limit that the user has set comes first. If the user has set a number of runs instead, there is no
+        time limit. Otherwise, it is `default_s`. That is doubled for a baseline update, so that the baseline
+        also lists the findings that a faster machine would reach.
         """
         if self.time_s is not None:
             return self.time_s
@@ -93,8 +101,9 @@ class SearchRequest:
 class Search(Engine[MatchedRun]):
     """The bug search: repeats `tests` with faults, and reports only failures that a rule recognizes.
 
-    With `traces`, each test is first repeated under the tracer to record its calls. That is not possible for
-    an external command.
+    With `traces`, each test is first repeated without a fault, while a tracer records its calls into the
+    application. That is its normal run, with which the faulted runs are compared. An external command cannot
+    be traced, so its first run serves as the normal run.
     """
 
     def __init__(
@@ -115,22 +124,23 @@ class Search(Engine[MatchedRun]):
         )
         super().__init__(build_plan(steps, request.choice.seed), request.choice.budget, self.results)
         self.results.matched_runs = self.reported_runs  # One list, which the engine fills.
-        self._normal = {} if traces else {test: test.run for test in tests}
+        self._normal_run_of = {} if traces else {test: test.run for test in tests}
         """The normal run of each test, once it has been made."""
-        self._settled: set[object] = set()
-        """The `variant_key` of each step whose result would be the same in any other test."""
+        self._settled_keys: set[object] = set()
+        """The `variant_key` of each settled case: a fault whose result would be the same in any test."""
         self._follow_ups: dict[object, Run] = {}
+        """The additional runs that rules have requested, by test and `FollowUp.question`."""
         self.results.missing_packages = missing_packages(request.harmless_packages)
         ignore_comments = survey_tests(tests, request.caches, self.results)
-        self._describer = MatchedRunBuilder(
+        self._matched_run_builder = MatchedRunBuilder(
             request.baseline, ignore_comments, fails_on_warnings=bool(request.strict_option)
         )
 
     async def complete_plan(self, execute: Execute) -> None:
-        """Add the steps for races, application crashes and removed TTLs, or the single step of a replay.
+        """Add the steps for races, application crashes and removed TTLs to the plan.
 
-        Finding them takes traced runs of the tests, so the constructor cannot do it. Await this before
-        `work`.
+        For a replay, add only the steps for the replayed point. Finding these steps takes traced runs of the
+        tests, so the constructor cannot do it. Await this method before `work`.
         """
         if self._request.only is None:
             steps = await self._plan_call_steps(execute)
@@ -144,9 +154,10 @@ class Search(Engine[MatchedRun]):
             await self._plan_for_command(execute)
 
     async def _plan_call_steps(self, execute: Execute) -> list[Step]:
-        """Trace the promising tests, and return the steps for races, application crashes and removed TTLs.
+        """Return the steps for races, application crashes and removed TTLs.
 
-        Calls that might race, but cannot be repeated, are recorded as not checked.
+        These steps depend on the calls of a test, so the tests that may have such bugs are first run under
+        the tracer. Calls that might race, but cannot be repeated, are recorded as not checked.
         """
         kinds = set(kinds_with(Trait.OF_CALL)).intersection(self._request.choice.kinds)
         if not kinds:
@@ -162,7 +173,7 @@ class Search(Engine[MatchedRun]):
         return [step for step in steps if step.point.fault.kind in kinds]
 
     async def _plan_replay_steps(self, point: Point, execute: Execute) -> list[Step]:
-        """Return a step for each test that has this point."""
+        """Return the steps that replay `point`: one for each test that sends the request which it names."""
         if point.fault.has(Trait.OF_CALL):
             for test in self._tests:
                 await self._run_traced(test, [point.fault.kind], execute)
@@ -173,13 +184,14 @@ class Search(Engine[MatchedRun]):
         return [step for step in steps if step is not None]
 
     async def _run_traced(self, test: Test, kinds: Collection[str], execute: Execute) -> None:
-        """Run a test under the tracer without a fault, unless that has been done.
+        """Make the normal run of a test, under the tracer and without a fault, if it has none yet.
 
-        If time is short or the test fails, record its functions as not checked with these `kinds`.
+        If half of the search's time has passed, or the test fails, record the functions that it uses as not
+        checked with these `kinds` of faults.
         """
-        if test not in self._normal and self._time.has_half_left:
-            self._normal[test] = await self.run_control(test, execute)
-        if test not in self._normal:
+        if test not in self._normal_run_of and self._time.has_half_left:
+            self._normal_run_of[test] = await self.run_control(test, execute)
+        if test not in self._normal_run_of:
             obstacle = OUT_OF_TIME
         elif test in self.unrepeatable:
             obstacle = UNREPEATABLE
@@ -190,7 +202,8 @@ class Search(Engine[MatchedRun]):
             self.results.skip(functions, kind, obstacle)
 
     def _normal_runs(self) -> list[tuple[Test, Run]]:
-        return [(test, run) for test, run in self._normal.items() if test not in self.unrepeatable]
+        """Return each test whose normal run has been made and has passed, together with that run."""
+        return [(test, run) for test, run in self._normal_run_of.items() if test not in self.unrepeatable]
 
     async def _plan_for_command(self, execute: Execute) -> None:
         """Adapt the plan to an external command, whose calls cannot be traced.
@@ -198,14 +211,14 @@ class Search(Engine[MatchedRun]):
         Steps that can prove a bug come first. Most of the others can only give warnings, and are dropped
         unless the user has set a budget or made warnings fail the run.
         """
-        # Warnings are not confirmed, so one control run must show that the command can be repeated.
+        # Warnings are not confirmed by further runs, so first check that the command passes when repeated.
         await self.run_control(self._tests[0], execute)
-        chosen, rest = split_command_plan(self.plan)
+        useful_steps, other_steps = split_command_plan(self.plan)
         if self._request.strict_option or self._request.has_budget:
-            self.plan[:] = chosen + rest
+            self.plan[:] = useful_steps + other_steps
             return
-        self.plan[:] = chosen
-        for step in rest:
+        self.plan[:] = useful_steps
+        for step in other_steps:
             self.skip_step(step, _ONLY_WARNINGS)
 
     async def run(self, step: Step, execute: Execute) -> Run:
@@ -215,7 +228,7 @@ class Search(Engine[MatchedRun]):
         killed.
         """
         if not step.needs_run:
-            return derive_evidence(step.point, self._normal[step.test]).run
+            return derive_evidence(step.point, self._normal_run_of[step.test]).run
         run = await super().run(step, execute)
         has_used_dead_node = run.failure is not None and run.failure.module == node_errors.__name__
         if has_used_dead_node and step.point.fault.has(Trait.OF_NODES):
@@ -226,54 +239,61 @@ class Search(Engine[MatchedRun]):
         return self._time.limit_s(test, step)
 
     def limit_to_share(self, step: Step, execute: Execute) -> Execute:
+        """Wrap `execute` so that all runs for this step together stay within its share of the time."""
         return TimeShare(step, self._time, execute).execute
 
     def hang_key(self, step: Step) -> object:
-        """Return a key for counting similar hangs: usually the call site and the fault.
+        """Return a key that is equal for steps which would hang for the same reason.
 
-        For a silent connection or an unknown call site, it is the `wait_key`.
+        This is usually the call site and the fault. If the fault drops packets, or the call site is unknown,
+        `wait_key` is used instead, which considers the client's timeout settings.
         """
         if step.point.fault.has(Trait.SILENT) or not step.subject.caller.source:
             return wait_key(step)
         return step.site, step.point.fault
 
     def confirmation_key(self, reported: MatchedRun) -> object:
-        """Return a key that is equal for runs of which only one needs to be confirmed.
+        """Return a key that is equal for runs with the same finding. Only one of them needs to be confirmed.
 
-        These have the same finding and level and, if a baseline is used, the same line in it.
+        Such runs must also have the same level and, if a baseline is used, the same line in it.
         """
         if self._request.baseline.path:
             return reported.group, reported.level, reported.entries[0]
         return reported.group, reported.level
 
     async def find_obstacle(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
-        """Return why to skip a step. Otherwise make sure that its test has a normal run, and return None."""
+        """Return the reason to skip a step, or None if it should run.
+
+        A step is skipped if an equivalent one has already shown the result, if its fault would clash with the
+        test's own faults, or if it would take too long. Before returning None, this makes the test's normal
+        run if there is none yet.
+        """
         if self._request.only is None:
-            if variant_key(step) in self._settled:
-                return _SETTLED
+            if variant_key(step) in self._settled_keys:
+                return _ALREADY_SETTLED
             if step.test.run.has_own_faults and step.point.fault.has(Trait.OF_NODES):
                 return _OWN_FAULTS
         if step.needs_run and (obstacle := self._time.find_obstacle(step, hangs)):
             return obstacle
-        if step.test not in self._normal:
-            self._normal[step.test] = await self.run_control(step.test, execute)
+        if step.test not in self._normal_run_of:
+            self._normal_run_of[step.test] = await self.run_control(step.test, execute)
         return None
 
     async def run_control(self, test: Test, execute: Execute) -> Run:
-        """Run a test without a fault. Record its duration, or that it cannot be repeated."""
+        """Run a test without a fault. Record its duration if it passes, or else report it as unrepeatable."""
         run = await super().run_control(test, execute)
         if run.failure is None:
             self._time.note_normal(test, run.duration_s)
             return run
         name = test.name or "the command"
         self.results.unrepeatable.append(f"{name}: {sanitize_for_report(run, run.failure.headline)}")
-        are_most_unrepeatable = len(self.unrepeatable) > max(len(self._normal) / 2, 2)
-        if are_most_unrepeatable and _SPOILED not in self.results.errors:
-            self.results.errors.append(_SPOILED)
+        are_most_unrepeatable = len(self.unrepeatable) > max(len(self._normal_run_of) / 2, 2)
+        if are_most_unrepeatable and _MOST_TESTS_UNREPEATABLE not in self.results.errors:
+            self.results.errors.append(_MOST_TESTS_UNREPEATABLE)
         return run
 
     async def judge(self, step: Step, run: Run, execute: Execute) -> MatchedRun | None:
-        """Apply the rules to a run. Return its description if any rule matches."""
+        """Apply the rules to a step's run. Return the record for the report, or None if no rule matches."""
         self._time.note(step, run)
         if run.faulted_request is None:
             obstacle = run.injection.obstacle
@@ -284,7 +304,7 @@ class Search(Engine[MatchedRun]):
         self._count_retry(evidence)
         self._mark_settled(step, evidence)
         if matches := judge(evidence):
-            return self._describer.describe(step, evidence, matches)
+            return self._matched_run_builder.describe(step, evidence, matches)
         return None
 
     def _count_retry(self, evidence: Evidence) -> None:
@@ -295,15 +315,21 @@ class Search(Engine[MatchedRun]):
                 self.results.retries += 1
 
     def _mark_settled(self, step: Step, evidence: Evidence) -> None:
-        """If this run's result would be the same in any test, skip the equivalent steps of other tests."""
+        """If this run's result would be the same in any test, mark its case as settled.
+
+        `find_obstacle` then skips the equivalent steps, which have the same fault at the same call site.
+        """
         if not _is_conclusive(evidence):
             return
         for fault in _equivalent_faults(evidence):
             point = step.point._replace(fault=fault)
-            self._settled.add(variant_key(step._replace(point=point)))
+            self._settled_keys.add(variant_key(step._replace(point=point)))
 
     async def is_reproduced(self, reported: MatchedRun, step: Step, run: Run, execute: Execute) -> bool:
-        """Return whether the second run matches the same rule, at the same level."""
+        """Return whether `run`, the repetition of a reported run, matches the same rule.
+
+        To confirm an error, the new match must be an error, too.
+        """
         if run.faulted_request is None:
             return False
         evidence = await self._gather_evidence(step, run, execute)
@@ -315,9 +341,10 @@ class Search(Engine[MatchedRun]):
     async def _gather_evidence(self, step: Step, run: Run, execute: Execute) -> Evidence:
         """Collect the records that the rules need to judge a run.
 
-        This may run the test again: to see which results are random, or because a rule has requested it.
+        This may run the test again: without a fault, to see which results are random, or as the follow-up run
+        that a rule requests to rule out a harmless cause.
         """
-        normal = self._normal[step.test]
+        normal = self._normal_run_of[step.test]
         evidence = Evidence(normal, run) if step.needs_run else derive_evidence(step.point, normal)
         evidence = replace(evidence, caches=self._request.caches, is_of_command=not self._traces)
         if _may_have_random_result(evidence):
@@ -328,7 +355,7 @@ class Search(Engine[MatchedRun]):
         return evidence
 
     async def _run_follow_up(self, step: Step, follow_up: FollowUp, execute: Execute) -> Run:
-        """Make the additional run that a rule has requested, or reuse an equal one of the same test."""
+        """Make the additional run that a rule has requested. Reuse an earlier one with the same purpose."""
         key = step.test, follow_up.question
         if key not in self._follow_ups:
             point = step.point if follow_up.has_fault else None
@@ -338,33 +365,41 @@ class Search(Engine[MatchedRun]):
 
 
 def _find_step(point: Point, test: Test, run: Run) -> Step | None:
-    """Return the step for a point that the user has named, or None if this run lacks its requests."""
+    """Return the step that replays `point` in `test`, or None if the test's `run` lacks the named requests.
+
+    A point of `concurrent_call` names two calls by their requests. Any other point names one request.
+    """
     if point.fault is not Fault.CONCURRENT_CALL:
         sent = run.request_at(point)
         return Step(test, point, sent) if sent else None
-    calls = {sent.moment: run.call_of(sent) for sent in run.requests}
-    call = calls.get(point.at)
-    earlier = calls.get(point.since or point.at)
-    if call is None or earlier is None:
+    call_at = {sent.moment: run.call_of(sent) for sent in run.requests}
+    call = call_at.get(point.at)
+    earlier_call = call_at.get(point.since or point.at)
+    if call is None or earlier_call is None:
         return None
-    return pair_step(test, call, earlier)
+    return pair_step(test, call, earlier_call)
 
 
 def _may_have_random_result(evidence: Evidence) -> bool:
-    """Return whether the test has failed, and a call has returned an unusual value after a connection error.
+    """Return whether the rules must know if a call's return value is random, to judge this failed test.
 
-    Only another normal run can tell whether that value signals the error, or is different each time.
+    That is the case if a call met a connection error, did not report it as an error, and returned another
+    value than in the normal run. Only a second run without a fault can tell whether that value signals the
+    error, or is different each time.
     """
     if evidence.run.failure is None:
         return False
-    calls = [broken.call for broken in evidence.run.breaks]
-    return any(evidence.has_unusual_result(call) for call in calls if not (call.error or call.returns_error))
+    calls = [connection_failure.call for connection_failure in evidence.run.breaks]
+    calls_without_error = [call for call in calls if not (call.error or call.returns_error)]
+    return any(evidence.has_unusual_result(call) for call in calls_without_error)
 
 
 def _is_conclusive(evidence: Evidence) -> bool:
-    """Return whether it would be pointless to try this fault at the same call site in other tests.
+    """Return whether other tests would give the same result for this fault at this call site.
 
-    That is so if the error reached the test, or if the client coped with the fault without repeating a write.
+    That is so if the connection error reached the test, or if the client coped with the fault without
+    repeating a write. A run is never conclusive if its calls are unknown, or if the fault met a subscribed or
+    blocked client.
     """
     run = evidence.run
     if not evidence.knows_calls or run.injection.listeners:
@@ -380,8 +415,8 @@ def _is_conclusive(evidence: Evidence) -> bool:
 def _equivalent_faults(evidence: Evidence) -> list[Fault]:
     """Return the faults whose outcome at this request is known from this run.
 
-    That is the run's own fault. If the call simply raises after a lost request, a restart and an outage would
-    end the same way, and are included.
+    The list always has the run's own fault. If the call simply raises after a lost request, it would do the
+    same after a restart or in an outage, so these two faults are included.
     """
     call = evidence.call
     gives_up_at_once = call.error is not None and call.requests[-1] is evidence.faulted_request

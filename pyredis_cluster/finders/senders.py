@@ -1,7 +1,7 @@
-"""Finds the stack that has sent a request, if it runs in this process.
+"""Finds the thread or asyncio task that has sent a request, if the client runs in this process.
 
-While a server works on a request, its sender waits for the reply, in a thread or in a task of asyncio. So the
-sender is the stack in which a client library holds the other end of the connection.
+While a server works on a request, the sender waits for the reply. The sender is therefore the stack in which
+a client library holds the other end of the request's connection.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from pyredis_cluster.finders.project import PROJECT, Role, package_of
 Stack = list[FrameType]
 """The frames of a thread or task, innermost first."""
 
-_DETACHED: Final = frozenset({"coredis", "glide"})
-"""The libraries in which a caller waits for a future, and does not hold its connection."""
+_LIBRARIES_WITH_FUTURES: Final = frozenset({"coredis", "glide"})
+"""The client libraries in which a caller waits for a future, so its stack does not hold the connection."""
 _LOOP_METHODS: Final = ("run", "run_forever")
 _RUNNING_METHODS: Final = frozenset({"run_until_complete", "run_forever"})
-_HOLDERS: Final = ("_sock", "_writer", "_transport")
+_SOCKET_ATTRIBUTES: Final = ("_sock", "_writer", "_transport")
 """The attributes in which the connection objects of client libraries keep their sockets."""
 _UNIX_PORT: Final = "0"
 """The port in the address of each client of a Unix socket."""
@@ -34,45 +34,50 @@ _UNIX_PORT: Final = "0"
 def find_sender_stacks(address: str) -> list[Stack]:
     """Return the stacks that may be waiting for a reply to the client at `address`. Usually there is one."""
     _, _, port = address.rpartition(":")
-    # With a direct connection, the sender is this very thread. The frames that keep these lists must be in
-    # none of them: that cycle would keep the user's client and its socket until a garbage collection.
+    # If the client calls the server directly, without a socket, the sender is the current thread.
+    # Skip this frame and its caller, which hold the lists of frames. A list with such a frame would be a
+    # reference cycle, and keep the user's client and its socket alive until the next garbage collection.
     this_thread = frames_from(sys._getframe(2))
-    if port == _find_local_port(this_thread) and _has_caller(this_thread):
+    if port == _find_local_port(this_thread) and _has_user_code(this_thread):
         return [this_thread]
     threads = [this_thread, *_other_threads()]
     is_unique_port = port != _UNIX_PORT
-    clients = []
+    client_stacks = []
     for stack in chain(threads, _task_stacks(_find_event_loops(threads))):
         if not any(map(_is_client_frame, stack)):
             continue
         used_port = _find_local_port(stack)
-        if used_port == port and is_unique_port and _has_caller(stack):
+        if used_port == port and is_unique_port and _has_user_code(stack):
             return [stack]
-        clients.append((stack, used_port))
-    return _likely_senders(clients, port)
+        client_stacks.append((stack, used_port))
+    return _likely_senders(client_stacks, port)
 
 
-def _likely_senders(clients: list[tuple[Stack, str]], port: str) -> list[Stack]:
+def _likely_senders(client_stacks: list[tuple[Stack, str]], port: str) -> list[Stack]:
     """Guess which stacks have sent a request, when no stack has both its connection and the user's code.
 
-    `clients` has each stack that is inside a client library, with the local port of its connection or "".
-    `port` is that of the request's connection.
+    `client_stacks` has each stack that is inside a client library, paired with the local port of its
+    connection, or with "" if it has none. `port` is the client's port on the connection of the request.
     """
-    senders = [stack for stack, used_port in clients if used_port == port]
+    senders = [stack for stack, used_port in client_stacks if used_port == port]
     if not senders:
-        senders = [stack for stack, _ in clients if not _DETACHED.isdisjoint(map(package_of, stack))]
+        senders = [stack for stack, _ in client_stacks if _uses_library_with_futures(stack)]
     if not senders:
         return []
-    # The library's own tasks, such as the one that reads replies, must not compete with the user's.
-    if with_caller := [stack for stack in senders if _has_caller(stack)]:
-        return with_caller
+    # Prefer the user's tasks to the library's own, such as the one that reads replies.
+    if with_user_code := [stack for stack in senders if _has_user_code(stack)]:
+        return with_user_code
     # A library may send in a task of its own, for which the user's task waits without holding a connection.
-    without_connection = [stack for stack, used_port in clients if not used_port]
+    without_connection = [stack for stack, used_port in client_stacks if not used_port]
     waiting = [stack for stack in without_connection if not any(map(_is_finalizer, stack))]
     if not waiting:
         return senders
     library_task = senders[0]
     return [library_task + stack for stack in waiting]
+
+
+def _uses_library_with_futures(stack: Stack) -> bool:
+    return any(package_of(frame) in _LIBRARIES_WITH_FUTURES for frame in stack)
 
 
 def find_connections(stack: Stack) -> Iterator[tuple[Any, Any]]:
@@ -83,24 +88,24 @@ def find_connections(stack: Stack) -> Iterator[tuple[Any, Any]]:
             owner = variables.get(name)
             if owner is None:
                 continue
-            for holder in _find_sockets(owner):
-                yield owner, holder
+            for sock in _find_sockets(owner):
+                yield owner, sock
 
 
 def _find_sockets(owner: object) -> Iterator[Any]:
     """Yield the sockets, streams and transports in the attributes of a client library's object."""
-    for name in _HOLDERS:
+    for name in _SOCKET_ATTRIBUTES:
         try:
-            # Leave out `__getattr__`, which in a client may stand for any command.
-            holder = object.__getattribute__(owner, name)
+            # Bypass `__getattr__`, because a client may treat any unknown attribute as a command.
+            sock = object.__getattribute__(owner, name)
         except AttributeError:
             continue
-        if _is_socket(holder) or hasattr(holder, "get_extra_info"):
-            yield holder
+        if _is_socket(sock) or hasattr(sock, "get_extra_info"):
+            yield sock
 
 
 def frames_from(frame: FrameType | None) -> Stack:
-    """Return the stack of a running frame, up to the event loop if it runs in one."""
+    """Return a frame and its callers, innermost first. Inside an event loop, stop at the loop's frame."""
     stack: Stack = []
     while frame is not None:
         stack.append(frame)
@@ -112,10 +117,10 @@ def frames_from(frame: FrameType | None) -> Stack:
 
 
 def _find_local_port(stack: Stack) -> str:
-    """Return the local port of the innermost open connection, or "" if there is none."""
-    for _, holder in find_connections(stack):
+    """Return the local port of the innermost open Redis connection in a stack, or "" if there is none."""
+    for _, sock in find_connections(stack):
         with contextlib.suppress(OSError):  # The connection is closed.
-            name = holder.getsockname() if _is_socket(holder) else holder.get_extra_info("sockname")
+            name = sock.getsockname() if _is_socket(sock) else sock.get_extra_info("sockname")
             if isinstance(name, tuple):
                 _host, port, *_ = name
                 return str(port)
@@ -124,8 +129,8 @@ def _find_local_port(stack: Stack) -> str:
     return ""
 
 
-def _is_socket(holder: object) -> bool:
-    return hasattr(type(holder), "getsockname")
+def _is_socket(sock: object) -> bool:
+    return hasattr(type(sock), "getsockname")
 
 
 def _other_threads() -> list[Stack]:
@@ -149,10 +154,13 @@ def _task_stacks(loops: set[asyncio.AbstractEventLoop]) -> Iterator[Stack]:
 
 
 def stack_awaiting(task: asyncio.Task[Any]) -> Stack:
-    """Return the stack that awaits a task through `gather` or `wait_for`, or an empty list."""
-    for other in asyncio.all_tasks(task.get_loop()):
-        stack = _task_frames(other)
-        future = getattr(other, "_fut_waiter", None)
+    """Return the stack of the task that awaits `task`, or an empty list if there is none.
+
+    It may await the task directly, or through `gather` or `wait_for`.
+    """
+    for other_task in asyncio.all_tasks(task.get_loop()):
+        stack = _task_frames(other_task)
+        future = getattr(other_task, "_fut_waiter", None)
         awaited = getattr(future, "_children", [future])  # The future of `gather` has children.
         if _is_in_wait_for(stack, task) or task in awaited:
             return stack
@@ -210,9 +218,9 @@ def _find_event_loops(threads: list[Stack]) -> set[asyncio.AbstractEventLoop]:
 
 
 def _find_uvloop_candidates(frame: FrameType) -> list[object]:
-    """Return the event loops and runners among a frame's variables, if the frame may be running one.
+    """Return the event loops and runners among a frame's variables, if the frame may be running a loop.
 
-    This finds uvloop, which is compiled, and so has no frame of its own.
+    This is how uvloop is found. It is compiled, so it has no frame of its own in the stack.
     """
     if _RUNNING_METHODS.isdisjoint(frame.f_code.co_names):
         return []
@@ -223,7 +231,7 @@ def _find_uvloop_candidates(frame: FrameType) -> list[object]:
 
 
 def _find_loop_or_runner(frame: FrameType) -> object:
-    """Return the event loop or runner whose `run` method this frame is, or None."""
+    """If a frame runs asyncio's `run` or `run_forever` method, return that loop or runner, or else None."""
     if frame.f_code.co_name in _LOOP_METHODS and package_of(frame) == "asyncio":
         return frame.f_locals.get("self")
     return None
@@ -233,7 +241,7 @@ def _is_client_frame(frame: FrameType) -> bool:
     return PROJECT.file_of(frame).role is Role.CLIENT
 
 
-def _has_caller(stack: Stack) -> bool:
+def _has_user_code(stack: Stack) -> bool:
     """Return whether a stack has a frame of a test, a helper or the application."""
     return any(Role.MACHINERY < PROJECT.file_of(frame).role < Role.CLIENT for frame in stack)
 

@@ -1,4 +1,4 @@
-"""Keeps the runs of one injection point within its share of the search's time, and within that time."""
+"""Limits the time of each injection point to its share of the search, and to the time that is left."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pyredis_cluster.server import real_time
 class TimeShare:
     """Limits the total time of all runs for one step, so that one step cannot use up the whole search.
 
-    A run that is stopped for this reason counts as not reached, and not as a hang.
+    If this limit stops a run, the step's injection point is reported as not reached, and not as a hang.
     """
 
     def __init__(self, step: Step, budget: TimeBudget, execute: Execute) -> None:
@@ -28,7 +28,10 @@ class TimeShare:
         self._obstacle = OUT_OF_SHARE if share_s <= budget.left_s else OUT_OF_TIME
 
     async def execute(self, spec: RunSpec) -> Run:
-        """Make a run in the remaining time. Raises NotReachedError if that is too short."""
+        """Run a test, with its time limit reduced to the time that this step has left.
+
+        Raises NotReachedError if that time is already up, or runs out before the run has a result.
+        """
         left_s = self._end_s - real_time.monotonic()
         if left_s <= 0:
             self._give_up()
@@ -37,19 +40,23 @@ class TimeShare:
             return run
         if _is_cut_short(spec, run, left_s):
             self._give_up()
-        if run.overlaps and run.injection.obstacle:  # The pair has shown a race, and may have more.
+        # Two calls have shown a race before the time ran out. Keep it, but report that more may exist.
+        if run.overlaps and run.injection.obstacle:
             return replace(run, injection=run.injection._replace(obstacle=self._obstacle))
         return run
 
     def _give_up(self) -> NoReturn:
-        """Count the step's share as used up, and raise NotReachedError."""
+        """Record that the step has run out of time, and raise NotReachedError."""
         self._budget.note_cut_short(self._step)
         raise NotReachedError(self._obstacle)
 
 
 def _is_cut_short(spec: RunSpec, run: Run, left_s: float) -> bool:
-    """Return whether a run was stopped because its step ran out of time, and not because it hung."""
-    if spec.calls:
+    """Return whether a run was stopped because its step ran out of time, and not because it hung.
+
+    Call this only after the step's time is up. `left_s` is the time that was left when the run began.
+    """
+    if spec.calls:  # The run was to overlap two calls.
         return run.faulted_request is None
     if run.failure and run.failure.is_timeout:
         return left_s < spec.limit_s

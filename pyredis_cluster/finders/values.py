@@ -1,4 +1,7 @@
-"""Immutable copies of replies and results. Making one runs no user code: even `repr` may send requests."""
+"""Immutable copies of replies and return values, for comparing them between runs.
+
+Making a copy never runs the user's code, because even a `__repr__` may send requests to Redis.
+"""
 
 from __future__ import annotations
 
@@ -13,12 +16,12 @@ from typing import Any, Final, TypeAlias
 
 MAX_BYTES: Final = 100_000
 _MAX_ITEMS: Final = 200
-_WITH_SAFE_TEXT: Final = ("datetime", "decimal", "fractions", "ipaddress", "uuid")
+_MODULES_WITH_SAFE_STR: Final = ("datetime", "decimal", "fractions", "ipaddress", "uuid")
 
 
 @dataclass(frozen=True, slots=True)
 class Digest:
-    """Stands for a value that is too large to keep."""
+    """The size and checksum of a value that is too large to keep."""
 
     size: int
     checksum: int
@@ -38,7 +41,11 @@ class Composite:
 
 @dataclass(frozen=True, slots=True)
 class Response:
-    """What a framework's test client returns: an HTTP status or an exit code, and the body or output."""
+    """The response from a framework's test client: an HTTP status or exit code, and the body or output.
+
+    `is_error` means that it reports an error, such as HTTP 404. `is_crash` means that it reports an unhandled
+    exception, such as HTTP 500.
+    """
 
     status: int
     body: Value
@@ -59,51 +66,56 @@ Value: TypeAlias = (
 
 
 def bytes_or_digest(data: bytes | bytearray) -> bytes | Digest:
-    """Return the bytes, or their digest if there are too many."""
+    """Return the data as bytes, or its `Digest` if it is longer than `MAX_BYTES`."""
     return bytes(data) if len(data) <= MAX_BYTES else Digest(len(data), zlib.crc32(data))
 
 
 def freeze_value(original: Any, depth: int = 4) -> Value:
-    """Return an immutable copy of any object. A nested object keeps only its class name."""
-    kind = type(original)
-    if original is None or kind in (bool, int, float):
+    """Return an immutable copy of any object, which can be compared with copies from other runs.
+
+    Containers are copied down to `depth` levels, and only their first items are kept. The attributes of an
+    instance are copied, but an instance inside such an attribute is reduced to its class name.
+    """
+    cls = type(original)
+    if original is None or cls in (bool, int, float):
         return original  # type: ignore[no-any-return]
-    if issubclass(kind, Enum):
-        return f"{kind.__name__}.{original._name_}"
-    if issubclass(kind, bytes | bytearray):
+    if issubclass(cls, Enum):
+        return f"{cls.__name__}.{original._name_}"
+    if issubclass(cls, bytes | bytearray):
         return bytes_or_digest(original)
-    if issubclass(kind, str):
+    if issubclass(cls, str):
         text = str.__str__(original)
         return text if len(text) <= MAX_BYTES else Digest(len(text), hash(text))
-    if kind.__module__ in _WITH_SAFE_TEXT:
+    if cls.__module__ in _MODULES_WITH_SAFE_STR:
         return str(original)
     return _freeze_parts(original, depth)
 
 
 def _freeze_parts(original: Any, depth: int) -> Value:
-    """Copy a container or an instance, down to `depth` levels."""
-    kind = type(original)
+    """Return an immutable copy of a container's items or an instance's attributes, `depth` levels deep."""
+    cls = type(original)
     if depth <= 0:
-        return Composite(kind.__name__)
+        return Composite(cls.__name__)
     # The methods of the built-in classes are used, because a subclass may override them.
-    if issubclass(kind, dict):
+    if issubclass(cls, dict):
         names = _freeze_items(dict.keys(original), depth - 1)
         values = _freeze_items(dict.values(original), depth - 1)
         return Composite("dict", tuple(zip(names, values, strict=False)))
     for sequence_class in (list, tuple):
-        if issubclass(kind, sequence_class):
+        if issubclass(cls, sequence_class):
             return _freeze_items(sequence_class.__iter__(original), depth - 1)
     for set_class in (set, frozenset):
-        if issubclass(kind, set_class):
+        if issubclass(cls, set_class):
             members = _freeze_items(set_class.__iter__(original), depth - 1)
             return Composite("set", tuple((member, None) for member in members))
     if depth == 1:
-        return Composite(kind.__name__)
+        return Composite(cls.__name__)
     fields = tuple((name, freeze_value(value, depth=1)) for name, value in _iter_attributes(original))
-    return Composite(kind.__name__, fields)
+    return Composite(cls.__name__, fields)
 
 
 def _freeze_items(items: Iterable[object], depth: int) -> tuple[Value, ...]:
+    """Return immutable copies of the first `_MAX_ITEMS` items."""
     first_items = list(islice(items, _MAX_ITEMS))  # In one step, as another thread may change the container.
     return tuple(freeze_value(item, depth) for item in first_items)
 
@@ -111,10 +123,10 @@ def _freeze_items(items: Iterable[object], depth: int) -> tuple[Value, ...]:
 def _iter_attributes(instance: object) -> Iterator[tuple[str, object]]:
     """Yield the name and value of each attribute, from the `__dict__` and from slots."""
     yield from instance_dict(instance).copy().items()
-    for kind in type(instance).__mro__:
-        if "__slots__" not in vars(kind):
+    for cls in type(instance).__mro__:
+        if "__slots__" not in vars(cls):
             continue
-        for name, slot in vars(kind).items():
+        for name, slot in vars(cls).items():
             if type(slot) is MemberDescriptorType:
                 with contextlib.suppress(AttributeError):  # The slot is empty.
                     yield name, slot.__get__(instance)
@@ -125,7 +137,7 @@ def instance_dict(value: object) -> dict[str, Any]:
 
     Return an empty dict if it has none, or if its class overrides `__dict__`, as a lazy proxy does.
     """
-    descriptors = (vars(kind)["__dict__"] for kind in type(value).__mro__ if "__dict__" in vars(kind))
+    descriptors = (vars(cls)["__dict__"] for cls in type(value).__mro__ if "__dict__" in vars(cls))
     descriptor = next(descriptors, None)
     if type(descriptor) is not GetSetDescriptorType:
         return {}
