@@ -1,7 +1,8 @@
 """Keeps threads and tasks that a test has left running from touching the next test's data.
 
-Closing their connections is not enough: redis-py reconnects, and a worker that is about to end would fail. In
-this module, a `client` is either a cluster client or the connection pool of a non-cluster client.
+Closing their connections is not enough: redis-py would reconnect, and a thread that is about to finish anyway
+would fail with an error. In this module, a `client` is either a cluster client or the connection pool of a
+non-cluster client.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ def busy_connections(client: Any) -> list[Any]:
     busy: list[Any] = []
     for pool in connection_pools(client):
         busy += getattr(pool, "_in_use_connections", ())
-        if hasattr(pool, "_free"):
+        if hasattr(pool, "_free"):  # A node of an asyncio cluster client.
             busy += set(pool._connections).difference(pool._free)
     return busy
 
@@ -55,12 +56,12 @@ def open_event_loops(client: Any) -> set[asyncio.AbstractEventLoop]:
     connections = busy_connections(client)
     for pool in connection_pools(client):
         connections += [*getattr(pool, "_available_connections", ()), *getattr(pool, "_free", ())]
-    loops = {writer._loop for each in connections if (writer := getattr(each, "_writer", None))}
+    loops = {writer._loop for connection in connections if (writer := getattr(connection, "_writer", None))}
     return {loop for loop in loops if not loop.is_closed()}
 
 
 def connection_addresses(connections: Iterable[Any]) -> Iterator[tuple[str, str]]:
-    """Yield the addresses of both ends of each open connection, as CLIENT LIST shows them."""
+    """Yield (client address, server address) for each open connection, in the format of CLIENT LIST."""
     for connection in connections:
         own = peer = None
         if writer := getattr(connection, "_writer", None):
@@ -85,9 +86,10 @@ def guard_requests(client: Any, check: Callable[[], None]) -> None:
 
 
 class _GuardedMethod:
-    """Replaces a method of one object, and calls `check` before each call.
+    """Replaces a method of one object: calls `check`, and then the original method.
 
-    It creates no reference cycle, and follows later patches of the class.
+    It refers to the object weakly, to avoid a reference cycle. It looks the original up at each call, so that
+    a later `mock.patch` of the class still takes effect.
     """
 
     def __init__(self, owner: object, name: str, check: Callable[[], None]) -> None:
@@ -95,6 +97,7 @@ class _GuardedMethod:
         self._name = name
         self._check = check
         self._own_method = vars(owner).get(name)
+        """The method, if it was set on the object itself, as by a mock. None if it comes from the class."""
 
     def __call__(self, *arguments: Any, **options: Any) -> Any:
         self._check()
@@ -112,10 +115,10 @@ class _GuardedMethod:
 
 
 def detach(servers: Iterable[Server], addresses: Collection[tuple[str, str]]) -> None:
-    """Stop serving the clients with these (client address, server address) pairs.
+    """Make the servers stop serving the connections with these (client address, server address) pairs.
 
-    A blocking command with a timeout times out at once. Each connection stays open until its client next
-    sends data.
+    A blocking command that has a timeout, such as `BLPOP key 5`, times out at once. Each connection stays
+    open until its client next sends data.
     """
     for server in servers:
         for session in list(server.state.sessions.values()):
@@ -138,7 +141,8 @@ class _DetachedConnection:
         session.connection.hand_over(self)
 
     def received(self, data: bytes) -> None:
+        """Close the connection instead of running the client's request."""
         self._session.connection.close(after_flush=False)
 
     def lost(self) -> None:
-        pass
+        """Do nothing when the connection closes: this object has nothing to clean up."""

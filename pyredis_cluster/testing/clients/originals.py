@@ -1,4 +1,4 @@
-"""The classes of redis-py, even if a test has replaced their names, as `mock.patch("redis.Redis")` does."""
+"""The real classes of redis-py, even while a test replaces them, as with `mock.patch("redis.Redis")`."""
 
 from __future__ import annotations
 

@@ -6,10 +6,10 @@ from typing import Any
 
 
 def raise_cluster_errors(client: Any, parser: type[Any] | None) -> None:
-    """Have a redis-py client raise `AskError`, `MovedError` and so on instead of `ResponseError`.
+    """Make a redis-py client raise `AskError`, `MovedError` and so on instead of a plain `ResponseError`.
 
-    Since version 6 of redis-py, every client does so. In older versions this needs `parser`, the parser class
-    of cluster clients.
+    Since redis-py 6, every client does so, and `parser` may be None. Older versions need `parser`, the parser
+    class of their cluster clients.
     """
     if parser is not None:
         client.connection_pool.connection_kwargs.setdefault("parser_class", parser)

@@ -1,4 +1,4 @@
-"""Clients of redis-py that find the primary through sentinels, and close all their connections."""
+"""redis-py clients that find the primary through sentinels, and also close the sentinel connections."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ from pyredis_cluster.testing.clients.originals import (
 
 
 class PrimaryClient(Redis):
-    """A client of the primary, for the option `redis_class` of `redis.sentinel.Sentinel.master_for`."""
+    """A blocking client of the primary, whose `close` also closes the connections to the sentinels.
+
+    Pass this class as `redis_class` to `redis.sentinel.Sentinel.master_for`.
+    """
 
     def close(self) -> None:
         """Close the client and its connections to the sentinels."""
@@ -25,7 +28,10 @@ class PrimaryClient(Redis):
 
 
 class AsyncPrimaryClient(AsyncRedis):
-    """A client of the primary, for `redis_class` of `redis.asyncio.sentinel.Sentinel.master_for`."""
+    """An asyncio client of the primary, whose `aclose` also closes the connections to the sentinels.
+
+    Pass this class as `redis_class` to `redis.asyncio.sentinel.Sentinel.master_for`.
+    """
 
     async def aclose(self, close_connection_pool: bool | None = None) -> Any:
         """Close the client and its connections to the sentinels."""

@@ -1,11 +1,12 @@
-"""Makes the slot table of a new cluster client without redis-py's loops over all 16384 slots.
+"""Speeds up the start of a redis-py cluster client by skipping its loops over all 16384 slots.
 
 The client still connects and sends CLUSTER SLOTS, and nothing is shared between clients. If the first reply
-covers all slots, redis-py gets it with each range cut down to two slots. It makes its nodes from that, and
-we extend the ranges afterwards. Any other reply, and each later refresh, is left to redis-py.
+covers all slots, we cut each range down to two slots before redis-py sees it: 0-5460 becomes 0-1. redis-py
+builds its nodes and a short slot table from that, and we extend the table afterwards. Any other reply, and
+each later refresh, is left to redis-py.
 
-The hooks are on the client's own `NodesManager`, and only while it starts. If that lacks a name which they
-need, they are not set.
+We patch only the client's own `NodesManager`, and only while it starts. If this version of redis-py lacks an
+attribute that the patches need, nothing is patched.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from typing import Any
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 from pyredis_cluster.testing.clients.originals import ClusterNode
 
-_REQUEST = ("CLUSTER SLOTS",)
+_SLOTS_REQUEST = ("CLUSTER SLOTS",)
 
 Nodes = list[Any]
 """The primary of a slot, and then its replicas."""
@@ -73,12 +74,12 @@ class _LazyTable(MutableMapping[int, Nodes]):
         return self._as_dict().copy()
 
 
-class _Ranges:
+class _ReplyShortener:
     """Shortens a starting client's first CLUSTER SLOTS reply, and later restores the full slot ranges."""
 
     def __init__(self) -> None:
-        self.shortened: list[range] = []
-        """The real ranges of the reply that was shortened; empty if there was none."""
+        self.real_ranges: list[range] = []
+        """The full slot ranges of the reply that was shortened; empty if no reply was shortened."""
         self._has_reply = False
 
     def shorten(self, reply: Any) -> Any:
@@ -89,17 +90,20 @@ class _Ranges:
         if self._has_reply:  # redis-py merges it with the earlier ones.
             return reply
         self._has_reply = True
-        self.shortened = _complete_ranges(reply)
-        if not self.shortened:
+        self.real_ranges = _complete_ranges(reply)
+        if not self.real_ranges:
             return reply
         return [[first, min(first + 1, last), *nodes] for first, last, *nodes in reply]
 
-    def extend_table(self, short: Mapping[int, Nodes]) -> MutableMapping[int, Nodes]:
+    def extend_table(self, short_table: Mapping[int, Nodes]) -> MutableMapping[int, Nodes]:
         """Return the full slot table, given the one that redis-py built from the shortened reply."""
-        if all(short[slots[0]] is short[slots[1]] for slots in self.shortened if len(slots) > 1):
-            return _LazyTable([(slots, short[slots[0]]) for slots in self.shortened])
-        # Old versions have a list for each slot, and MOVED changes only that one.
-        return {slot: short[slots[0]].copy() for slots in self.shortened for slot in slots}
+        shares_lists = all(
+            short_table[slots[0]] is short_table[slots[1]] for slots in self.real_ranges if len(slots) > 1
+        )
+        if shares_lists:
+            return _LazyTable([(slots, short_table[slots[0]]) for slots in self.real_ranges])
+        # Old versions of redis-py need a separate list for each slot, because MOVED changes it in place.
+        return {slot: short_table[slots[0]].copy() for slots in self.real_ranges for slot in slots}
 
 
 def _complete_ranges(reply: Any) -> list[range]:
@@ -108,34 +112,37 @@ def _complete_ranges(reply: Any) -> list[range]:
         ranges = [range(first, last + 1) for first, last, *_ in reply]
     except (TypeError, ValueError):  # A fault can put anything in the reply.
         return []
-    expected = 0
+    next_slot = 0
     for slots in sorted(ranges, key=lambda slots: slots.start):
-        if not slots or slots.start != expected:
+        if not slots or slots.start != next_slot:
             return []
-        expected = slots.stop
-    return ranges if expected == SLOT_COUNT else []
+        next_slot = slots.stop
+    return ranges if next_slot == SLOT_COUNT else []
 
 
 class StartupNodes(list[ClusterNode]):
-    """The `startup_nodes` for a blocking client. Sets the hooks on the `NodesManager` that first reads them.
+    """A `startup_nodes` list for a blocking client, which patches the first `NodesManager` that iterates it.
 
-    The manager asks for the slots in its constructor, so this is the only way to reach it in time.
+    The manager sends CLUSTER SLOTS in its constructor, so this is the only way to patch it in time.
     """
 
     _has_hooked = False
 
     def __iter__(self) -> Iterator[ClusterNode]:
         if not self._has_hooked:
-            reader: Any = sys._getframe(1).f_locals.get("self")
-            is_manager = _initialize_uses(reader, "create_redis_node", "check_slots_coverage", "slots_cache")
-            if is_manager and hasattr(reader, "__dict__"):
+            caller: Any = sys._getframe(1).f_locals.get("self")
+            is_manager = _initialize_uses(caller, "create_redis_node", "check_slots_coverage", "slots_cache")
+            if is_manager and hasattr(caller, "__dict__"):
                 self._has_hooked = True
-                reader.initialize = partial(_initialize_blocking, reader)
+                caller.initialize = partial(_initialize_blocking, caller)
         return super().__iter__()
 
 
 def _initialize_uses(manager: object, *names: str) -> bool:
-    """Return whether the method `initialize` of a `NodesManager` uses all these attributes."""
+    """Return whether the code of `manager.initialize` refers to all these attribute names.
+
+    This shows whether `manager` is a `NodesManager` of a redis-py version that our patches fit.
+    """
     code = getattr(getattr(manager, "initialize", None), "__code__", None)
     return code is not None and set(names).issubset(code.co_names)
 
@@ -146,13 +153,15 @@ def _initialize_blocking(manager: Any, *arguments: Any, **options: Any) -> None:
     The manager sees a CLUSTER SLOTS reply with two slots per range; its table is then expanded to the real
     ranges.
     """
-    del manager.initialize
-    ranges, hooks = _Ranges(), ExitStack()
-    create, check = manager.create_redis_node, manager.check_slots_coverage
+    del manager.initialize  # Remove the patch that called this function.
+    shortener = _ReplyShortener()
+    hooks = ExitStack()
+    original_create = manager.create_redis_node
+    original_check = manager.check_slots_coverage
 
     def create_redis_node(*arguments: Any, **options: Any) -> Any:
-        client = create(*arguments, **options)
-        if not ranges.shortened:
+        client = original_create(*arguments, **options)
+        if not shortener.real_ranges:
             _patch_attribute(
                 client, "execute_command", partial(execute_and_shorten, client.execute_command), hooks
             )
@@ -160,27 +169,27 @@ def _initialize_blocking(manager: Any, *arguments: Any, **options: Any) -> None:
 
     def execute_and_shorten(execute: Any, *request: Any, **options: Any) -> Any:
         reply = execute(*request, **options)
-        return ranges.shorten(reply) if request == _REQUEST else reply
+        return shortener.shorten(reply) if request == _SLOTS_REQUEST else reply
 
     def check_slots_coverage(table: Mapping[int, Nodes]) -> bool:
-        return bool(ranges.shortened or check(table))
+        return bool(shortener.real_ranges or original_check(table))
 
     with hooks:
         _patch_attribute(manager, "create_redis_node", create_redis_node, hooks)
         _patch_attribute(manager, "check_slots_coverage", check_slots_coverage, hooks)
         manager.initialize(*arguments, **options)
-    if ranges.shortened:
-        manager.slots_cache = ranges.extend_table(manager.slots_cache)
+    if shortener.real_ranges:
+        manager.slots_cache = shortener.extend_table(manager.slots_cache)
 
 
 def _patch_attribute(instance: object, name: str, method: object, hooks: ExitStack) -> None:
-    """Set an attribute of `instance` until `hooks` is closed."""
+    """Override a method on this one `instance`, until `hooks` is closed."""
     setattr(instance, name, method)
     hooks.callback(delattr, instance, name)
 
 
 def hook_async_client(client: Any) -> None:
-    """Make an asynchronous cluster client use a shortened slot reply when it first connects."""
+    """Make an asyncio cluster client skip its loops over all slots when it first connects."""
     manager: Any = getattr(client, "nodes_manager", None)
     if _initialize_uses(manager, "startup_nodes", "require_full_coverage", "slots_cache", "execute_command"):
         manager.__class__ = _make_hooked_manager_class(manager.__class__)
@@ -211,37 +220,43 @@ def _shorten_first_reply(manager: Any) -> Iterator[None]:
     Afterwards, expand its slot table to the real ranges. The manager considers the short table incomplete, so
     it is also kept from asking other nodes and from raising an error.
     """
-    if logging.getLogger(type(manager).__module__).isEnabledFor(logging.DEBUG):  # It would log all that.
+    if logging.getLogger(type(manager).__module__).isEnabledFor(logging.DEBUG):  # It would log missing slots.
         yield
         return
-    ranges = _Ranges()
-    required, earlier_table = manager.require_full_coverage, manager.slots_cache
+    shortener = _ReplyShortener()
+    required_full_coverage = manager.require_full_coverage
+    earlier_table = manager.slots_cache
     for name, node in manager.startup_nodes.items():
-        manager.startup_nodes[name] = _ShorteningNode(node, manager, ranges)
+        manager.startup_nodes[name] = _ShorteningNode(node, manager, shortener)
     try:
         yield
     finally:
-        manager.require_full_coverage = required
+        manager.require_full_coverage = required_full_coverage
         for name, node in manager.startup_nodes.items():
             if isinstance(node, _ShorteningNode):
                 manager.startup_nodes[name] = node.original
-        if ranges.shortened and manager.slots_cache is not earlier_table:
-            manager.slots_cache = ranges.extend_table(manager.slots_cache)
+        if shortener.real_ranges and manager.slots_cache is not earlier_table:
+            manager.slots_cache = shortener.extend_table(manager.slots_cache)
 
 
 class _ShorteningNode:
     """Wraps a startup node of an asynchronous client, and cuts each range of CLUSTER SLOTS to two slots."""
 
-    def __init__(self, original: Any, manager: Any, ranges: _Ranges) -> None:
-        vars(self).update(original=original, _manager=manager, _ranges=ranges)
+    def __init__(self, original: Any, manager: Any, shortener: _ReplyShortener) -> None:
+        # Bypass `__setattr__`, which forwards to the wrapped node.
+        vars(self).update(original=original, _manager=manager, _shortener=shortener)
 
     async def execute_command(self, *request: Any, **options: Any) -> Any:
-        if self._ranges.shortened:
+        """Forward a request, and shorten the reply if it is the first one to CLUSTER SLOTS.
+
+        Once any node's reply has been shortened, raise LookupError, so that the manager uses no other node.
+        """
+        if self._shortener.real_ranges:
             raise LookupError("another node has told all slots")  # The manager skips a node that fails.
         reply = await self.original.execute_command(*request, **options)
-        if request == _REQUEST:
-            reply = self._ranges.shorten(reply)
-        if self._ranges.shortened:
+        if request == _SLOTS_REQUEST:
+            reply = self._shortener.shorten(reply)
+        if self._shortener.real_ranges:
             self._manager.require_full_coverage = False
         return reply
 

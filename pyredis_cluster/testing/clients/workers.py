@@ -15,7 +15,7 @@ _POOL_QUEUES: Final = {
     ("concurrent.futures.thread", "_worker"): "work_queue",
     ("multiprocessing.pool", "worker"): "inqueue",
 }
-"""The main functions of the threads of Python's pools, and their variables that hold the queue of jobs."""
+"""For each thread pool of Python: (module, thread's main function), and its variable for the job queue."""
 _QUEUE_GET: Final = getattr(queue.Queue.get, "__code__", None)  # gevent's is compiled.
 
 
@@ -28,18 +28,26 @@ class UnfinishedWork:
     """In a thread pool, the call that was running. Later jobs of the thread belong to later tests."""
 
     def includes(self, frame: FrameType | None) -> bool:
-        """Return whether a worker that is executing `frame` is still doing this work."""
+        """Return whether the call stack that ends in `frame` is still doing this work.
+
+        For a thread pool, the job's call must be on that stack. For any other worker, the answer is always
+        True.
+        """
         return self.job is None or self.job in _walk_stack(frame)
 
     def is_finished_by(self, worker: object) -> bool:
-        """Return whether `worker` is a thread that has finished this work."""
+        """Return whether the thread `worker` has exited, or has finished this job. False for a task."""
         if not isinstance(worker, threading.Thread):
             return False
         return worker not in threading.enumerate() or not self.includes(innermost_frame(worker))
 
 
 def find_leftover(frame: FrameType | None, test: str) -> UnfinishedWork | None:
-    """Return the unfinished work of the thread that is executing `frame`; None if it is idle."""
+    """Return the work that a thread is still doing at the end of `test`; None if the thread is idle.
+
+    `frame` is the thread's innermost frame. A thread is idle if it waits for a job on an empty queue. For a
+    pool thread with no further jobs queued, only the current job counts as unfinished work.
+    """
     callee = None
     for caller in _walk_stack(frame):
         if _waits_for_job(caller):
@@ -56,7 +64,7 @@ def innermost_frame(thread: threading.Thread) -> FrameType | None:
 
 
 def current_workers() -> list[object]:
-    """Return the thread of the caller, and its task if it has one."""
+    """Return the current thread, and also the current asyncio task if there is one."""
     loop = asyncio.events._get_running_loop()
     task = asyncio.tasks.current_task(loop) if loop is not None else None
     if task is None:
@@ -65,6 +73,7 @@ def current_workers() -> list[object]:
 
 
 def _walk_stack(frame: FrameType | None) -> Iterator[FrameType]:
+    """Yield `frame` and then the frames of its callers, from the innermost to the outermost."""
     while frame is not None:
         yield frame
         frame = frame.f_back
@@ -76,7 +85,7 @@ def _waits_for_job(frame: FrameType) -> bool:
         return False
     variables = frame.f_locals
     if not variables["block"] or variables["timeout"] is not None:
-        return False  # The thread goes on by itself.
+        return False  # The thread will continue even without a new job.
     return not variables["self"]._qsize()
 
 

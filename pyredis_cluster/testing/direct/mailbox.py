@@ -12,21 +12,25 @@ from pyredis_cluster.server.net.inheritance import not_inherited
 
 
 class Mailbox:
-    """A callback queue that wakes `loop` through a socket. Create and close it in the thread of `loop`.
+    """A queue through which other threads ask `loop` to run callbacks. It wakes the loop through a socket.
 
-    With `call_soon_threadsafe`, a request in memory would overtake those that wait in sockets already.
+    With `call_soon_threadsafe`, a request from an in-memory pipe would overtake requests that are already
+    waiting in TCP sockets. Create and close the mailbox in the thread of `loop`.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._callbacks: deque[Callable[[], None]] = deque()
         self._reader, self._writer = socket.socketpair()
-        for each in (self._reader, self._writer):
-            not_inherited(each).setblocking(False)
+        for sock in (self._reader, self._writer):
+            not_inherited(sock).setblocking(False)
         loop.add_reader(self._reader, self._run_callbacks)
 
     def post(self, callback: Callable[[], None]) -> bool:
-        """Queue `callback` for the loop. Return False if the loop has ended or is in the parent process."""
+        """Queue `callback` for the loop, and wake the loop. Any thread may call this.
+
+        Return False if the callback will never run: the loop is closed, or this process is a forked child.
+        """
         self._callbacks.append(callback)
         try:
             self._writer.send(b"\0")
@@ -37,17 +41,18 @@ class Mailbox:
         return True
 
     def _run_callbacks(self) -> None:
+        """Discard the wake-up bytes, and run the callbacks that are queued at this moment."""
         with contextlib.suppress(BlockingIOError):
             self._reader.recv(4096)
         try:
             for _ in range(len(self._callbacks)):
                 self._callbacks.popleft()()
         except Exception:
-            self.post(lambda: None)  # The other callbacks need another turn.
+            self.post(lambda: None)  # Wake the loop again, to run the remaining callbacks.
             raise
 
     def close(self) -> None:
-        """Accept no more callbacks."""
+        """Close the wake-up sockets. After this, `post` returns False."""
         self._loop.remove_reader(self._reader)
         self._writer.close()
         self._reader.close()

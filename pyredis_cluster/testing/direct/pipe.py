@@ -1,7 +1,8 @@
-"""A connection in memory between two threads.
+"""An in-memory connection between two threads.
 
-The two ends share no lock. A finalizer or a signal's handler could run while the client held it, send a
-command, and wait for a server that waits for the lock. Instead, each counter has only one writer.
+The two ends share no lock, because that could deadlock: while the client held the lock, a finalizer or signal
+handler could send a command, and wait for a server that waits for the lock. No lock is needed, because each
+byte counter is changed by only one thread.
 """
 
 from __future__ import annotations
@@ -46,52 +47,60 @@ class PipeEnd:
 
     @owner.setter
     def owner(self, owner: object) -> None:
-        # `close` drops the callback. In a `__del__`, the exception of a signal's handler would get lost.
+        """The socket or stream that uses this end, or None. Once that is collected, the end is closed."""
+        # A weak reference is used instead of `__del__`, because `close` can drop it. After that, no Python
+        # code runs at garbage collection, where an exception from a signal handler would be lost.
         self._owner = None if owner is None else ref(owner, lambda _: self.close())
 
     @property
     def is_readable(self) -> bool:
-        """Whether `read` returns data or the end of the stream."""
+        """Whether `read` may be called now: data has arrived, or one of the two ends is closed."""
         return bool(self._inbox) or self.peer.is_closed or self.is_closed
 
     @property
     def room_bytes(self) -> int:
-        """How much may be written now. A closed peer discards any amount."""
+        """How many bytes may be written now. A closed peer always has room, because it discards the data."""
         peer = self.peer
-        return _WINDOW_BYTES if peer.is_closed else _WINDOW_BYTES - peer._received_bytes + peer._read_bytes
+        if peer.is_closed:
+            return _WINDOW_BYTES
+        unread_bytes = peer._received_bytes - peer._read_bytes
+        return _WINDOW_BYTES - unread_bytes
 
     def write(self, data: bytes) -> None:
-        """Pass at most `room_bytes` to the peer."""
+        """Deliver `data` to the peer, and notify it. The caller must not write more than `room_bytes`."""
         peer = self.peer
         if data and not peer.is_closed:
             peer._inbox.append(data)
             peer._received_bytes += len(data)
             peer.on_change()
 
-    def peek(self, most_bytes: int) -> bytes:
-        """Return the start of the data that `read` would take."""
-        return self._inbox[0][:most_bytes] if self._inbox else b""
+    def peek(self, max_bytes: int) -> bytes:
+        """Return up to `max_bytes` from the start of the unread data, without consuming them."""
+        return self._inbox[0][:max_bytes] if self._inbox else b""
 
-    def read(self, most_bytes: int) -> bytes:
-        """Take data from an end that `is_readable`. The result is empty at the end of the stream."""
+    def read(self, max_bytes: int) -> bytes:
+        """Remove and return up to `max_bytes` of data. The result is empty at the end of the stream.
+
+        Call this only if `is_readable`. If the pipe was full, the peer is notified that there is room again.
+        """
         inbox = self._inbox
         data = inbox.popleft() if inbox else b""
-        if inbox or len(data) > most_bytes:
-            data = self._join_chunks(data, most_bytes)
+        if inbox or len(data) > max_bytes:
+            data = self._join_chunks(data, max_bytes)
         self._read_bytes += len(data)
         was_full = self._received_bytes - self._read_bytes + len(data) >= _WINDOW_BYTES
         if was_full:
             self.peer.on_change()
         return data
 
-    def _join_chunks(self, first: bytes, most_bytes: int) -> bytes:
-        """Join `first` with later chunks up to `most_bytes`, and put the excess back."""
+    def _join_chunks(self, first: bytes, max_bytes: int) -> bytes:
+        """Return `first` joined with the following chunks, up to `max_bytes`. The rest stays unread."""
         data = bytearray(first)
-        while self._inbox and len(data) < most_bytes:
+        while self._inbox and len(data) < max_bytes:
             data += self._inbox.popleft()
-        if len(data) > most_bytes:
-            self._inbox.appendleft(bytes(data[most_bytes:]))
-        return bytes(data[:most_bytes])
+        if len(data) > max_bytes:
+            self._inbox.appendleft(bytes(data[max_bytes:]))
+        return bytes(data[:max_bytes])
 
     def close(self) -> None:
         """Close this end. The peer can still read what was written."""

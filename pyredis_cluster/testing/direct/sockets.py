@@ -1,7 +1,8 @@
-"""The socket of a blocking client for one end of a pipe.
+"""A socket-like object through which a blocking client uses an in-memory pipe.
 
-It has the methods that redis-py needs. For any other, such as `fileno`, the connection moves to a real socket
-for good, whose data the servers' loop relays to the pipe.
+It implements the socket methods that redis-py needs. If any other method is used, such as `fileno`, the
+connection permanently moves to a real socket. The servers' loop then relays data between that socket and the
+pipe.
 """
 
 from __future__ import annotations
@@ -39,8 +40,8 @@ class PipeSocket:
         self._waiters: list[LockType] = []
         """A lock for each thread that waits. Releasing it wakes that thread."""
         self._lock = RLock()
-        """Keeps the client's threads from using the pipe while the connection moves. No server takes it."""
-        self._real: socket.socket | None = None
+        """Keeps the client's threads off the pipe while it moves to a real socket. Servers never take it."""
+        self._real_socket: socket.socket | None = None
         """The real socket, once the connection has moved."""
         end.owner = self
         end.on_change = partial(_wake_all, self._waiters)
@@ -65,11 +66,14 @@ class PipeSocket:
         if timeout_s is not None and timeout_s < 0:
             raise ValueError("Timeout value out of range")
         self._timeout_s = timeout_s
-        if self._real is not None:
-            self._real.settimeout(timeout_s)
+        if self._real_socket is not None:
+            self._real_socket.settimeout(timeout_s)
 
     def sendall(self, data: bytes | bytearray | memoryview) -> None:
-        """Send data, and wait while the pipe is full. Raises OSError, and RuntimeError in a server's code."""
+        """Send all of `data`, and wait whenever the pipe is full.
+
+        Raises OSError as a socket does, and RuntimeError if it is called from within server code.
+        """
         self._loop.refuse_reentrant_client()
         try:
             self._send(bytes(data))
@@ -80,10 +84,11 @@ class PipeSocket:
             self._has_sent_after_close = True
 
     def _send(self, data: bytes) -> None:
+        """Write `data` to the pipe in parts that fit. After a move to a real socket, send the rest there."""
         end, sent_bytes = self._end, 0
         while True:
             with self._lock:
-                if self._real is not None:
+                if self._real_socket is not None:
                     break
                 if end.is_closed or end.peer.is_closed:
                     raise _system_error(errno.EBADF if end.is_closed else errno.EPIPE)
@@ -93,17 +98,17 @@ class PipeSocket:
             if sent_bytes == len(data):
                 return
             self._wait_or_raise(lambda: end.room_bytes > 0)
-        self._real.sendall(data[sent_bytes:])
+        self._real_socket.sendall(data[sent_bytes:])
 
     def recv(self, size: int, flags: int = 0) -> bytes:
-        """Wait for data, and return it; nothing at the end of the stream. Raises OSError."""
+        """Wait for data, and return up to `size` bytes; b"" at the end of the stream. Raises OSError."""
         end = self._end
         if not end.is_readable:
             self._wait_or_raise(lambda: end.is_readable)
         with self._lock:
-            if self._real is None:
+            if self._real_socket is None:
                 return end.peek(size) if flags == socket.MSG_PEEK else end.read(size)
-        return self._real.recv(size, flags)
+        return self._real_socket.recv(size, flags)
 
     def recv_into(self, buffer: bytearray) -> int:
         """Receive data into `buffer`, and return its size. Raises OSError."""
@@ -125,12 +130,12 @@ class PipeSocket:
 
     def _wait(self, condition: Callable[[], bool], timeout_s: float | None) -> bool:
         """Wait until `condition` holds, or the pipe is closed or replaced. Return False on timeout."""
-        end_s = math.inf if timeout_s is None else monotonic() + timeout_s
+        deadline_s = math.inf if timeout_s is None else monotonic() + timeout_s
         waiter = allocate_lock()
         self._waiters.append(waiter)
         try:
-            while not (condition() or self._end.is_closed or self._real is not None):
-                if (left_s := end_s - monotonic()) <= 0:
+            while not (condition() or self._end.is_closed or self._real_socket is not None):
+                if (left_s := deadline_s - monotonic()) <= 0:
                     return False
                 waiter.acquire(timeout=min(left_s, TIMEOUT_MAX))
             return True
@@ -138,16 +143,19 @@ class PipeSocket:
             self._waiters.remove(waiter)
 
     def shutdown(self, how: int) -> None:
-        """End the connection, and wake the threads that wait for it. Raises OSError."""
-        if self._real is None and how == socket.SHUT_RDWR:
+        """Shut down the connection, and wake any threads that are waiting on it. Raises OSError.
+
+        A pipe cannot be half closed, so shutting down only one direction moves to a real socket first.
+        """
+        if self._real_socket is None and how == socket.SHUT_RDWR:
             self.close()
         else:
             self.move_to_real_socket().shutdown(how)
 
     def close(self) -> None:
         """Close the connection."""
-        if self._real is not None:
-            self._real.close()
+        if self._real_socket is not None:
+            self._real_socket.close()
             return
         try:
             self._end.close()
@@ -156,28 +164,34 @@ class PipeSocket:
 
     def has_moved(self) -> bool:
         """Return whether the connection has switched from the in-memory pipe to a real socket."""
-        return self._real is not None
+        return self._real_socket is not None
 
     def move_to_real_socket(self) -> socket.socket:
-        """Continue the connection on a real socket, and return that. Raises OSError."""
+        """Switch the connection to a real socket, if it has none yet, and return that socket.
+
+        The socket is one of a pair. The servers' loop relays between the other one and the pipe. Raises
+        OSError.
+        """
         with self._lock:
-            if self._real is None:
-                self._real, far = socket.socketpair()
-                self._real.settimeout(self._timeout_s)
+            if self._real_socket is None:
+                self._real_socket, relay_socket = socket.socketpair()
+                self._real_socket.settimeout(self._timeout_s)
                 self._end.owner = None
-                not_inherited(far).setblocking(False)
-                if not self._loop.mailbox.post(partial(_relay, self._loop, far, self._end)):
-                    far.close()
+                not_inherited(relay_socket).setblocking(False)
+                if not self._loop.mailbox.post(partial(_relay, self._loop, relay_socket, self._end)):
+                    relay_socket.close()
                 _wake_all(self._waiters)
-            return self._real
+            return self._real_socket
 
     def __getattr__(self, name: str) -> Any:
+        """Provide any other attribute of a socket, such as `fileno`, by moving to a real socket."""
         if name.startswith("_") or not hasattr(Socket, name):
             raise AttributeError(name)
         return getattr(self.move_to_real_socket(), name)
 
 
 def _wake_all(waiters: list[LockType]) -> None:
+    """Wake the threads that are blocked in `PipeSocket._wait`, by releasing their locks."""
     for waiter in waiters.copy():
         with contextlib.suppress(RuntimeError):  # Its thread is awake already.
             waiter.release()
@@ -195,7 +209,10 @@ def _relay(loop: BorrowableLoop, sock: socket.socket, end: PipeEnd) -> None:
 
 
 class _Forwarder(asyncio.Protocol):
-    """Passes the events of its own transport on to `target`."""
+    """One direction of a relay: writes the data that it receives to the transport `target`.
+
+    It pauses reading from `target` while its own transport is full, and closes `target` when its own closes.
+    """
 
     target: asyncio.Transport
 

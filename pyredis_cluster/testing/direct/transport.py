@@ -15,7 +15,10 @@ _LOW_WATER_BYTES: Final = 16 * 1024
 
 
 class PipeTransport(asyncio.Transport):
-    """Behaves like the transport of a socket in `loop`. `extra` adds to the results of `get_extra_info`."""
+    """An asyncio transport for one end of an in-memory pipe, which behaves like the transport of a socket.
+
+    It calls `protocol` in `loop`. `extra` holds additional values for `get_extra_info`.
+    """
 
     def __init__(
         self, loop: asyncio.AbstractEventLoop, end: PipeEnd, protocol: asyncio.Protocol, **extra: object
@@ -30,12 +33,12 @@ class PipeTransport(asyncio.Transport):
         self._is_closing = False
         self._is_protocol_paused = False
         self._has_seen_eof = False
-        end.on_change = self._wake
+        end.on_change = self._schedule_events
         protocol.connection_made(self)
         if end.is_readable:
-            self._wake()
+            self._schedule_events()
 
-    def _wake(self) -> None:
+    def _schedule_events(self) -> None:
         """Schedule `handle_events_or_abort` in the loop. Any thread may call this."""
         if self._is_scheduled:
             return
@@ -67,7 +70,7 @@ class PipeTransport(asyncio.Transport):
         if data := end.read(MOST_RECEIVED_BYTES):
             protocol.data_received(data)
             if self._is_reading and end.is_readable:
-                self._wake()
+                self._schedule_events()
         else:
             self._has_seen_eof = True
             if not protocol.eof_received():
@@ -83,7 +86,7 @@ class PipeTransport(asyncio.Transport):
             self._flush()
 
     def _flush(self) -> None:
-        """Move unsent data into the pipe, then pause or resume the protocol by how much is left."""
+        """Fill the pipe with unsent data, then finish a pending close or apply flow control."""
         unsent = self._unsent
         while unsent and (room_bytes := self._end.room_bytes):
             data = bytes(unsent[:room_bytes])
@@ -95,6 +98,7 @@ class PipeTransport(asyncio.Transport):
             self._pause_or_resume_protocol(self._protocol)
 
     def _pause_or_resume_protocol(self, protocol: asyncio.Protocol) -> None:
+        """Tell the protocol to stop writing if much data is unsent, and to resume once little is left."""
         if self._is_protocol_paused and len(self._unsent) <= _LOW_WATER_BYTES:
             self._is_protocol_paused = False
             protocol.resume_writing()
@@ -111,7 +115,7 @@ class PipeTransport(asyncio.Transport):
     def resume_reading(self) -> None:
         if not (self._is_reading or self._is_closing):
             self._is_reading = True
-            self._wake()
+            self._schedule_events()
 
     def is_reading(self) -> bool:
         return self._is_reading
@@ -134,6 +138,7 @@ class PipeTransport(asyncio.Transport):
             self._loop.call_soon(self._report_loss)
 
     def _report_loss(self) -> None:
+        """Call the protocol's `connection_lost`, at most once."""
         protocol, self._protocol = self._protocol, None
         if protocol is not None:
             protocol.connection_lost(None)
