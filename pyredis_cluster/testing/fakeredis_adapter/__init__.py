@@ -1,1 +1,1 @@
-"""`--redis-replace-fakeredis`: the API of fakeredis, made of real clients and our servers."""
+"""`--redis-replace-fakeredis`: the API of fakeredis, implemented with real clients and our servers."""

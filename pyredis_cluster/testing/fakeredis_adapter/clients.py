@@ -13,7 +13,7 @@ import redis.asyncio
 
 from pyredis_cluster.testing.clients.direct import AsyncDirectConnection, DirectConnection
 from pyredis_cluster.testing.fakeredis_adapter.connections import (
-    OWN_OPTIONS,
+    FAKEREDIS_OPTIONS,
     AsyncConnection,
     BlockingConnection,
     Mixin,
@@ -29,49 +29,50 @@ class _Client(Mixin):  # type: ignore[misc]
     _real_class: ClassVar[Any]
 
     def __init__(self, *args: Any, single_connection_client: bool = False, **options: Any) -> None:
-        own = _pop_own_options(options)
-        known = _init_parameter_names(self._real_class) | _init_parameter_names(
-            own.get("client_class", self._real_class)
-        )
-        options = {name: value for name, value in options.items() if name in known}  # as fakeredis does
+        fakeredis_options = _pop_fakeredis_options(options)
+        client_class = fakeredis_options.get("client_class", self._real_class)
+        accepted = _init_parameter_names(self._real_class) | _init_parameter_names(client_class)
+        # Like fakeredis, silently drop the options that the real client does not accept.
+        options = {name: value for name, value in options.items() if name in accepted}
         super().__init__(*args, **options)
         if options.get("connection_pool") is None:
-            if pool_class := own.get("connection_pool_class"):
+            if pool_class := fakeredis_options.get("connection_pool_class"):
                 self.connection_pool: Any = _copy_pool(pool_class, self.connection_pool, options)
             has_address = bool(args or options.get("host") or options.get("unix_socket_path"))
-            self._redirect(self.connection_pool, own, is_shared=has_address)
+            self._redirect_pool(self.connection_pool, fakeredis_options, is_shared=has_address)
         if single_connection_client:  # This connects at once, so the pool had to be redirected first.
             options["connection_pool"] = self.connection_pool
             super().__init__(*args, single_connection_client=True, **options)
 
     @classmethod
     def from_url(cls, url: str, *, single_connection_client: bool = False, **options: Any) -> Any:
-        # Suites patch the inherited method with this one, so a call of it would never end.
-        own = _pop_own_options(options)
-        pool = own.get("connection_pool_class", cls._pool_class).from_url(url, **options)
-        cls._redirect(pool, own, is_shared=True)
+        """Create a client of the `FakeServer` that all clients with this URL's address share."""
+        # Do not call `super().from_url`: test suites patch it with this method, so it would recurse forever.
+        fakeredis_options = _pop_fakeredis_options(options)
+        pool = fakeredis_options.get("connection_pool_class", cls._pool_class).from_url(url, **options)
+        cls._redirect_pool(pool, fakeredis_options, is_shared=True)
         client = cls(connection_pool=pool, single_connection_client=single_connection_client)
         client.auto_close_connection_pool = True
         return client
 
     @classmethod
-    def _redirect(cls, pool: Any, own: dict[str, Any], *, is_shared: bool) -> None:
-        """Make `pool` connect to the `FakeServer` that the fakeredis-specific options in `own` select.
+    def _redirect_pool(cls, pool: Any, fakeredis_options: dict[str, Any], *, is_shared: bool) -> None:
+        """Make `pool` connect to the `FakeServer` that `fakeredis_options` select, instead of its address.
 
-        With `is_shared`, clients with the same address get the same server; otherwise the pool gets a new
-        one.
+        If these name no server, `is_shared` decides: if true, clients with the same address get the same
+        server; otherwise the pool gets a new one.
         """
         server_type = cls._fake_connection.library.__name__
-        if server_type == "valkey" and own.get("server_type", server_type) != server_type:
+        if server_type == "valkey" and fakeredis_options.get("server_type", server_type) != server_type:
             raise ValueError("server_type must be valkey")
-        server = pop_server(pool.connection_kwargs | own, server_type, is_shared=is_shared)
+        server = pop_server(pool.connection_kwargs | fakeredis_options, server_type, is_shared=is_shared)
         pool.connection_kwargs["server"] = server
-        pool.connection_class = own.get("connection_class", cls._fake_connection)
+        pool.connection_class = fakeredis_options.get("connection_class", cls._fake_connection)
 
 
-def _pop_own_options(options: dict[str, Any]) -> dict[str, Any]:
+def _pop_fakeredis_options(options: dict[str, Any]) -> dict[str, Any]:
     """Remove the options that only fakeredis has from `options`, and return them."""
-    names = (*OWN_OPTIONS, "connection_class", "connection_pool_class")
+    names = (*FAKEREDIS_OPTIONS, "connection_class", "connection_pool_class")
     return {name: options.pop(name) for name in names if name in options}
 
 
@@ -81,7 +82,10 @@ def _init_parameter_names(client_class: Any) -> frozenset[str]:
 
 
 def _copy_pool(pool_class: Any, pool: Any, options: dict[str, Any]) -> Any:
-    """Create a `pool_class` with the settings of `pool`, except for the handlers bound to `pool`."""
+    """Create a pool of the class `pool_class` with the settings of `pool`.
+
+    Settings with `_handler` in their name are left out, because these objects belong to the old pool.
+    """
     settings = {name: value for name, value in pool.connection_kwargs.items() if "_handler" not in name}
     if options.get("max_connections"):
         settings["max_connections"] = options["max_connections"]
@@ -89,7 +93,12 @@ def _copy_pool(pool_class: Any, pool: Any, options: dict[str, Any]) -> Any:
 
 
 def _build_classes(library: Any, product: str, blocking: type, asynchronous: type) -> dict[str, type]:
-    """Build the fake client and connection classes for one client library, by their names."""
+    """Build fakeredis's client and connection classes for one client library, and return them by name.
+
+    `library` is the package `redis` or `valkey`, and `product` the name of its client class, "Redis" or
+    "Valkey". `blocking` and `asynchronous` are the base classes for the connections. For redis-py, the result
+    has `FakeRedis`, `FakeStrictRedis`, `FakeAsyncRedis`, and their mixins and connection classes.
+    """
     classes: dict[str, type] = {}
 
     def define(name: str, *bases: type, **attributes: object) -> type:
@@ -101,7 +110,7 @@ def _build_classes(library: Any, product: str, blocking: type, asynchronous: typ
     ):
         connection = define(f"{prefixes[0]}{product}Connection", *bases, library=library)
         real = getattr(module, product)
-        _init_parameter_names(real)  # before a test can patch its `__init__`
+        _init_parameter_names(real)  # Fill the cache before a test can patch `__init__`.
         attributes = {"_fake_connection": connection, "_pool_class": module.ConnectionPool}
         mixin = define(f"{prefixes[0]}{product}Mixin", _Client, _real_class=real, **attributes)
         for prefix in prefixes:
@@ -110,7 +119,10 @@ def _build_classes(library: Any, product: str, blocking: type, asynchronous: typ
 
 
 def client_classes() -> dict[str, type]:
-    """Return the fake classes by their names in fakeredis; those for Valkey only with valkey-py."""
+    """Return all fake client and connection classes, by their names in fakeredis.
+
+    The Valkey classes are included only if valkey-py is installed.
+    """
     classes = _build_classes(redis, "Redis", DirectConnection, AsyncDirectConnection)
     classes["FakeConnection"] = classes["FakeRedisConnection"]
     classes["FakeAsyncConnection"] = classes["FakeAsyncRedisConnection"]

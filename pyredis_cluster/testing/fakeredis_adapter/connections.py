@@ -18,17 +18,28 @@ if TYPE_CHECKING:
 else:
     Mixin = object
 
-OWN_OPTIONS: Final = ("server", "version", "server_type", "connected", "lua_modules", "client_class")
+FAKEREDIS_OPTIONS: Final = ("server", "version", "server_type", "connected", "lua_modules", "client_class")
 """The arguments that fakeredis adds to those of the client library."""
 
 _LUA_MODULES: Final = frozenset({"bit", "cjson", "cmsgpack", "math", "string", "struct", "table"})
 """The libraries that every script has in Redis."""
-_SUBSCRIBING: Final = ("SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE")
-_TURNS_TO_READ: Final = 3
-"""The event loop iterations in which data gets from a socket into its stream."""
+_SUBSCRIPTION_COMMANDS: Final = (
+    "SUBSCRIBE",
+    "PSUBSCRIBE",
+    "SSUBSCRIBE",
+    "UNSUBSCRIBE",
+    "PUNSUBSCRIBE",
+    "SUNSUBSCRIBE",
+)
+_ITERATIONS_TO_READ: Final = 3
+"""How many event loop iterations it takes until data from a socket is in its `StreamReader`."""
 
-_KEPT: Final[WeakKeyDictionary[object, object]] = WeakKeyDictionary()
-"""Users of fakeredis need not close clients. A socket that is collected with its connection would warn."""
+_KEPT_ALIVE: Final[WeakKeyDictionary[object, object]] = WeakKeyDictionary()
+"""Each connection's socket, or the generator that closes it, kept alive until the connection is collected.
+
+Users of fakeredis need not close their clients. A socket that was garbage collected at the same time as its
+connection would give a ResourceWarning.
+"""
 
 
 def pop_server(options: dict[str, Any], server_type: str, *, is_shared: bool = True) -> FakeServer:
@@ -37,23 +48,25 @@ def pop_server(options: dict[str, Any], server_type: str, *, is_shared: bool = T
     Without the option `server`, that is the shared server for the address, or a new one if `is_shared` is
     false. Raises ValueError.
     """
-    own = {name: options.pop(name) for name in OWN_OPTIONS if name in options}
-    if missing := set(own.get("lua_modules") or ()) - _LUA_MODULES:
+    fakeredis_options = {name: options.pop(name) for name in FAKEREDIS_OPTIONS if name in options}
+    if missing := set(fakeredis_options.get("lua_modules") or ()) - _LUA_MODULES:
         raise ValueError(unsupported(f"lua_modules={missing}: Redis cannot load them"))
-    server: FakeServer | None = own.get("server")
+    server: FakeServer | None = fakeredis_options.get("server")
     if server is None:
         address = options if is_shared else None
-        server = get_or_create_server(address, own.get("version"), own.get("server_type", server_type))
-        server.connected = own.get("connected", server.connected)
+        server_type = fakeredis_options.get("server_type", server_type)
+        server = get_or_create_server(address, fakeredis_options.get("version"), server_type)
+        server.connected = fakeredis_options.get("connected", server.connected)
     return server
 
 
 def _require_connected(server: FakeServer, error: type[Exception]) -> None:
+    """Raise `error`, with fakeredis's message, if the test has set `server.connected` to False."""
     if not server.connected:
         raise error("FakeRedis is emulating a connection error.")
 
 
-class _Backoff:
+class _FailFastBackoff:
     """Wraps redis-py's retry backoff so that retries stop at once while `FakeServer.connected` is false."""
 
     def __init__(self, backoff: Any, require_connected: Callable[[], None]) -> None:
@@ -68,24 +81,33 @@ class _Backoff:
 
 
 class _Connection(Mixin):  # type: ignore[misc]
+    """The base of the fake connections: a real connection that always goes to its `FakeServer`."""
+
     library: ClassVar[Any]
     """The package `redis` or `valkey`."""
     _is_subscriber = False
-    """A subscriber does not wait for replies. So it lets the server catch up, which fakeredis never needs."""
+    """Whether the connection has sent SUBSCRIBE or a similar command.
+
+    A subscriber does not wait for replies. Tests written for fakeredis expect its commands to take effect at
+    once, so this connection waits for the server to catch up.
+    """
 
     def __init__(self, **options: Any) -> None:
         self._server = pop_server(options, self.library.__name__)
         self._require_connected = partial(_require_connected, self._server, self.library.ConnectionError)
-        plain = {name: value for name, value in options.items() if not name.startswith(("ssl_", "path"))}
-        super().__init__(**plain | self._server._address)
-        self.retry._backoff = _Backoff(self.retry._backoff, self._require_connected)
+        # The server accepts only plain TCP, so drop the options for TLS and Unix sockets.
+        tcp_options = {
+            name: value for name, value in options.items() if not name.startswith(("ssl_", "path"))
+        }
+        super().__init__(**tcp_options | self._server._address)
+        self.retry._backoff = _FailFastBackoff(self.retry._backoff, self._require_connected)
 
     def send_command(self, *args: Any, **options: Any) -> Any:
-        if args[0] in _SUBSCRIBING:
+        if args[0] in _SUBSCRIPTION_COMMANDS:
             self._is_subscriber = True
         return super().send_command(*args, **options)
 
-    def _settle(self) -> None:
+    def _let_server_catch_up(self) -> None:
         """For a subscriber, wait until the server has handled all requests that were sent."""
         if self._is_subscriber:
             SHARED.settle()
@@ -95,9 +117,10 @@ class BlockingConnection(_Connection):
     """The connection of a blocking client."""
 
     def _connect(self) -> Any:
+        """Connect to the `FakeServer`, through an in-memory pipe if possible, and return the socket."""
         self._require_connected()
         direct = connect_directly(self.host, self.port) if isinstance(self, DirectConnection) else None
-        sock = _KEPT[self] = direct or self._server._open_socket(self.socket_connect_timeout)
+        sock = _KEPT_ALIVE[self] = direct or self._server._open_socket(self.socket_connect_timeout)
         sock.settimeout(self.socket_timeout)
         return sock
 
@@ -105,11 +128,11 @@ class BlockingConnection(_Connection):
         self._require_connected()
         self._server._forward_patched_time()
         super().send_packed_command(*args, **options)
-        self._settle()
+        self._let_server_catch_up()
 
     def disconnect(self, *args: Any, **options: Any) -> None:
         super().disconnect(*args, **options)
-        self._settle()
+        self._let_server_catch_up()
         self._is_subscriber = False
 
     def can_read(self, timeout: float = 0) -> Any:
@@ -123,7 +146,7 @@ class BlockingConnection(_Connection):
         """
         if (is_readable := super().can_read(timeout)) or not self._is_subscriber:
             return is_readable
-        self._settle()
+        self._let_server_catch_up()
         return super().can_read(0)
 
     def read_response(self, *args: Any, **options: Any) -> Any:
@@ -138,19 +161,20 @@ class BlockingConnection(_Connection):
 
 
 class AsyncConnection(_Connection):
-    """The connection of an asyncio client. As in fakeredis, it can go from one event loop to the next.
+    """The connection of an asyncio client. As in fakeredis, it can be used in one event loop after another.
 
-    It takes functions from the submodules of `asyncio`, because tests patch their usual names.
+    It calls `asyncio.tasks.sleep` instead of `asyncio.sleep`, and so on, because tests patch the usual names.
     """
 
     _stream_loop: asyncio.AbstractEventLoop | None = None
     _writer: Any
 
     async def _connect(self) -> None:
+        """Connect to the `FakeServer`, and have the stream closed when the current loop stops."""
         self._require_connected()
         await super()._connect()
         self._stream_loop = asyncio.events.get_running_loop()
-        closer = _KEPT[self] = _close_with_loop(self._writer)
+        closer = _KEPT_ALIVE[self] = _close_with_loop(self._writer)
         await anext(closer)
 
     async def connect(self) -> None:
@@ -160,7 +184,7 @@ class AsyncConnection(_Connection):
     async def disconnect(self, *args: Any, **options: Any) -> None:
         self._drop_streams_of_other_loop()
         await super().disconnect(*args, **options)
-        self._settle()
+        self._let_server_catch_up()
         self._is_subscriber = False
 
     async def send_packed_command(self, *args: Any, **options: Any) -> None:
@@ -168,15 +192,19 @@ class AsyncConnection(_Connection):
         self._drop_streams_of_other_loop()
         self._server._forward_patched_time()
         await super().send_packed_command(*args, **options)
-        self._settle()
+        self._let_server_catch_up()
 
     async def read_response(self, *args: Any, **options: Any) -> Any:
+        """Read a reply. If a subscriber polls with a timeout, first let any pending messages arrive.
+
+        Raises ConnectionError while `FakeServer.connected` is false.
+        """
         if not self._server.connected:
             await self.disconnect()
             self._require_connected()
         if self._is_subscriber and options.get("timeout") not in (None, math.inf):
-            self._settle()
-            for _ in range(_TURNS_TO_READ):
+            self._let_server_catch_up()
+            for _ in range(_ITERATIONS_TO_READ):
                 await asyncio.tasks.sleep(0)
         return await super().read_response(*args, **options)
 
@@ -186,11 +214,14 @@ class AsyncConnection(_Connection):
             self._reader = self._writer = None
 
     def __del__(self) -> None:
-        """Leave the stream to `_close_with_loop`, without a warning."""
+        """Do nothing, to suppress redis-py's ResourceWarning. `_close_with_loop` closes the stream."""
 
 
 async def _close_with_loop(writer: asyncio.StreamWriter) -> AsyncIterator[None]:
-    """Close a stream in its own event loop, when that loop ends or this generator is dropped."""
+    """Close a stream in its own event loop, when that loop shuts down or this generator is garbage collected.
+
+    This relies on asyncio, which finalizes each started async generator in the loop that started it.
+    """
     try:
         yield
     finally:

@@ -1,4 +1,4 @@
-"""The pytest plugin that puts the adapter in the place of fakeredis for one session."""
+"""The pytest plugin that replaces fakeredis with our adapter for one session."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from pyredis_cluster.testing.fixtures.ini import read_fixture_options
 
 
 class AdapterHooks:
-    """The plugin of `--redis-replace-fakeredis`. Raises UsageError."""
+    """The pytest plugin for `--redis-replace-fakeredis`. It makes `import fakeredis` give the adapter.
+
+    Raises UsageError if fakeredis has already been imported, or if the ini options are invalid.
+    """
 
     def __init__(self, config: pytest.Config) -> None:
         if "fakeredis" in sys.modules:
@@ -31,5 +34,5 @@ class AdapterHooks:
 
     @pytest.fixture(autouse=True)
     def _fakeredis_servers(self) -> None:
-        """Stop unused servers. Nothing is reset, because fakeredis keeps data from one test to the next."""
+        """Before each test, stop unused servers. The others keep their data, as in fakeredis."""
         self._servers.begin_test()

@@ -15,7 +15,7 @@ from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, unsupp
 from pyredis_cluster.testing.fakeredis_adapter.tcp_server import TcpFakeServer
 
 _VERSION: Final = "2.42.0"
-"""The release of fakeredis whose API the adapter has."""
+"""The release of fakeredis whose API the adapter imitates."""
 _INTERNAL_MODULES: Final = (
     "fakeredis._",
     "fakeredis.commands_mixins",
@@ -33,15 +33,15 @@ _INTERNAL_CLASSES: Final = frozenset(
 class Importer(Loader):
     """A `sys.meta_path` entry that provides the modules `fakeredis` and `fakeredis.aioredis`.
 
-    Other modules and classes of fakeredis raise NotImplementedError, because a suite may take an ImportError
-    as a reason to skip its tests, or to use a real server. Names that fakeredis lacks, too, are simply
-    missing.
+    Importing one of fakeredis's internal modules or classes raises NotImplementedError. An ImportError could
+    make a test suite silently skip its tests, or use a real server. A name that does not exist in fakeredis
+    either raises the usual ImportError or AttributeError.
     """
 
     def __init__(self) -> None:
         classes = client_classes() | {"FakeServer": FakeServer, "TcpFakeServer": TcpFakeServer}
-        asynchronous = {name: each for name, each in classes.items() if "Async" in name}
-        aliases = {name.replace("Async", ""): each for name, each in asynchronous.items()}
+        asynchronous = {name: class_ for name, class_ in classes.items() if "Async" in name}
+        aliases = {name.replace("Async", ""): class_ for name, class_ in asynchronous.items()}
         self._modules = {
             "fakeredis": classes,
             "fakeredis.aioredis": asynchronous | aliases | {"FakeServer": FakeServer},
@@ -57,12 +57,13 @@ class Importer(Loader):
 
     def exec_module(self, module: ModuleType) -> None:
         """Fill the module with the adapter's classes."""
-        classes, refuse = self._modules[module.__name__], partial(_raise_missing_attribute, module.__name__)
+        classes = self._modules[module.__name__]
+        refuse = partial(_raise_missing_attribute, module.__name__)
         vars(module).update(classes, __all__=list(classes), __version__=_VERSION, __getattr__=refuse)
         importlib.import_module("fakeredis.aioredis")
 
     def remove(self) -> None:
-        """Let later imports find the real fakeredis."""
+        """Uninstall this importer and its modules, so that later imports find the real fakeredis."""
         if self in sys.meta_path:
             sys.meta_path.remove(self)
         for name in self._modules:
@@ -70,6 +71,7 @@ class Importer(Loader):
 
 
 def _raise_missing_attribute(module: str, name: str) -> NoReturn:
+    """Raise the error for a name that the adapter lacks. This is its modules' `__getattr__`."""
     if name.endswith("Valkey"):
         raise AttributeError(f"{module}.{name} needs the package valkey")
     if f"{module}.{name}" in _INTERNAL_CLASSES:

@@ -32,11 +32,15 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> Generator[None
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Replace fakeredis if only a conftest.py names this plugin. Raises UsageError if it is too late."""
+    """Replace fakeredis now, in case this plugin was loaded by a conftest.py and missed the earlier hook.
+
+    Raises UsageError if fakeredis has already been imported.
+    """
     _replace_fakeredis(config, config.option)
 
 
 def _replace_fakeredis(config: pytest.Config, options: object) -> None:
+    """Install the adapter if the command-line `options` ask for it, and it is not installed yet."""
     if getattr(options, _NAME, False) and not config.pluginmanager.has_plugin(_NAME):
         from pyredis_cluster.testing.fakeredis_adapter.hooks import AdapterHooks
 

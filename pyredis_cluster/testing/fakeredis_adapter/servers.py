@@ -27,7 +27,10 @@ _EMULATED: Final = {"redis": NAMES, "valkey": VALKEY_NAMES}
 _DIRECTIVES: Final = {"notify-keyspace-events": "KEA"}
 """fakeredis sends keyspace events without being asked to."""
 _STARTS_PER_COLLECTION: Final = 24
-"""A server with a client has about five open files, and macOS allows a process 256."""
+"""After this many additional servers, garbage is collected to find those that can be stopped.
+
+A server with a client has about five open files, and macOS allows a process 256.
+"""
 
 
 def unsupported(feature: str) -> str:
@@ -36,26 +39,29 @@ def unsupported(feature: str) -> str:
 
 
 class Servers:
-    """Runs a server for each `FakeServer` until that is garbage collected.
+    """Runs a server behind each `FakeServer`, and stops it after the `FakeServer` is garbage collected.
 
-    `options` are those of the ini file.
+    `options` are the ini options of the `redis_server` fixture.
     """
 
     def __init__(self, options: Mapping[str, Any]) -> None:
         self.options = options
         self._running: dict[Server, weakref.ref[FakeServer]] = {}
-        self._collect_at = _STARTS_PER_COLLECTION
+        self._collection_threshold = _STARTS_PER_COLLECTION
         self._has_new_servers = False
         self._process_id = os.getpid()
 
     def start(self, fake: FakeServer) -> None:
-        """Start the server of `fake`. Raises ValueError and StartError."""
+        """Start the server behind `fake`. If many servers are running, first stop the unused ones.
+
+        Raises ValueError for invalid directives, and StartError if the server cannot start.
+        """
         if self._process_id != os.getpid():  # A forked child cannot stop the servers of its parent.
             self._process_id, self._running = os.getpid(), {}
-        if len(self._running) >= self._collect_at:
+        if len(self._running) >= self._collection_threshold:
             gc.collect()  # Clients are in reference cycles.
             self.stop_unused()
-            self._collect_at = len(self._running) + _STARTS_PER_COLLECTION
+            self._collection_threshold = len(self._running) + _STARTS_PER_COLLECTION
         SHARED.start(fake._server)
         self._running[fake._server] = weakref.ref(fake)
         self._has_new_servers = True
@@ -77,7 +83,10 @@ class Servers:
                 SHARED.stop(server)
 
     def close(self) -> None:
-        """Stop all servers except those with clients, which threads and exit handlers may still use."""
+        """At the end of the session, stop all servers that no client refers to.
+
+        The others keep running, because threads and exit handlers may still use their clients.
+        """
         FakeServer._servers_map.clear()
         gc.collect()
         self.stop_unused()
@@ -91,7 +100,7 @@ class FakeServer:
 
     _servers: ClassVar[Servers]
     _servers_map: ClassVar[dict[str, FakeServer]] = {}
-    """The servers that clients find by address. Suites clear it under this name."""
+    """The servers that clients find by address. Test suites clear it, so it has fakeredis's name."""
     _map_lock: ClassVar = threading.RLock()
 
     def __init__(
@@ -121,9 +130,10 @@ class FakeServer:
             return cls._servers_map[key]
 
     def _with_acl_file(self, directives: dict[str, Any]) -> dict[str, Any]:
-        """Return `directives` with an ACL file on the real disk, which is created if it is missing.
+        """Return `directives`, changed so that the server reads their `aclfile` from the real disk.
 
-        fakeredis does not require the file to exist. Only a server with a `dir` uses the real disk.
+        Only a server with a `dir` uses the real disk, so a temporary directory is the default for `dir`. A
+        missing ACL file is created, because fakeredis does not require it to exist.
         """
         path = Path(directives.get("dir", ""), directives["aclfile"]).absolute()
         if not path.exists():
@@ -141,10 +151,11 @@ class FakeServer:
         if self._time is None:
             return
         function = time.time
-        if isinstance(function, BuiltinFunctionType):
+        if isinstance(function, BuiltinFunctionType):  # It is not patched.
             self._time.patched_ns = None
             return
-        self._time.patched_ns = max(round(float(function()) * 1e6) * 1000, 1)
+        patched_us = round(float(function()) * 1e6)
+        self._time.patched_ns = max(patched_us * 1000, 1)
         self._time.patch = function
 
     def _upgrade(self, name: str) -> None:
@@ -158,6 +169,7 @@ class FakeServer:
                 self.version = _parse_version(name)
 
     async def _restart_as(self, name: str) -> None:
+        """Restart the server with its data, so that it emulates the version `name`."""
         node = self._server.nodes[0]
         kill_keeping_data(node)
         node.directives[f"{self.server_type}-version"] = name
@@ -180,7 +192,10 @@ class FakeServer:
 
 
 def get_or_create_server(address: Mapping[str, Any] | None, version: Version, server_type: str) -> FakeServer:
-    """Return the server that all clients of this address share; a new one if `address` is None."""
+    """Return the server that all clients with this address, type and major version share.
+
+    `address` holds a client's `host` and `port`, or its `path`. If it is None, return a new, unshared server.
+    """
     name = _resolve_version(version, server_type)
     if address is None:
         return FakeServer(name, server_type)
@@ -189,7 +204,7 @@ def get_or_create_server(address: Mapping[str, Any] | None, version: Version, se
     default = 7 if server_type == "redis" else 8
     major = _resolve_version(version, server_type, default=default).partition(".")[0]
     server = FakeServer.get_server(f"{location}:{server_type}:v{major}", name, server_type)
-    if version is None:
+    if version is None:  # This client expects the default version, even if an older one created the server.
         server._upgrade(name)
     return server
 

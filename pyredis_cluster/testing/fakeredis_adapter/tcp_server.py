@@ -14,7 +14,10 @@ _CHUNK_BYTES: Final = 1 << 16
 
 
 class TcpFakeServer(ThreadingTCPServer):
-    """Relays its connections to `fake_server`. Raises OSError, and ValueError like `FakeServer`."""
+    """A TCP server at `server_address` that relays each connection to its own `fake_server`.
+
+    Raises OSError if it cannot listen there, and ValueError for a version or type that is not emulated.
+    """
 
     allow_reuse_address = daemon_threads = True
     request_queue_size = socket.SOMAXCONN
@@ -31,7 +34,7 @@ class TcpFakeServer(ThreadingTCPServer):
         super().__init__(server_address, BaseRequestHandler, bind_and_activate)
 
     def process_request(self, request: Any, client_address: Any) -> None:
-        """Note the client before its thread starts, so that `shutdown` cannot miss it."""
+        """Register the client before its thread starts, so that `shutdown` cannot miss it."""
         self.clients[client_address] = request
         super().process_request(request, client_address)
 
@@ -58,6 +61,7 @@ class TcpFakeServer(ThreadingTCPServer):
 
 
 def _relay_replies(upstream: socket.socket, client: socket.socket) -> None:
+    """Copy the server's replies from `upstream` to `client` until either closes, then disconnect `client`."""
     with contextlib.suppress(OSError):
         while data := upstream.recv(_CHUNK_BYTES):
             client.sendall(data)

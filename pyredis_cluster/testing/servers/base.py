@@ -24,7 +24,7 @@ from pyredis_cluster.server.errors import InitialDataError, StartError
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import is_program_loop, running_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
-from pyredis_cluster.testing.servers.node import Node, SharedResources, build_start_config
+from pyredis_cluster.testing.servers.node import WARNING_MARK, Node, SharedResources, build_start_config
 from pyredis_cluster.testing.settings import refuse_file_as_seed
 
 if TYPE_CHECKING:
@@ -37,11 +37,12 @@ _NodeT = TypeVar("_NodeT", bound=Node)
 InitialDataFiles = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
 
 _START_ATTEMPTS = 5
+"""How often a start on free ports is tried, because another process may take one of them first."""
 _WARNINGS_SHOWN = 10
 
 
 class _TestProcessHost(NodeHost[_NodeT]):
-    """The `NodeHost` for nodes that run in the test's own process."""
+    """Gives a deployment what it needs to run in the test's process: new nodes, the clock, the timeline."""
 
     def __init__(self, surroundings: SharedResources, new_node: Callable[[], _NodeT]) -> None:
         self.timeline, self.random = surroundings.timeline, surroundings.random
@@ -53,17 +54,20 @@ class _TestProcessHost(NodeHost[_NodeT]):
         return self._new_node()
 
     async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
-        """Run `start`. If it times out, add the latest warnings in the logs to the error."""
+        """Run `start`. If it times out, raise a TimeoutError that quotes the latest warnings in the logs."""
         try:
             await start()
         except TimeoutError as error:
             # Most likely the configuration keeps replicas from connecting, and the logs say why.
-            warnings = [line for line in self._log if " # " in line][-_WARNINGS_SHOWN:]
+            warnings = [line for line in self._log if WARNING_MARK in line][-_WARNINGS_SHOWN:]
             raise TimeoutError("\n".join(["the nodes were not ready in time", *warnings])) from error
 
 
 def load_hosted_profile(hosted: str | os.PathLike[str] | None) -> Profile | None:
-    """Load the profile that the option `hosted` names, if any. Raises ValueError."""
+    """Load the description of the managed service that the option `hosted` names; None if `hosted` is None.
+
+    Raises ValueError for an unknown or invalid profile.
+    """
     if hosted is None:
         return None
     from pyredis_cluster.deployment.profiles.loading import load_profile
@@ -72,7 +76,10 @@ def load_hosted_profile(hosted: str | os.PathLike[str] | None) -> Profile | None
 
 
 def list_paths(load: InitialDataFiles | None) -> list[str]:
-    """Return the option `load` as a list of paths. Raises TypeError."""
+    """Convert the option `load`, which is one path, several or None, to a list of strings.
+
+    Raises TypeError for a value that is not a path.
+    """
     if isinstance(load, str | os.PathLike):
         return [os.fspath(load)]
     return [os.fspath(path) for path in load or ()]
@@ -86,9 +93,9 @@ def _check_load_choices(choices: LoadChoices, files: Sequence[str]) -> None:
         raise ValueError("`load_db`, `load_fresh_ttls` and `load_skip_errors` need `load`")
 
 
-def _remove_directory(directory: str, owner_id: int) -> None:
+def _remove_directory(directory: str, creator_process_id: int) -> None:
     """Delete a directory, but only in the process that created it."""
-    if os.getpid() == owner_id:  # A forked process also runs finalizers when it exits.
+    if os.getpid() == creator_process_id:  # A forked process also runs finalizers when it exits.
         shutil.rmtree(directory, ignore_errors=True)
 
 
@@ -128,14 +135,15 @@ class ServerGroup(ABC, Generic[_NodeT]):
         self._load_choices = load_choices or LoadChoices()
         _check_load_choices(self._load_choices, self._files_to_load)
         self.load_time_ms: int | None = None
-        """The Unix time from which the TTLs in `load` count, if that is not the start."""
+        """The Unix time from which the TTLs of the initial data count; None for the time of the start."""
         self.load_summary = ""
         """How many keys were read from the files in `load`, and how many had expired, as a sentence."""
         self._tls = tls
         self._profile = profile
-        self._old_connections = (
+        self._endpoint_policy = (
             parse_endpoint_option(endpoint) if profile is None else profile.old_connections
         )
+        """What the endpoint does with open connections after a failover; None if there is no endpoint."""
         self._down_after_s = down_after_ms / 1000
         self._remove_certificates: Callable[[], object] = lambda: None
         self._reservations: list[PortReservation] = []
@@ -178,36 +186,26 @@ class ServerGroup(ABC, Generic[_NodeT]):
 
     async def start(self) -> None:
         """Start all servers and wait until they are ready. Raises StartError with the reason."""
-        tries = _START_ATTEMPTS if self._ports is None else 1
+        attempts_left = _START_ATTEMPTS if self._ports is None else 1
         while True:
             self._surroundings = SharedResources(running_loop(), seed=self._seed, profile=self._profile)
             self._surroundings.checked_profile = EVERYWHERE.checked_profile
             if self._tls:
                 self._surroundings.certificates = self._create_certificates()
-            tries -= 1
+            attempts_left -= 1
             try:
-                node_host = _TestProcessHost(
-                    self._surroundings, lambda: self._new_node(self._reserve_ports(1)[0])
-                )
-                deployment = self._deployment = self._deploy(
-                    node_host, self._ports or self._reserve_ports(self._count)
-                )
-                if self._old_connections is not None:
-                    port = self._reserve_ports(1)[0]
-                    deployment.endpoint = Endpoint(node_host, port, self._old_connections, self._down_after_s)
-                perform = FaultOperations(deployment).perform
-                self._surroundings.control = ControlRequests(perform, lambda: self.nodes, is_local=True)
+                self._create_deployment(self._surroundings)
                 EVERYWHERE.groups.add(self)
                 await self._start_nodes()
             except InitialDataError:
                 self._tear_down()
                 raise
             except StartError as error:
-                reasons = [line for node in self.nodes for line in node.log if " # " in line]
+                reasons = [line for node in self.nodes for line in node.log if WARNING_MARK in line]
                 self._tear_down()
                 # Another process may have taken a free port before the server could listen on it: try other
                 # ports.
-                if not tries:
+                if not attempts_left:
                     raise StartError("\n".join(reasons) or str(error)) from error
             except BaseException:
                 self._tear_down()
@@ -217,8 +215,19 @@ class ServerGroup(ABC, Generic[_NodeT]):
                     callback(self)
                 return
 
+    def _create_deployment(self, resources: SharedResources) -> None:
+        """Create the nodes, any endpoint, and the handler of the FAULT command, without starting them."""
+        node_host = _TestProcessHost(resources, lambda: self._new_node(self._reserve_ports(1)[0]))
+        ports = self._ports or self._reserve_ports(self._count)
+        deployment = self._deployment = self._deploy(node_host, ports)
+        if self._endpoint_policy is not None:
+            port = self._reserve_ports(1)[0]
+            deployment.endpoint = Endpoint(node_host, port, self._endpoint_policy, self._down_after_s)
+        perform = FaultOperations(deployment).perform
+        resources.control = ControlRequests(perform, lambda: self.nodes, is_local=True)
+
     async def _start_nodes(self) -> None:
-        """Read the initial data, if any, and start the nodes."""
+        """Read the files with the initial data, if any, and start the nodes."""
         if self._files_to_load:
             from pyredis_cluster.deployment.data_distribution import read_initial_data
 
@@ -232,12 +241,13 @@ class ServerGroup(ABC, Generic[_NodeT]):
         await self.deployment.start()
 
     def _data_time_ms(self) -> int:
-        """Return the Unix time by which keys expire. It follows a test that has patched the clock."""
+        """Return the Unix time that decides whether keys have expired. A test may have patched it."""
         clock = self.surroundings.clock
         now_ns: int = getattr(clock, "data_unix_ns", clock.unix_ns)()
         return now_ns // 1_000_000
 
     def _create_certificates(self) -> Certificates:
+        """Create TLS certificates in a temporary directory, which is removed when the servers stop."""
         # Imported here, as most tests need no certificates.
         from pyredis_cluster.server.tls.certificates import create_certificates
 
@@ -252,6 +262,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         await asyncio.tasks.sleep(0)
 
     def __exit__(self, *error: object) -> None:
+        """Close the idle connections of the test's clients, and stop the servers in the background thread."""
         try:
             if self._surroundings is not None:
                 self._surroundings.clients.disconnect()

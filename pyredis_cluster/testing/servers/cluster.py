@@ -33,12 +33,14 @@ _FORBIDDEN_DIRECTIVES = {
     "port": "use the `ports` argument",
     "cluster-enabled": "it is one",
 }
-_REFRESH_INTERVAL = "topology_refresh_min_interval"
+"""The directives that `config` must not contain, each with the explanation for the error message."""
+_REFRESH_INTERVAL_OPTION = "topology_refresh_min_interval"
 
 
 @cache
 def _has_refresh_interval(client_type: Any) -> bool:
-    return _REFRESH_INTERVAL in inspect.signature(client_type).parameters
+    """Return whether this cluster client class has the option `topology_refresh_min_interval`."""
+    return _REFRESH_INTERVAL_OPTION in inspect.signature(client_type).parameters
 
 
 def resolve_cluster_size(
@@ -52,8 +54,9 @@ def resolve_cluster_size(
         primaries = 3 if primaries is None else primaries
         replicas = 1 if replicas is None else replicas
         return primaries, replicas
+    # The service shows its clients a cluster of a single node.
     if primaries not in (None, 1) or replicas:
-        profile.require_shape("cluster")
+        profile.require_shape("cluster")  # This raises the error that explains the limit.
     return 1, 0
 
 
@@ -158,6 +161,7 @@ class Cluster(ServerGroup[ClusterNode]):
 
     @property
     def _cluster(self) -> ClusterDeployment[ClusterNode]:
+        """The same object as `deployment`, typed as a cluster's deployment."""
         return cast("ClusterDeployment[ClusterNode]", self.deployment)
 
     def snapshot(self) -> ClusterSnapshot:
@@ -262,7 +266,7 @@ class Cluster(ServerGroup[ClusterNode]):
         """
         needed: dict[str, Any] = {}
         if _has_refresh_interval(cast(Hashable, client_type)):
-            needed[_REFRESH_INTERVAL] = 0
+            needed[_REFRESH_INTERVAL_OPTION] = 0
         return {**needed, **self.nodes[0].client_options(options)}
 
     async def add_node(self, *, replica_of: ClusterNode | None = None) -> ClusterNode:

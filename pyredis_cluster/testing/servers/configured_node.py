@@ -13,15 +13,17 @@ from pyredis_cluster.testing.servers.node import Node, SharedResources
 from pyredis_cluster.testing.settings import DirectiveValue, directive_lines, set_directives
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk
 
-_FILE = "/redis.conf"
+_CONFIG_FILE = "/redis.conf"
 
 _REAL_PACE_FROM_MS = 1000
+"""From this `down-after-milliseconds` upwards, a sentinel pings as seldom as a real one does."""
 
 
 class ConfiguredNode(Node):
     """A server that starts from a configuration file in memory, and so keeps its role after a restart.
 
-    Raises ValueError for directives that are refused.
+    Sentinels make a server rewrite this file when they change its role. Raises ValueError for invalid
+    directives.
     """
 
     _is_sentinel = False
@@ -30,26 +32,28 @@ class ConfiguredNode(Node):
         self, surroundings: SharedResources, port: int, directives: Mapping[str, DirectiveValue]
     ) -> None:
         super().__init__(surroundings, port, directives)
-        set_directives(Config(), self.directives)
-        self._lines: list[str] = []
-        self._write_file()
+        set_directives(Config(), self.directives)  # Only to raise ValueError for invalid directives now.
+        self._sentinel_lines: list[str] = []
+        self._write_config_file()
 
-    def _write_file(self) -> None:
+    def _write_config_file(self) -> None:
         """Write the directives and the `sentinel` lines to the configuration file."""
         assert isinstance(self._disk, SimulatedDisk)
         lines = [line for name, value in self.directives.items() for line in directive_lines(name, value)]
-        file = self._disk.create(_FILE)
-        file.write(b"\n".join([*lines, *map(str.encode, self._lines), b""]))
+        file = self._disk.create(_CONFIG_FILE)
+        file.write(b"\n".join([*lines, *map(str.encode, self._sentinel_lines), b""]))
         file.close()
 
     def _configured(self) -> Config:
+        """Build the configuration from the node's configuration file, which the server may have rewritten."""
         assert isinstance(self._disk, SimulatedDisk)
-        return load(CommandLine(config_file=_FILE, sentinel=self._is_sentinel), self._disk.read)
+        return load(CommandLine(config_file=_CONFIG_FILE, sentinel=self._is_sentinel), self._disk.read)
 
     def _delete_files(self, *, only_snapshot: bool) -> None:
+        """Delete files as `Node` does. If all are deleted, write the original configuration file again."""
         super()._delete_files(only_snapshot=only_snapshot)
         if not only_snapshot:
-            self._write_file()
+            self._write_config_file()
 
 
 class SentinelNode(ConfiguredNode):
@@ -68,9 +72,9 @@ class SentinelNode(ConfiguredNode):
     ) -> None:
         """Create a sentinel. `lines` are the configuration lines that begin with `sentinel`.
 
-        The sentinel sends hellos every `pace_ms` milliseconds. If `down-after-milliseconds` is below a
-        second, it also pings servers and queries other sentinels that often. From a second up it has the pace
-        of a real sentinel, so that an outage lasts as long as in production.
+        The sentinel publishes its hello message every `pace_ms` milliseconds. If `down-after-milliseconds` is
+        below a second, it also pings servers and queries other sentinels that often. Otherwise it does these
+        as seldom as a real sentinel, so that an outage lasts as long as in production.
         """
         super().__init__(surroundings, port, directives)
         self._pace_ms = pace_ms
@@ -78,11 +82,11 @@ class SentinelNode(ConfiguredNode):
 
     def set_lines(self, lines: Iterable[str]) -> None:
         """Replace the `sentinel` lines of the configuration file. They take effect at the next start."""
-        self._lines = list(lines)
-        self._write_file()
+        self._sentinel_lines = list(lines)
+        self._write_config_file()
 
     def _started(self) -> None:
-        """Set how often the sentinel pings."""
+        """After each start, shorten the intervals of the sentinel's periodic messages (see `__init__`)."""
         state, pace_ms = self.view, self._pace_ms
         state.periods.publish_period_ms = pace_ms
         if self._has_short_timeout:
@@ -104,7 +108,8 @@ class SentinelNode(ConfiguredNode):
 
     @property
     def _has_short_timeout(self) -> bool:
-        return any(each.down_after_ms < _REAL_PACE_FROM_MS for each in self.view.masters.values())
+        """Whether `down-after-milliseconds` is below a second for any primary that this sentinel monitors."""
+        return any(primary.down_after_ms < _REAL_PACE_FROM_MS for primary in self.view.masters.values())
 
     @property
     def view(self) -> SentinelState:

@@ -26,17 +26,20 @@ def call_in_server_thread(group: ServerGroup[Any], function: Callable[..., objec
 
 
 class Interception:
-    """Tracks the running server groups, and installs the active interceptors in all their servers."""
+    """Tracks the running server groups, and installs the active interceptors in all their servers.
+
+    An interceptor is an object, such as a bug finder, to which a server shows each request.
+    """
 
     def __init__(self) -> None:
         self.groups: WeakSet[ServerGroup[Any]] = WeakSet()
         self.on_start: list[Callable[[ServerGroup[Any]], None]] = []
-        """These are called with each group that has started, in its event loop."""
+        """Callbacks for each group that starts. They get the group, and run in its event loop."""
         self.interceptors: tuple[Interceptor, ...] = ()
 
     @property
     def checked_profile(self) -> Profile | None:
-        """The profile of the provider check that is running, if any."""
+        """The profile of the managed service that a running provider check tests against; or None."""
         for interceptor in self.interceptors:
             profile: Profile | None = getattr(interceptor, "profile", None)
             if profile:
@@ -45,14 +48,16 @@ class Interception:
 
     @contextlib.contextmanager
     def intercept_with(self, interceptor: Interceptor) -> Iterator[None]:
-        """Pass the requests of all servers to `interceptor` during the block, even of new servers."""
+        """During the block, pass the requests of all servers to `interceptor`, including new servers."""
         self._set_interceptors((*self.interceptors, interceptor))
         try:
             yield
         finally:
-            self._set_interceptors(tuple(each for each in self.interceptors if each is not interceptor))
+            remaining = tuple(other for other in self.interceptors if other is not interceptor)
+            self._set_interceptors(remaining)
 
     def _set_interceptors(self, interceptors: tuple[Interceptor, ...]) -> None:
+        """Replace the active interceptors, also in all servers that are already running."""
         self.interceptors = interceptors
         for group in list(self.groups):
             call_in_server_thread(group, self._install, group)
@@ -63,4 +68,4 @@ class Interception:
 
 
 EVERYWHERE: Final = Interception()
-"""For all servers of this process: a suite that runs unchanged does not say which ones it starts."""
+"""The one instance for this process. It is global, because an unmodified test suite can start any servers."""

@@ -33,7 +33,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.data.snapshot import Data
 
 _PACE_MS = 200
-_ID_COUNT = 16**40
+"""The longest interval between a sentinel's hello messages. Real sentinels take two seconds."""
+_POSSIBLE_IDS = 16**40
+"""A sentinel's ID has 40 hexadecimal digits."""
 _FORBIDDEN_DIRECTIVES = {"dir": "their files are in memory", "port": "use the `ports` argument"}
 _PER_PRIMARY_OPTIONS = {
     "down-after-milliseconds",
@@ -46,6 +48,7 @@ _PER_PRIMARY_OPTIONS = {
     "master-reboot-down-after-period",
     "primary-reboot-down-after-period",
 }
+"""The options that are written as `sentinel OPTION PRIMARY VALUE`."""
 _GLOBAL_OPTIONS = {
     "announce-ip",
     "announce-port",
@@ -55,10 +58,14 @@ _GLOBAL_OPTIONS = {
     "resolve-hostnames",
     "announce-hostnames",
 }
+"""The options that are written as `sentinel OPTION VALUE`."""
 
 
 def resolve_group_size(replicas: int | None, sentinels: int | None, hosted: object) -> tuple[int, int]:
-    """Return the numbers of replicas and sentinels, with defaults filled in."""
+    """Return the numbers of replicas and sentinels, with defaults in place of None.
+
+    The defaults are two replicas and three sentinels. With `hosted`, they are one replica and no sentinel.
+    """
     if replicas is None:
         replicas = 2 if hosted is None else 1
     if sentinels is None:
@@ -183,16 +190,23 @@ class SentinelGroup(ServerGroup[Node]):
             self._sentinel_options.setdefault("auth-pass", self._directives["masterauth"])
 
     def _deploy(self, node_host: NodeHost[Node], ports: Sequence[int]) -> ReplicatedDeployment[Node]:
+        """Create the primary, the replicas and the sentinels on these ports, in that order.
+
+        Each sentinel's configuration already lists all the other nodes, so that it need not discover them.
+        """
         surroundings = self.surroundings
-        server_ports, sentinel_ports = ports[: 1 + self._replica_count], ports[1 + self._replica_count :]
+        server_count = 1 + self._replica_count
+        server_ports, sentinel_ports = ports[:server_count], ports[server_count:]
         primary_port = server_ports[0]
         servers = [self._new_node(primary_port)]
         for port in server_ports[1:]:
             directives = {**self._directives, "replicaof": f"{servers[0].host} {primary_port}"}
             servers.append(ConfiguredNode(surroundings, port, directives))
-        ids = [f"{surroundings.random.randrange(_ID_COUNT):040x}" for _ in sentinel_ports]
+        ids = [f"{surroundings.random.randrange(_POSSIBLE_IDS):040x}" for _ in sentinel_ports]
+        ids_and_ports = list(zip(ids, sentinel_ports, strict=True))
         sentinels = []
-        for port, my_id in zip(sentinel_ports, ids, strict=True):
+        for my_id, port in ids_and_ports:
+            other_sentinels = [pair for pair in ids_and_ports if pair != (my_id, port)]
             sentinel = SentinelNode(surroundings, port, self._sentinel_directives, (), pace_ms=self._pace_ms)
             lines = known_lines(
                 self.master_name,
@@ -200,7 +214,7 @@ class SentinelGroup(ServerGroup[Node]):
                 primary_port,
                 self._quorum,
                 server_ports[1:],
-                [pair for pair in zip(ids, sentinel_ports, strict=True) if pair[0] != my_id],
+                other_sentinels,
                 my_id,
                 sentinel_host=sentinel.host,
             )
@@ -213,6 +227,7 @@ class SentinelGroup(ServerGroup[Node]):
 
     @property
     def _group(self) -> ReplicatedDeployment[Any]:
+        """The same object as `deployment`, typed as the deployment of a primary with replicas."""
         return cast("ReplicatedDeployment[Any]", self.deployment)
 
     @property

@@ -16,7 +16,7 @@ from pyredis_cluster.testing.settings import DirectiveValue, with_version
 
 
 class ServerNode(Node):
-    """The node of a `Server`."""
+    """The single node of a `Server`. It also has some methods of a group, such as `reset` and `heal`."""
 
     deployment: Deployment[ServerNode]
 
@@ -123,6 +123,7 @@ class Server(ServerGroup[ServerNode]):
             raise ValueError("`load` cannot be used with `dir`: the server would overwrite the files there")
 
     async def _start_nodes(self) -> None:
+        """Start the server. If it has loaded data from its `dir`, resets will restore that data."""
         await super()._start_nodes()
         if "dir" in self._directives and _has_loaded_files(self.nodes[0]):
             from pyredis_cluster.deployment.data_distribution import use_current_data_as_initial
@@ -130,6 +131,7 @@ class Server(ServerGroup[ServerNode]):
             use_current_data_as_initial(self.nodes[0])  # Emptying the server would empty these files, too.
 
     def _deploy(self, node_host: NodeHost[ServerNode], ports: Sequence[int]) -> Deployment[ServerNode]:
+        """Create the node: a standalone server, or a one-node cluster if the hosted service is always one."""
         node = self._new_node(ports[0])
         if self._is_cluster:
             from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment

@@ -8,7 +8,7 @@ from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode
 from pyredis_cluster.version import TOOL_NAME
 
-_KEYS_AT_ONCE = 100
+_KEYS_PER_MIGRATE = 100
 _TIMEOUT_MS = 10_000
 
 
@@ -20,16 +20,18 @@ class SlotMigration(MigrationSteps[ClusterNode]):
     """
 
     async def _transfer(self, keys: list[bytes], index: int) -> None:
+        """Move `keys` of database `index` from the source to the target, with MIGRATE in batches."""
         from redis import ResponseError
 
         async with self.source.client(db=index) as client:
             with contextlib.suppress(ResponseError):
-                await client.client_setname(TOOL_NAME.decode())  # A hosted service refuses MIGRATE to others.
-            for at in range(0, len(keys), _KEYS_AT_ONCE):
+                # When a hosted service is emulated, only clients with this name may send MIGRATE.
+                await client.client_setname(TOOL_NAME.decode())
+            for start in range(0, len(keys), _KEYS_PER_MIGRATE):
                 await client.migrate(
                     self.target.host,
                     self.target.port,
-                    keys[at : at + _KEYS_AT_ONCE],
+                    keys[start : start + _KEYS_PER_MIGRATE],
                     destination_db=index,
                     timeout=_TIMEOUT_MS,
                     auth=self.target.password,
