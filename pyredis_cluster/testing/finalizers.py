@@ -1,14 +1,15 @@
-"""Keeps the finalizers of a test's objects out of the servers' code.
+"""Prevents the finalizers (`__del__`) of a test's objects from running in the middle of server code.
 
-The garbage collector runs in whichever thread allocates an object, and calls `__del__` there. If that sends a
-command while the servers' code is interrupted, it waits forever. Turning the collector off would change a
-setting that the test's threads see. So a collection that begins in the servers' code runs, but finds nothing:
-a callback holds all objects until it is over. A later collection in another thread frees them.
+The garbage collector runs in whichever thread allocates an object, and calls `__del__` there. If a finalizer
+interrupts server code and sends a Redis command, it waits forever for the reply. Turning the collector off
+would change a setting that the test's threads see. So a collection that begins in server code does run, but
+finds no garbage: a gc callback keeps a reference to every object until the collection is over. A later
+collection in another thread frees the garbage.
 
-No other thread may run while they are held. It would make new garbage, or find a reference too many on a
-tuple that it is building. Python changes threads only in Python code, when a function or loop begins and
-after a call. So the last callback before the collection takes the objects, and the first one after it, which
-is a function in C, lets them go.
+No other thread may run while these references exist. It could create new garbage, or find an unexpected
+reference to a tuple that it is still building. Python switches threads only in Python code: when a function
+or loop begins, and after a call. So the last callback before the collection takes the references, and the
+first callback after it, which is a C function, drops them.
 """
 
 from __future__ import annotations
@@ -30,18 +31,19 @@ else:
     _ThreadLocal = real_time.unpatched("threading", "local")
 
 _CALLBACKS: Final[list[object]] = getattr(gc, "callbacks", [])  # PyPy has none.
-_OLDEST: Final = 2
-_RESPITE_S: Final = 0.5
-"""The servers answer their clients between two full collections, each of which stops all threads."""
+_OLDEST_GENERATION: Final = 2
+_COLLECTION_DELAY_S: Final = 0.5
+"""The delay before a full collection, which stops all threads. It lets the servers answer their clients."""
 _GROWTH: Final = 1.25
-"""By how much the memory must have grown before all objects are collected again, as in Python's own rule."""
+"""The factor by which memory must grow before the next full collection, as in Python's own rule."""
 
 
-class _Callback(_ThreadLocal):
-    """An entry of `gc.callbacks` that calls a different hook in each thread, as given by `next_hook`.
+class _PerThreadCallback(_ThreadLocal):
+    """An entry of `gc.callbacks` that calls a different hook in each thread, chosen by `next_hook`.
 
-    By default it runs no Python code. In Python code, an exception from a signal handler would be lost, and
-    another thread could call `gc.collect`, which does nothing during a collection.
+    The default hook, `operator.is_`, has no effect and runs no Python code. In Python code, an exception from
+    a signal handler would be lost, and another thread could call `gc.collect`, which does nothing during a
+    collection.
     """
 
     next_hook: Callable[[], Callable[[str, dict[str, int]], object]] = repeat(operator.is_).__next__
@@ -57,24 +59,25 @@ class FinalizerGuard:
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
-        self._callback = _Callback()
-        self._held: dict[str, object] = {}
-        self._release = self._held.__setitem__
-        """As a callback, it overwrites what is held under the name of the phase."""
+        self._callback = _PerThreadCallback()
+        self._held_objects: dict[str, object] = {}
+        self._release_objects = self._held_objects.__setitem__
+        """A gc callback in C. Called with ("stop", info), it overwrites `_held_objects["stop"]`."""
         self._live_blocks = 0
+        """The number of allocated memory blocks after our last full collection."""
         self._is_collecting = False
-        self._join: Callable[[], object] = lambda: None
+        self._join_collector: Callable[[], object] = lambda: None
 
     def __enter__(self) -> FinalizerGuard:
-        _CALLBACKS.insert(0, self._release)
+        _CALLBACKS.insert(0, self._release_objects)
         _CALLBACKS.append(self._callback)
         return self
 
     def __exit__(self, *_: object) -> None:
-        for callback in (self._callback, self._release):
+        for callback in (self._callback, self._release_objects):
             while callback in _CALLBACKS:
                 _CALLBACKS.remove(callback)
-        self._join()
+        self._join_collector()
 
     def enter(self) -> None:
         """Keep the garbage collector from freeing objects in this thread, until `leave`."""
@@ -82,52 +85,59 @@ class FinalizerGuard:
 
     def leave(self) -> None:
         """Let the garbage collector free objects in this thread again."""
-        self._callback.next_hook = _Callback.next_hook
+        self._callback.next_hook = _PerThreadCallback.next_hook
 
     def _hold_objects(self, phase: str, info: dict[str, int]) -> None:
-        """Before a collection in server code, reference all objects, so that none is finalized here."""
-        if phase != "start" or self._release not in _CALLBACKS:
+        """Before a collection in server code, reference all objects, so that none is finalized here.
+
+        This is a gc callback. If memory has grown enough, it also schedules a full collection in another
+        thread.
+        """
+        if phase != "start" or self._release_objects not in _CALLBACKS:
             return
         if isinstance(sys.getprofile() or sys._getframe().f_trace, FunctionType | MethodType):
             return  # A debugger or profiler would run Python code while the objects are held.
         # The collector of Python 3.14.0 has no third threshold, and looks at some old objects every time.
-        oldest = info["generation"] if gc.get_threshold()[_OLDEST] else _OLDEST
-        is_due = oldest == _OLDEST and sys.getallocatedblocks() >= _GROWTH * self._live_blocks
+        oldest = info["generation"] if gc.get_threshold()[_OLDEST_GENERATION] else _OLDEST_GENERATION
+        is_full_collection = oldest == _OLDEST_GENERATION
+        is_due = is_full_collection and sys.getallocatedblocks() >= _GROWTH * self._live_blocks
         if is_due and not self._is_collecting:
             self._is_collecting = True
-            self._loop.call_soon_threadsafe(self._loop.call_later, _RESPITE_S, self._collect_in_new_thread)
-        objects, skipping_stop = (
-            _objects_up_to(oldest),
-            chain([operator.is_], repeat(self._hold_objects)).__next__,
-        )
-        # Others may have added callbacks. Python is going through the list, and after either change of it
-        # comes to this one again.
-        if _CALLBACKS[0] is not self._release:
-            _CALLBACKS.insert(0, self._release)
+            self._loop.call_soon_threadsafe(
+                self._loop.call_later, _COLLECTION_DELAY_S, self._collect_in_new_thread
+            )
+        objects = _objects_up_to(oldest)
+        # The next call is for the phase "stop", in which no Python code should run. Later calls come here.
+        skipping_stop = chain([operator.is_], repeat(self._hold_objects)).__next__
+        # Our two callbacks must be first and last, but other libraries may have added theirs. Python is
+        # iterating over the list right now, so after either repair it calls this method again.
+        if _CALLBACKS[0] is not self._release_objects:
+            _CALLBACKS.insert(0, self._release_objects)
         elif _CALLBACKS[-1] is not self._callback:
-            _CALLBACKS[_CALLBACKS.index(self._callback)] = self._release
+            _CALLBACKS[_CALLBACKS.index(self._callback)] = self._release_objects
             _CALLBACKS.append(self._callback)
         else:
             self._callback.next_hook = skipping_stop
-            (self._held["stop"],) = objects  # Unpacking is no call.
+            (self._held_objects["stop"],) = objects  # Unlike a call, unpacking cannot switch threads.
 
     def _collect_in_new_thread(self) -> None:
-        """Free the garbage in a new thread. The test's own threads may all be waiting."""
+        """Run a full garbage collection in a new thread, because the test's threads may all be waiting."""
 
         def collect() -> None:
             gc.collect()
             self._live_blocks, self._is_collecting = sys.getallocatedblocks(), False
 
-        self._join = real_time.start_thread(collect, "pyredis-cluster collector")
+        self._join_collector = real_time.start_thread(collect, "pyredis-cluster collector")
 
 
 def _objects_up_to(generation: int) -> Iterator[list[object]]:
-    """Yield one list of all objects in this generation and the younger ones.
+    """Return an iterator with one item: the list of all objects in this generation and the younger ones.
 
     The list is built lazily by C code, and does not contain itself.
 
-    The collector sorts the garbage as it finds it in this list, from the end. The oldest objects must stay
-    first, so that a client is finalized before its socket, which would warn that it is still open.
+    The order matters. The collector reads this list from the end, and finalizes the garbage in the order in
+    which it finds it. It must find the oldest objects first, so that a client is finalized before its socket,
+    which would otherwise warn that it is still open.
     """
     objects = map(gc.get_objects, [generation])
     for younger in reversed(range(generation)):

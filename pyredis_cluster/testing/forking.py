@@ -1,7 +1,7 @@
-"""Pauses the servers' thread while another thread forks, until the child has closed their sockets.
+"""Pauses the servers' thread while another thread forks, until the child has closed the servers' sockets.
 
-Otherwise the child could inherit a socket that is not noted yet, or the lock of a half-imported module, and a
-server could restart while the child still has its port.
+Without the pause, the child could inherit a socket that is not yet registered for closing, or the lock of a
+half-imported module. Also, a server could restart while the child still keeps its port open.
 """
 
 from __future__ import annotations
@@ -17,16 +17,21 @@ from pyredis_cluster.server.net.inheritance import drop_inherited, not_inherited
 from pyredis_cluster.server.real_time import unpatched
 from pyredis_cluster.testing.loops import current_loop
 
-_PATIENCE_S: Final = 1
-"""How long a fork waits for a busy server, and the servers for a child."""
+_TIMEOUT_S: Final = 1
+"""How long a fork waits for the servers' loop to pause, and how long that loop then waits for the child."""
 
 
 def guard_forks(servers_loop: Callable[[], asyncio.AbstractEventLoop | None]) -> None:
-    """Register hooks that pause the servers' loop during each fork. `servers_loop` returns it, or None."""
-    thread_id = unpatched("_thread", "get_ident")
-    write_ends: dict[int, int] = {}  # by forking thread; the loop goes on when both processes have closed it
+    """Register hooks that pause the servers' event loop during each fork.
 
-    def before() -> None:
+    `servers_loop` is a function that returns this loop, or None if no servers run.
+    """
+    thread_id = unpatched("_thread", "get_ident")
+    # The write end of a pipe for each thread that is forking. The servers' loop blocks on the read end, and
+    # continues when both parent and child have closed the write end.
+    write_ends: dict[int, int] = {}
+
+    def before_fork() -> None:
         loop = servers_loop()
         if loop is None or loop is current_loop():
             return
@@ -39,25 +44,30 @@ def guard_forks(servers_loop: Callable[[], asyncio.AbstractEventLoop | None]) ->
             except RuntimeError:  # The loop has just ended.
                 os.close(read_end)
             else:
-                is_blocked.acquire(timeout=_PATIENCE_S)
+                is_blocked.acquire(timeout=_TIMEOUT_S)
 
-    def in_parent() -> None:
+    def after_fork_in_parent() -> None:
         if thread_id() in write_ends:
             close(write_ends.pop(thread_id()))
 
-    def in_child() -> None:
+    def after_fork_in_child() -> None:
         drop_inherited()
         while write_ends:
             close(write_ends.popitem()[1])
 
-    close = unpatched("os", "close")  # gevent would put it off
-    os.register_at_fork(before=before, after_in_parent=in_parent, after_in_child=in_child)
+    close = unpatched("os", "close")  # gevent's version would postpone closing it.
+    os.register_at_fork(
+        before=before_fork, after_in_parent=after_fork_in_parent, after_in_child=after_fork_in_child
+    )
 
 
-def _block_until_forked(announce: Callable[[], None], read_end: int) -> None:
-    """Call `announce`, then block until both processes have closed the pipe, or for a second."""
+def _block_until_forked(report_blocked: Callable[[], None], read_end: int) -> None:
+    """Block the servers' loop until parent and child have both closed the pipe, for at most a second.
+
+    `report_blocked` is called first, to tell the forking thread that it can go ahead.
+    """
     with FileIO(read_end) as pipe:
-        closing = unpatched("select", "poll")()
-        closing.register(not_inherited(pipe))
-        announce()
-        closing.poll(1000 * _PATIENCE_S)
+        poller = unpatched("select", "poll")()
+        poller.register(not_inherited(pipe))
+        report_blocked()
+        poller.poll(1000 * _TIMEOUT_S)

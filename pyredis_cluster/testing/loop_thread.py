@@ -1,4 +1,4 @@
-"""An event loop in a thread of its own, for servers of tests without a running event loop."""
+"""A background thread with an event loop, which runs servers for tests that have no event loop running."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ from pyredis_cluster.testing.simulation.loop import VirtualLoop
 
 _T = TypeVar("_T")
 
-_TURNS_TO_ANSWER: Final = 3
-"""The event loop iterations in which a server reads a request and writes to all clients that it affects."""
+_ITERATIONS_TO_ANSWER: Final = 3
+"""How many event loop iterations a server needs to read a request and write to all affected clients."""
 _SOCKET_ADVICE: Final = " With pytest-socket, add --allow-hosts=127.0.0.1, or mark the test `enable_socket`."
 
 
@@ -39,29 +39,29 @@ class Startable(Protocol):
 
 
 class LoopThread:
-    """An event loop in a thread of its own, which runs from the first `hold` to the last `release`.
+    """A background thread with an event loop, which runs from the first `hold` to the last `release`.
 
-    `call` and `run` may be used from any other thread. If the process forks while the loop runs, the new
-    process has neither the thread nor its servers, and uses a new loop for the servers that it starts.
+    `call` and `run` may be used from any other thread. If the process forks while the loop runs, the child
+    has neither the thread nor its servers. It creates a new loop for any servers that it starts itself.
     """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._users = 0
-        self._join: Callable[[], object] | None = None
+        self._hold_count = 0
+        self._join_thread: Callable[[], object] | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
         self._process_id = os.getpid()
-        self._inherited: list[asyncio.AbstractEventLoop | None] = []
-        self._starters: dict[int, int] = {}
-        """The process that has started each running group of servers, by the group's `id`."""
+        self._inherited_loops: list[asyncio.AbstractEventLoop | None] = []
+        self._starting_process_ids: dict[int, int] = {}
+        """The ID of the process that started each running group of servers, by the group's `id()`."""
         self.reserved_until: asyncio.Event | None = None
-        """If set, calls from other threads wait for this event before they run."""
+        """If this is not None, calls from other threads are delayed until the event is set."""
         self.before_stop: Callable[[], object] | None = None
-        """Called before servers are stopped. It must cause `reserved_until` to be set soon."""
+        """Called before servers are stopped. It must cause the event `reserved_until` to be set soon."""
         self.call_count = 0
-        """How often other threads have had code run by `call`, `run`, `wait` or `run_inline`."""
+        """The number of calls of `call`, `run`, `wait` and `run_inline`. It shows that servers were used."""
         self.allows_direct = True
-        """Whether new connections of clients may be direct ones."""
+        """Whether new client connections may use in-memory pipes (see `direct/`) instead of TCP."""
 
     @property
     def loop(self) -> asyncio.AbstractEventLoop:
@@ -77,6 +77,7 @@ class LoopThread:
 
     @property
     def _is_inherited(self) -> bool:
+        """Whether this is a forked child that has not yet replaced the loop of its parent."""
         return self._process_id != os.getpid()
 
     def runs(self, loop: asyncio.AbstractEventLoop) -> bool:
@@ -85,42 +86,46 @@ class LoopThread:
 
     def has_inherited(self, servers: object) -> bool:
         """Return whether `servers` were started before a fork, and so run in the parent process."""
-        return self._starters.get(id(servers), self._process_id) != os.getpid()
+        return self._starting_process_ids.get(id(servers), self._process_id) != os.getpid()
 
     def hold(self) -> None:
-        """Start the loop unless it runs already, and keep it running until `release` is called.
+        """Start the loop if it is not running yet, and keep it running until `release` is called.
 
-        Raises ValueError for a wrong value of PYREDIS_CLUSTER_DIRECT, and StartError with any other cause.
+        Raises ValueError for a wrong value of PYREDIS_CLUSTER_DIRECT, and StartError for any other failure.
         """
         direct = is_direct_enabled()
         with self._lock:
             if self._is_inherited:
                 # This process was forked. Keep a reference to the inherited event loop: garbage collection
                 # would close it, but the parent process still uses its selector.
-                self._inherited.append(self._loop)
-                self._process_id, self._users, self._join, self._loop = os.getpid(), 0, None, None
+                self._inherited_loops.append(self._loop)
+                self._process_id = os.getpid()
+                self._hold_count = 0
+                self._join_thread = None
+                self._loop = None
             try:
-                socket.socket().close()  # If a test forbids this, a half-made loop would add its own errors.
-                if self._join is None:
+                # Fail early if the test forbids sockets. A half-created loop would add errors of its own.
+                socket.socket().close()
+                if self._join_thread is None:
                     started: Future[asyncio.AbstractEventLoop] = Future()
                     with large_stacks():
                         join = start_thread(lambda: self._serve(started, direct), "pyredis-cluster")
                     _wait_for(started)
-                    self._loop, self._join = started.result(), join
+                    self._loop, self._join_thread = started.result(), join
             except Exception as error:
                 advice = _SOCKET_ADVICE if type(error).__module__ == "pytest_socket" else ""
                 raise StartError(
                     f"the servers cannot start: {type(error).__name__}: {error}{advice}"
                 ) from error
-            self._users += 1
+            self._hold_count += 1
 
     def release(self) -> None:
         """Undo one call of `hold`. The loop stops when all calls of `hold` are undone."""
         with self._lock:
-            self._users -= 1
-            if self._users or self._join is None:
+            self._hold_count -= 1
+            if self._hold_count or self._join_thread is None:
                 return
-            join, self._join = self._join, None
+            join, self._join_thread = self._join_thread, None
             self.loop.call_soon_threadsafe(self.loop.stop)
             join()
             self._loop = None
@@ -129,11 +134,11 @@ class LoopThread:
         """Start `servers` in the loop, and keep the loop running until `stop`. Propagates startup errors."""
         _refuse_in_virtual_time()
         self.hold()
-        self._starters[id(servers)] = os.getpid()
+        self._starting_process_ids[id(servers)] = os.getpid()
         try:
             self.run(servers.start())
         except Exception:
-            del self._starters[id(servers)]
+            del self._starting_process_ids[id(servers)]
             self.release()
             raise
         except BaseException:
@@ -142,10 +147,13 @@ class LoopThread:
             raise
 
     def stop(self, servers: Startable) -> None:
-        """Stop the servers that `start` has started, and also the loop if no other servers use it."""
+        """Stop `servers`, which were passed to `start`. Stop the loop, too, if no other servers use it.
+
+        In a forked child, do nothing for servers that run in the parent process.
+        """
         if self.has_inherited(servers):
             return
-        self._starters.pop(id(servers), None)
+        self._starting_process_ids.pop(id(servers), None)
         try:
             if self.before_stop is not None:
                 self.before_stop()
@@ -186,10 +194,10 @@ class LoopThread:
             error = None
 
     async def wait(self, work: Coroutine[Any, Any, _T]) -> _T:
-        """Run a coroutine in the loop of this object, and wait for it without blocking the caller's loop.
+        """Run a coroutine in the background loop, and await it without blocking the caller's event loop.
 
-        Returns its result, or raises its error. Raises RuntimeError if no event loop of asyncio runs in the
-        caller's thread, if that event loop has virtual time, and if the loop of this object does not run.
+        Returns its result, or raises its error. Raises RuntimeError if no asyncio event loop runs in the
+        caller's thread, if the caller's loop uses virtual time, or if the background loop is not running.
         """
         _refuse_in_virtual_time(work)
         try:
@@ -201,13 +209,11 @@ class LoopThread:
 
     @property
     def open_loop(self) -> BorrowableLoop | None:
-        """The event loop, if it runs and supports `run_inline`."""
+        """The event loop, if it is running and other threads may borrow it with `run_inline`; else None."""
         loop = self._loop
-        return (
-            loop
-            if isinstance(loop, BorrowableLoop) and has_plain_sockets() and not self._is_inherited
-            else None
-        )
+        if isinstance(loop, BorrowableLoop) and has_plain_sockets() and not self._is_inherited:
+            return loop
+        return None
 
     def run_inline(self, function: Callable[[], _T]) -> _T | None:
         """Call `function` in the caller's thread while the loop is idle, and return its result.
@@ -219,22 +225,23 @@ class LoopThread:
         return loop.run_inline(function) if loop is not None else None
 
     def settle(self) -> None:
-        """Give the servers up to a second to answer the requests that have reached their sockets."""
+        """Wait, for at most a second, until the servers have answered the requests in their sockets."""
         loop = self._loop
         if loop is None or self._is_inherited or current_loop() is loop or sys.is_finalizing():
             return
         # Unlike a future, a plain lock does not depend on the test's clock or on the hub of gevent.
         busy = unpatched("_thread", "allocate_lock")()
         busy.acquire()
-        step = busy.release
-        for _ in range(_TURNS_TO_ANSWER):
-            step = partial(loop.call_soon, step)
+        # Each `call_soon` around the release delays it by one iteration of the loop.
+        release_later = busy.release
+        for _ in range(_ITERATIONS_TO_ANSWER):
+            release_later = partial(loop.call_soon, release_later)
         with contextlib.suppress(RuntimeError):  # The loop has just ended.
-            loop.call_soon_threadsafe(step)
+            loop.call_soon_threadsafe(release_later)
             busy.acquire(timeout=1)
 
     def _submit(self, work: Coroutine[Any, Any, _T]) -> Future[_T]:
-        """Schedule a coroutine in the loop, and return its future."""
+        """Schedule a coroutine in the loop, and return its future. It first waits for `reserved_until`."""
         self.call_count += 1
         try:
             loop = self.loop
@@ -246,13 +253,17 @@ class LoopThread:
         return asyncio.run_coroutine_threadsafe(work, loop)
 
     async def _run_after_reservation(self, work: Coroutine[Any, Any, _T]) -> _T:
+        """Wait until the loop is no longer reserved (see `reserved_until`), then run `work`."""
         with contextlib.closing(work):
             while (event := self.reserved_until) is not None and not event.is_set():
                 await event.wait()
             return await work
 
     def _serve(self, started: Future[asyncio.AbstractEventLoop], direct: bool) -> None:
-        """Create and run the loop in this thread. `started` gets the loop, or the error of its start."""
+        """Create the event loop and run it until it is stopped. This is the thread's main function.
+
+        The future `started` receives the loop once it runs, or the error that prevented its start.
+        """
         try:
             with asyncio.Runner(loop_factory=lambda: new_loop(direct=direct)) as runner:
                 loop = runner.get_loop()
@@ -268,19 +279,22 @@ class LoopThread:
             started.set_exception(error)
 
     def _before_fork(self) -> None:
-        """Give direct connections real sockets, which the new process may go on using."""
+        """Move blocking clients from in-memory pipes to real sockets, so that the child can use them too."""
         if (loop := self.open_loop) is not None:
             for network in set(loop.networks.values()):
                 with contextlib.suppress(OSError):  # There are no descriptors left.
                     network.move_to_real_sockets()
 
     def _after_fork_in_child(self) -> None:
-        """In a forked child, drop the lock and `reserved_until`, which no thread there would release."""
-        self._lock, self.reserved_until, self.before_stop = threading.Lock(), None, None
+        """In a forked child, discard the lock and any reservation, which no thread there would release."""
+        self._lock = threading.Lock()
+        self.reserved_until = None
+        self.before_stop = None
 
 
 def _wait_for(future: Future[Any]) -> None:
-    # Without a timeout, gevent would take the wait for another thread for a deadlock.
+    """Block until `future` is done."""
+    # Without a timeout, gevent would mistake the wait for another thread for a deadlock.
     while not future.done():
         wait([future], timeout=1)
 

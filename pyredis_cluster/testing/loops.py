@@ -1,4 +1,4 @@
-"""Finds the event loop of the present thread."""
+"""Finds the event loop of the current thread."""
 
 from __future__ import annotations
 
@@ -26,5 +26,8 @@ def running_loop() -> asyncio.AbstractEventLoop:
 
 
 def is_program_loop(loop: asyncio.AbstractEventLoop) -> TypeGuard[ProgramLoop]:
-    """Return whether `loop` runs a test in virtual time, without importing the simulation."""
+    """Return whether `loop` is a `ProgramLoop`, the loop that runs a test in virtual time.
+
+    This checks for an attribute, so that the simulation need not be imported.
+    """
     return hasattr(loop, "free_ports")

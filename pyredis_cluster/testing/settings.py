@@ -1,4 +1,4 @@
-"""Configurations as tests write them: a mapping of directives to values."""
+"""Converts the `config` argument of a test server, a mapping of directives to values, to a configuration."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ DirectiveValue = str | int | bool | Sequence[str]
 True and False stand for `yes` and `no`, and a list for several lines of the same directive.
 """
 
-_OTHER_LINES: Final = frozenset(("loadmodule", "rename-command", "user"))
+_NON_DIRECTIVE_LINES: Final = frozenset(("loadmodule", "rename-command", "user"))
 """Names of configuration lines that are not directives: CONFIG GET does not know them."""
 
 _PROCESS_ONLY_DIRECTIVES: Final = {
@@ -34,13 +34,13 @@ _PROCESS_ONLY_DIRECTIVES: Final = {
 """Directives that need a server process of its own, each with the explanation for the error message."""
 
 
-_PASSWORDS: Final = frozenset(("requirepass", "user"))
+_PASSWORD_DIRECTIVES: Final = frozenset(("requirepass", "user"))
 
 
 def with_real_names(directives: Mapping[str, DirectiveValue]) -> dict[str, DirectiveValue]:
-    """Spell the names of directives as redis.conf does: `maxmemory_policy` becomes `maxmemory-policy`.
+    """Return `directives` with the names used in redis.conf: `maxmemory_policy` becomes `maxmemory-policy`.
 
-    Raises ValueError for a name that is no directive.
+    Raises ValueError for an unknown directive.
     """
     return {_real_name(name): value for name, value in directives.items()}
 
@@ -51,11 +51,13 @@ def with_version(
     valkey_version: str | None,
     modules: str | None = None,
 ) -> dict[str, DirectiveValue]:
-    """Return `directives` named as in redis.conf, plus directives for any given version and modules.
+    """Return `directives` plus the directives that select the given version and modules.
 
-    Raises ValueError for an unknown directive or version, and if two different versions are asked for.
+    For example, `redis_version="8.6"` adds `redis-version 8.6`. All names are spelled as in redis.conf.
+    Raises ValueError for an unknown directive or version, and if the arguments contradict each other.
     """
     result = with_real_names(directives or {})
+    # A version in `directives` may be an image tag. Replace it with the version that is emulated for it.
     for name in ("redis-version", "valkey-version"):
         if name in result and str(result[name]).lower() != "none":
             directive, number = _version_directive(name, result.pop(name))
@@ -77,7 +79,10 @@ def with_version(
 
 
 def _version_directive(name: str, wanted: object) -> tuple[str, str]:
-    """Return the directive and value that select a version or an image tag. Raises ValueError."""
+    """Return the (directive, version number) that emulates `wanted`, a version or a Docker image tag.
+
+    `name` is `redis-version` or `valkey-version`. Raises ValueError if no emulated version fits.
+    """
     try:
         return emulated_for(name, str(wanted)).directive
     except ValueError as error:
@@ -86,25 +91,26 @@ def _version_directive(name: str, wanted: object) -> tuple[str, str]:
 
 def _real_name(name: str) -> str:
     """Return a directive's name as redis.conf spells it. Raises ValueError for an unknown one."""
-    plain = name.replace("_", "-").lower()
-    directive = find(plain.encode())
+    hyphenated = name.replace("_", "-").lower()
+    directive = find(hyphenated.encode())
     if directive is not None:
         return directive.name
-    if plain in _OTHER_LINES:
-        return plain
-    similar = similar_name(plain)
+    if hyphenated in _NON_DIRECTIVE_LINES:
+        return hyphenated
+    similar = similar_name(hyphenated)
     hint = f"; did you mean {similar!r}?" if similar else ""
     raise ValueError(f"there is no directive {name!r}{hint}")
 
 
 def set_directives(config: Config, directives: Mapping[str, object]) -> None:
-    """Set directives in `config`, as lines of redis.conf do.
+    """Apply `directives` to `config`, as if they were lines of redis.conf.
 
-    A value with spaces needs no quotes. If a directive takes several words, spaces separate them. Raises
-    ValueError for a name that is no directive, and for a value that the directive refuses.
+    A value with spaces needs no quotes. If a directive accepts several words, separate them with spaces.
+    Raises ValueError for an unknown directive or an invalid value.
     """
-    sources: list[tuple[str, object]] = []
+    line_sources: list[tuple[str, object]] = []  # the (name, value) behind each line, for error messages
     lines: list[bytes] = []
+    # The names of some directives depend on the version, so apply the version to a copy first.
     versioned = config.copy()
     for name, value in directives.items():
         if _real_name(name) in ("redis-version", "valkey-version"):
@@ -113,20 +119,23 @@ def set_directives(config: Config, directives: Mapping[str, object]) -> None:
                 take_text(versioned, b"\n".join(directive_lines(name, value)))
     for name, value in directives.items():
         for line in directive_lines(name, value, versioned):
-            sources.append((name, value))
+            line_sources.append((name, value))
             lines.append(line)
     try:
         take_text(config, b"\n".join(lines), check_user=check_user_line, is_command=is_command)
     except ConfigFileError as error:
         if error.line is None:
             raise ValueError(error.reason) from None
-        name, value = sources[error.line.number - 1]
+        name, value = line_sources[error.line.number - 1]
         hint = f". {error.hint}" if error.hint else ""
         raise ValueError(f"{name} {directive_text(value)!r}: {error.reason}{hint}") from None
 
 
 def refuse_file_as_seed(seed: object) -> None:
-    """Raise TypeError if a random seed is a path, a list, or the name of an existing file."""
+    """Raise TypeError if `seed` looks like a data file: a path, a list, or the name of an existing file.
+
+    Users may expect `seed` to fill the servers with data, but it is the seed for random decisions.
+    """
     names_file = isinstance(seed, str | bytes) and os.path.isfile(seed)
     if names_file or isinstance(seed, os.PathLike | list | tuple):
         raise TypeError(
@@ -143,21 +152,22 @@ def refuse_process_directives(config: Config) -> None:
 
 
 def directive_lines(name: str, value: object, config: Config | None = None) -> Iterator[bytes]:
-    """Yield the redis.conf lines that set a directive, named as in the version of `config`.
+    """Yield the redis.conf lines that set a directive: one line, or one per item if `value` is a list.
 
-    Raises ValueError for a name that is no directive.
+    If `config` is given, use the name that the directive has in the Redis or Valkey version of `config`.
+    Raises ValueError for an unknown directive.
     """
     real_name = _real_name(name)
     if config is not None and config.has(real_name):
         real_name = config.name_in_file(real_name) or real_name
     values = value if isinstance(value, list | tuple) else (value,)
-    for each in values:
-        text = directive_text(each).encode("utf-8", "surrogateescape")
-        if real_name in _OTHER_LINES:
+    for item in values:
+        text = directive_text(item).encode("utf-8", "surrogateescape")
+        if real_name in _NON_DIRECTIVE_LINES:
             try:
                 words = split_words(text)
             except UnbalancedQuotes:
-                raise ValueError(f"{name} {each!r}: unbalanced quotes") from None
+                raise ValueError(f"{name} {item!r}: unbalanced quotes") from None
         else:
             words = [text]
         yield b" ".join([real_name.encode(), *map(quote_word, words)])
@@ -185,9 +195,10 @@ def password_in(config: Config, user: str = "default") -> str | None:
 
 
 def set_password_of_replicas(directives: dict[str, DirectiveValue]) -> None:
-    """Set `masterauth` to the clients' password, unless it is set, so that replicas can sign in to primaries.
+    """Let replicas authenticate to their primaries: add the clients' password as `masterauth`.
 
-    Raises ValueError for directives that are refused.
+    An existing `masterauth` in `directives` is kept. Raises ValueError if the password directives are
+    invalid.
     """
     password = password_of(directives)
     if password is not None:
@@ -197,8 +208,10 @@ def set_password_of_replicas(directives: dict[str, DirectiveValue]) -> None:
 def password_of(directives: Mapping[str, DirectiveValue]) -> str | None:
     """Return the password that clients of a server with these directives need; None if they need none.
 
-    Raises ValueError for directives that are refused.
+    Raises ValueError if `requirepass` or a `user` line is invalid.
     """
     config = Config()
-    set_directives(config, {name: value for name, value in directives.items() if name in _PASSWORDS})
+    set_directives(
+        config, {name: value for name, value in directives.items() if name in _PASSWORD_DIRECTIVES}
+    )
     return password_in(config)

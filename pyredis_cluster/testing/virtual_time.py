@@ -39,7 +39,8 @@ class Decorator(Protocol):
 
 
 _LIMIT_S: Final = 600.0
-_LIMIT_OF_END_S: Final = 60.0
+_CLEANUP_LIMIT_S: Final = 60.0
+"""The virtual time that remaining tasks get to finish after the test's coroutine has returned."""
 
 
 class VirtualTime:
@@ -68,6 +69,7 @@ class VirtualTime:
         return self._wrap_as_function(options, program)
 
     def _wrap_as_function(self, options: Mapping[str, Any], program: Program[_P, _T]) -> Callable[_P, _T]:
+        """Return a plain function that runs `program` in virtual time. `options` are passed to `run`."""
         if not inspect.iscoroutinefunction(program):
             raise TypeError(f"virtual time is for coroutine functions (async def), not for {program!r}")
 
@@ -108,7 +110,7 @@ class VirtualTime:
             # fractions of a second.
             unix_time_s = int(time.time())
         loop = ProgramLoop(seed=seed, limit_s=limit_s, unix_time_s=unix_time_s)
-        state_of_random = random.getstate()
+        earlier_random_state = random.getstate()
         random.seed(seed)
         try:
             with virtual_clock_functions(), asyncio.Runner(loop_factory=lambda: loop) as runner:
@@ -118,9 +120,9 @@ class VirtualTime:
                     error.add_note(f"in virtual time, after {loop.time():.3f} s, seed={seed}")
                     raise
                 finally:
-                    loop.limit_s = loop.time() + _LIMIT_OF_END_S
+                    loop.limit_s = loop.time() + _CLEANUP_LIMIT_S
         finally:
-            random.setstate(state_of_random)
+            random.setstate(earlier_random_state)
 
 
 virtual_time: Final = VirtualTime()
