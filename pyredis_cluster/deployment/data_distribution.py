@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 
 CatchUp = Callable[[], Awaitable[None]]
-"""Waits until all replicas have the data of their primaries."""
+"""A function that waits until all replicas have the data of their primaries."""
 
 
 async def read_initial_data(
@@ -57,9 +57,11 @@ class DataDistributor:
 
     `show_progress` is called with progress messages during the first `load`.
 
-    If `may_be_reset` is false, the nodes do not track their changes, which would take more and more memory.
-    If `keeps_expiry_times` is true, the first load keeps the absolute expiry times; otherwise it keeps the
-    TTLs, as a reset does.
+    `may_be_reset` says whether the nodes may later be reset to this data. If it is false, they do not track
+    which keys change, because that record would only take more and more memory.
+
+    If `keeps_expiry_times` is true, keys keep their absolute expiry times in the first load. Otherwise their
+    TTLs count from the time of loading, as they do after a reset.
     """
 
     def __init__(
@@ -76,21 +78,24 @@ class DataDistributor:
         self._parts: dict[int, InitialData] = {}
         """The part of each shard, by the port of its first primary."""
         self._keeps_expiry_times = keeps_expiry_times
-        self._is_first = True
+        self._is_first_load = True
         self._written_count = 0
 
     async def load(self, shards: Sequence[Shard], catch_up: CatchUp) -> None:
-        """Load the initial data into empty nodes. Raises InitialDataError."""
-        if self._is_first:
+        """Load each shard's part of the initial data into its nodes, which must be empty.
+
+        Raises InitialDataError.
+        """
+        if self._is_first_load:
             self._parts = await self._split(shards)
         try:
             for shard in shards:
                 await self._load_shard(shard, catch_up)
         except StateError as error:
             raise InitialDataError(f"Cannot load the initial data: {error}") from None
-        if self._is_first:
-            await _require_links_within_slots(shards)
-        self._is_first = False
+        if self._is_first_load:
+            await _reject_cross_slot_compaction_rules(shards)
+        self._is_first_load = False
 
     async def _split(self, shards: Sequence[Shard]) -> dict[int, InitialData]:
         """Return each shard's part of the data, by the port of its primary."""
@@ -107,6 +112,7 @@ class DataDistributor:
         return self._data.split(owners)
 
     async def _load_shard(self, shard: Shard, catch_up: CatchUp) -> None:
+        """Load one shard. If all its nodes still have their keys from before a restart, reuse these."""
         if all([await node.call(_can_adopt_previous_data) for node in shard.nodes]):
             await self._reuse_previous_data(shard, catch_up)
         else:
@@ -119,7 +125,7 @@ class DataDistributor:
         part = self._parts[shard.primary.port]
         nodes = shard.nodes if self.may_be_reset else [shard.primary]
         for node in nodes:
-            await node.call(_create_keeper, part, self._is_first and self._keeps_expiry_times)
+            await node.call(_create_keeper, part, self._is_first_load and self._keeps_expiry_times)
         await shard.primary.call(_begin_filling)
         while count := await shard.primary.call(_write_next_batch):
             await catch_up()  # A replica that falls far behind would be disconnected.
@@ -130,7 +136,8 @@ class DataDistributor:
             await node.call(_finish_filling)
 
     def _report_progress(self, count: int) -> None:
-        if self._is_first:
+        """Count `count` more written keys, and show the percentage. Only the first load reports progress."""
+        if self._is_first_load:
             self._written_count += count
             self._show_progress(f"loading keys ({100 * self._written_count // len(self._data.keys)} %)")
 
@@ -145,22 +152,22 @@ class DataDistributor:
             await node.call(_restore_initial_data)
 
     async def gather_changes(self, shard: Shard) -> None:
-        """Tell a shard's primary which keys have changed on its replicas, so that it restores those, too."""
+        """Tell a shard's primary which keys have changed on its replicas, so that it restores them too."""
         for node in shard.replicas:
             await shard.primary.call(_add_changes, await node.call(_take_changes))
 
 
-async def _require_links_within_slots(shards: Sequence[Shard]) -> None:
+async def _reject_cross_slot_compaction_rules(shards: Sequence[Shard]) -> None:
     """Raise InitialDataError if a time series compaction rule links two keys in different slots.
 
     A cluster would silently ignore such a rule.
     """
     links: set[tuple[bytes, bytes]] = set()
     for shard in shards:
-        links |= await shard.primary.call(_find_links_between_slots)
+        links |= await shard.primary.call(_find_cross_slot_compaction_rules)
     for key, other in sorted(links):
         if (other, key) in links:
-            names = " and ".join(repr(each.decode(errors="backslashreplace")) for each in (key, other))
+            names = " and ".join(repr(name.decode(errors="backslashreplace")) for name in (key, other))
             raise InitialDataError(
                 f"Cannot load the initial data: a compaction rule links {names},"
                 " which are in different slots."
@@ -168,7 +175,7 @@ async def _require_links_within_slots(shards: Sequence[Shard]) -> None:
             )
 
 
-def _find_links_between_slots(node: LocalNode) -> set[tuple[bytes, bytes]]:
+def _find_cross_slot_compaction_rules(node: LocalNode) -> set[tuple[bytes, bytes]]:
     """Return the pairs of keys in different slots that a compaction rule links."""
     if node.server.cluster is None:
         return set()
@@ -189,9 +196,9 @@ def use_current_data_as_initial(node: LocalNode) -> None:
 
 
 def _get_keeper(node: LocalNode) -> DataKeeper:
-    data = get_data_keeper(node)
-    assert data is not None
-    return data
+    keeper = get_data_keeper(node)
+    assert keeper is not None
+    return keeper
 
 
 def _list_own_slots(node: LocalNode) -> list[int]:
@@ -211,6 +218,7 @@ def _begin_filling(node: LocalNode) -> None:
 
 
 def _write_next_batch(node: LocalNode) -> int:
+    """Write the next batch of initial keys to a primary. Return their number, or 0 if all are written."""
     return _get_keeper(node).fill(node.server)
 
 
@@ -222,14 +230,15 @@ def _can_adopt_previous_data(node: LocalNode) -> bool:
     """Return whether a restarted node can reuse the keys that it had in memory, and skip loading."""
     if node.server.config.flag("appendonly"):  # A new AOF needs all keys.
         return False
-    data = get_data_keeper(node)
-    return data is not None and data.is_tracking
+    keeper = get_data_keeper(node)
+    return keeper is not None and keeper.is_tracking
 
 
 def _adopt_previous_data(node: LocalNode) -> None:
     """Give a restarted node the keys that it had in memory before the restart, and delete its RDB file."""
     _get_keeper(node).adopt_previous_data(node.server)
-    delete_snapshot(node)  # With the empty file of its first sync, a restarted replica would lack the keys.
+    # A replica has an empty RDB file from its first sync. If it restarted from that, it would lack the keys.
+    delete_snapshot(node)
 
 
 def _take_changes(node: LocalNode) -> set[Location]:

@@ -19,7 +19,7 @@ def clear(server: Server, settings: Mapping[str, object], reset_data: Callable[[
     to empty or restore the keys, and resets the statistics.
     """
     config, state = server.config, server.state
-    settings = _add_current_role(settings, server)
+    settings = _with_current_replicaof(settings, server)
     if config.values != settings:
         for name, value in settings.items():
             if config.value(name) != value:
@@ -45,11 +45,11 @@ def was_used(server: Server, settings: Mapping[str, object]) -> bool:
         or statistics.net_input_bytes
         or statistics.total_error_replies
         or state.table.total_calls()
-        or server.config.values != _add_current_role(settings, server)
+        or server.config.values != _with_current_replicaof(settings, server)
     )
 
 
-def _add_current_role(settings: Mapping[str, object], server: Server) -> Mapping[str, object]:
+def _with_current_replicaof(settings: Mapping[str, object], server: Server) -> Mapping[str, object]:
     """Return `settings` with the server's current `replicaof`, because clearing does not change roles."""
     return {**settings, "replicaof": server.config.value("replicaof")}
 

@@ -1,7 +1,7 @@
 """Detects changes to a server that can only be undone by restarting it, such as a new cluster epoch.
 
-Such state is called "lasting" here. Every administrative command counts as a lasting change, unless it is
-listed in this module.
+Such changes are called "lasting" here, because they outlast `clear`. Every administrative command counts as a
+lasting change, except for those listed in this module.
 """
 
 from __future__ import annotations
@@ -19,22 +19,27 @@ _READ_ONLY: Final = """
     sentinel|myid sentinel|pending-scripts sentinel|replicas sentinel|sentinels sentinel|slaves
     sentinel|get-primary-addr-by-name sentinel|primaries sentinel|primary
 """
-_ON_CONNECTIONS: Final = "client|kill client|no-evict client|unblock monitor psync replconf"
-_CLEARED: Final = """
+_AFFECT_ONLY_CONNECTIONS: Final = "client|kill client|no-evict client|unblock monitor psync replconf"
+_UNDONE_BY_CLEARING: Final = """
     acl|deluser acl|log acl|setuser bgsave config|resetstat config|set commandlog hotkeys latency save slowlog
 """
-_SHOWN_IN_STATE: Final = "client|pause client|unpause fault sentinel|is-master-down-by-addr"
-"""If one of these has a lasting effect, `_read_lasting_values` or the roles show it."""
-_HARMLESS: Final = frozenset(f"{_READ_ONLY} {_ON_CONNECTIONS} {_CLEARED} {_SHOWN_IN_STATE}".split())
-"""A name without `|` includes all subcommands."""
+_DETECTED_BY_STATE: Final = "client|pause client|unpause fault sentinel|is-master-down-by-addr"
+"""If one of these commands has a lasting effect, `_read_lasting_values` or the nodes' roles show it."""
+_HARMLESS: Final = frozenset(
+    f"{_READ_ONLY} {_AFFECT_ONLY_CONNECTIONS} {_UNDONE_BY_CLEARING} {_DETECTED_BY_STATE}".split()
+)
+"""The administrative commands that need no restart. A name without `|` includes all subcommands."""
 _LASTING_DIRECTIVES: Final = re.compile(
     r"announce|nodename|no-failover|replica-priority|port$|^(bind|dbfilename|dir)$"
 )
-"""Other nodes remember the values of these directives, or they lead to other files."""
+"""Directives whose change needs a restart: other nodes remember their values, or they name files."""
 
 
 class UnclearableState:
-    """Records the state of a new server that clearing cannot undo, to detect later changes to it."""
+    """The part of a new server's state that `clear` cannot restore, such as its cluster epoch.
+
+    Create it after the start. If `matches` later returns False, a reset must restart the server.
+    """
 
     def __init__(self, server: Server) -> None:
         self._server = server
@@ -61,7 +66,7 @@ class UnclearableState:
 def _read_lasting_values(server: Server) -> list[object]:
     """Return the parts of a server's state that only a restart can reset, to be compared later."""
     called = server.state.table.called_administrative()
-    found: list[object] = [
+    values: list[object] = [
         {name for name in called - _HARMLESS if name.partition("|")[0] not in _HARMLESS},
         # Rewrites of the AOF leave files, and full syncs leave a backlog.
         server.background_job_count - server.persistence.own_job_count,
@@ -72,14 +77,14 @@ def _read_lasting_values(server: Server) -> list[object]:
     ]
     if server.cluster is not None:
         cluster = server.cluster.core.state
-        found += (
+        values += (
             cluster.current_epoch,
-            any(each.is_suspected or each.is_failed for each in cluster.nodes.values()),
+            any(node.is_suspected or node.is_failed for node in cluster.nodes.values()),
         )
     if server.sentinel is not None:
         sentinel = server.sentinel.core.state
-        found += (
+        values += (
             sentinel.tilt_count,
-            [(len(each.replicas), len(each.sentinels)) for each in sentinel.masters.values()],
+            [(len(master.replicas), len(master.sentinels)) for master in sentinel.masters.values()],
         )
-    return found
+    return values

@@ -1,4 +1,4 @@
-"""A temporary file (a "shelf") that keeps rarely read copies of values out of memory."""
+"""A temporary file that holds rarely read copies of values, so that they take no memory."""
 
 from __future__ import annotations
 
@@ -23,10 +23,7 @@ class SpillFile:
         self._extents: dict[bytes, Extent] = {}
 
     def put(self, content: bytes) -> Extent:
-        """Write a value to the file, unless an equal one is there already, and return its position.
-
-        O(size).
-        """
+        """Write a value to the file, and return its position. An equal value is stored only once. O(size)."""
         digest = hashlib.sha256(content).digest()
         if digest not in self._extents:
             offset = self._file.seek(0, os.SEEK_END)

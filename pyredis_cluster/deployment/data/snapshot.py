@@ -37,7 +37,7 @@ class Data:
     The expiry times of the fields are relative to the moment of the snapshot.
     """
     of_modules: Sequence[list[bytes]] = ()
-    """The requests that restore the state of modules apart from the keys, such as definitions of indexes."""
+    """The requests that restore the state that modules keep outside of keys, such as search indexes."""
 
     @property
     def key_count(self) -> int:
@@ -55,11 +55,12 @@ class ClusterSnapshot:
 
     def nodes_conf_at(self, ports: Sequence[int]) -> list[str]:
         """Return the text of each nodes.conf, with the snapshot's ports replaced by `ports`."""
-        new = dict(zip(self.ports, ports, strict=True))
+        new_ports = dict(zip(self.ports, ports, strict=True))
 
         def replace_ports(match: re.Match[str]) -> str:
-            port = new.get(int(match[1]), int(match[1]))
-            bus_offset = int(match[2]) - int(match[1])
+            old_port, old_bus_port = int(match[1]), int(match[2])
+            port = new_ports.get(old_port, old_port)
+            bus_offset = old_bus_port - old_port
             return f":{port}@{port + bus_offset},"
 
         return [re.sub(r":(\d+)@(\d+),", replace_ports, text) for text in self.nodes_conf]
@@ -90,12 +91,13 @@ def take_snapshot(server: Server) -> Data:
         entries = []
         for key, value in database.values.items():
             expires_ms = database.expires.get(key, 0)
-            if (expires_ms and expires_ms <= now_ms) or (hidden is not None and hidden.hides(key)):
+            has_expired = expires_ms and expires_ms <= now_ms
+            if has_expired or (hidden is not None and hidden.hides(key)):
                 continue
             ttl_ms = expires_ms - now_ms if expires_ms else 0
             entries.append((key, _dump_value(value), ttl_ms))
-            if value.has_field_times and (timed := cast("TimedHash", value)).is_live:
-                timed_hashes[number, key] = timed.shifted(-now_ms)
+            if value.has_field_times and (timed_hash := cast("TimedHash", value)).is_live:
+                timed_hashes[number, key] = timed_hash.shifted(-now_ms)
         if entries:
             databases[number] = entries
     state = server.state
@@ -123,18 +125,19 @@ def restore_snapshot(server: Server, data: Data) -> None:
 
 
 def apply_unchecked(server: Server, requests: list[list[bytes]]) -> None:
-    """Run commands as if they were read from an AOF. Raises StateError if one fails.
+    """Run commands as if they were read from an AOF, without the checks that apply to clients.
 
-    Commands of a client could be refused, because a slot is migrating or has another owner, or for lack of
-    memory.
+    A client's commands could be refused because a slot is migrating or has another owner, or for lack of
+    memory. If a command fails, the rest are skipped, and StateError is raised.
     """
     failures = []
 
-    def note_failure(argv: list[bytes], error: CommandError) -> None:
+    def record_failure(argv: list[bytes], error: CommandError) -> None:
         failures.append(f"{b' '.join(argv[:2]).decode(errors='backslashreplace')} has failed: {error}")
-        raise StateError(failures[-1])  # This skips the other requests, but `work` only logs it.
+        # This skips the remaining requests. `Server.work` only logs the error, so it is raised again below.
+        raise StateError(failures[-1])
 
-    session = ReplaySession(server.state, NoConnection(), _SESSION_ID, note_failure)
+    session = ReplaySession(server.state, NoConnection(), _SESSION_ID, record_failure)
     server.work(session.apply, (requests,))
     session.running_argv = []  # It may be large, and only the garbage collector frees the session.
     if failures:
@@ -151,14 +154,14 @@ def _make_restore_requests(data: Data, now_ms: int, *, has_functions: bool) -> I
     yield from data.of_modules
     for number, entries in data.databases.items():
         yield [b"SELECT", b"%d" % number]
-        for key, payload, left_ms in entries:
-            if timed := data.timed_hashes.get((number, key)):
-                payload = _dump_value(timed.shifted(now_ms))
-            yield [b"RESTORE", key, b"%d" % left_ms, payload]
+        for key, payload, ttl_ms in entries:
+            if timed_hash := data.timed_hashes.get((number, key)):
+                payload = _dump_value(timed_hash.shifted(now_ms))
+            yield [b"RESTORE", key, b"%d" % ttl_ms, payload]
 
 
 def _dump_value(value: Value) -> bytes:
-    # Imported here, because it brings the code of all types, and most tests take no snapshot.
+    # Imported here, because it imports the code of all value types, and most tests take no snapshot.
     from pyredis_cluster.persistence.rdb.dump import dump_payload
 
     return dump_payload(value, compress=False)

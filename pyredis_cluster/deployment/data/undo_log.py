@@ -1,4 +1,4 @@
-"""Copy-on-write views of a keyspace: a key is copied only when it is about to change."""
+"""Copy-on-write snapshots of a keyspace: a key is copied only when it is about to change."""
 
 from __future__ import annotations
 
@@ -16,15 +16,19 @@ if TYPE_CHECKING:
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash
 
-_LARGE_BYTES: Final = 10_000
-_LEAST_SHELVED_BYTES: Final = 500
-"""A smaller value takes little more memory than its entry on a shelf."""
-_SOON_MS: Final = 10_000
-"""A key with less TTL may expire in the middle of the next run."""
+_MIN_DEDUPLICATED_BYTES: Final = 10_000
+_MIN_SPILLED_BYTES: Final = 500
+"""Smaller values stay in memory, because their entry in a `SpillFile` would take almost as much."""
+_EXPIRES_SOON_MS: Final = 10_000
+"""A key with a shorter TTL may expire in the middle of the next run of a test."""
 
 
 class KeyCopy(NamedTuple):
-    """A copy of a key. `content` is a string's value, a hash with expiring fields, or else a DUMP payload."""
+    """A copy of one key: its value, and its expiry as a Unix time (None if it has no TTL).
+
+    For a string, `content` is the value itself. For a hash with expiring fields, it is a `TimedHash`. For
+    everything else, it is a DUMP payload.
+    """
 
     content: bytes | TimedHash
     is_string: bool
@@ -51,41 +55,45 @@ class KeyCopy(NamedTuple):
 Location = tuple[int, bytes]
 """The number of a database, and a key."""
 Copies = dict[Location, KeyCopy | None]
-"""None stands for a missing key."""
+"""Copies of keys, by database and key. None means that the key did not exist."""
 
 
 class SpilledCopy(NamedTuple):
     """A copy of a key whose value was moved to a temporary file (a `SpillFile`) to save memory."""
 
-    shelf: SpillFile
+    spill_file: SpillFile
     extent: Extent
     is_string: bool
     expires_ms: int | None
 
 
 Kept = dict[Location, KeyCopy | SpilledCopy | None]
+"""Like `Copies`, but a value may have been moved to a `SpillFile`."""
 
 
-def shelve(copies: Kept, shelf: SpillFile) -> None:
-    """Move the large values in `copies` to the temporary file `shelf`, to save memory. Raises OSError."""
+def shelve(copies: Kept, spill_file: SpillFile) -> None:
+    """Move the large values in `copies` to `spill_file`, to save memory. Raises OSError."""
     for location, copy in copies.items():
         if not isinstance(copy, KeyCopy) or not isinstance(copy.content, bytes):
             continue
-        if len(copy.content) >= _LEAST_SHELVED_BYTES:
-            copies[location] = SpilledCopy(shelf, shelf.put(copy.content), copy.is_string, copy.expires_ms)
+        if len(copy.content) >= _MIN_SPILLED_BYTES:
+            copies[location] = SpilledCopy(
+                spill_file, spill_file.put(copy.content), copy.is_string, copy.expires_ms
+            )
 
 
 def unshelve(copy: KeyCopy | SpilledCopy | None) -> KeyCopy | None:
-    """Return a saved key with its value, reading that from the temporary file if needed. Raises OSError."""
+    """Return `copy` with its value in memory, reading it from the `SpillFile` if needed. Raises OSError."""
     if isinstance(copy, SpilledCopy):
-        return KeyCopy(copy.shelf.get(copy.extent), copy.is_string, copy.expires_ms)
+        return KeyCopy(copy.spill_file.get(copy.extent), copy.is_string, copy.expires_ms)
     return copy
 
 
 def note_use(db: Database, key: bytes) -> None:
-    """Record a key that is being used as changed, if it or one of its hash fields has a TTL.
+    """Treat a key that a command uses as changed, if the key or one of its hash fields has a TTL.
 
-    The reader may see the TTL, which keeps decreasing, so the key must be restored like one that was written.
+    Even a command that only reads may see the TTL, which keeps decreasing. So the key must be restored like
+    one that was written.
     """
     value = db.values.get(key)
     if value is not None and (key in db.expires or value.has_field_times):
@@ -93,8 +101,8 @@ def note_use(db: Database, key: bytes) -> None:
 
 
 def _find_expiring_keys(db: Database) -> set[bytes]:
-    """Return the keys that have expired or will expire within `_SOON_MS`."""
-    soon_ms = db.keyspace.now_ms + _SOON_MS
+    """Return the keys that have expired or will expire within `_EXPIRES_SOON_MS`."""
+    soon_ms = db.keyspace.now_ms + _EXPIRES_SOON_MS
     keys = {key for key in due_in(db.deadlines, soon_ms) if db.expires.get(key, soon_ms) < soon_ms}
     return keys | db.due_keys()
 
@@ -114,21 +122,21 @@ def copy_key(db: Database, key: bytes) -> KeyCopy | None:
 class LazySnapshot:
     """A snapshot of a keyspace that copies a key only when the key is about to change.
 
-    Creating a view is O(1). Any thread may release the last reference to it.
+    Creating one is O(1). Any thread may release the last reference to it.
     """
 
     def __init__(self, keyspace: Keyspace) -> None:
         self._log = cast("UndoLog | None", keyspace.undo_log) or UndoLog(keyspace)
         self._hidden = keyspace.hidden
-        self._log.add_view(self)
+        self._log.add_snapshot(self)
 
     @property
     def keyspace(self) -> Keyspace:
-        """The keyspace that has the unchanged keys. Its server may have ended."""
+        """The live keyspace, from which unchanged keys are read. Its server may have stopped."""
         return self._log.keyspace
 
     def written(self) -> set[Location]:
-        """Return the keys that may have been written since the view was created. O(their number)."""
+        """Return the keys that may have been written since the snapshot was created. O(their number)."""
         return set(self._log.collect_originals(self))
 
     def changed(self) -> set[Location]:
@@ -139,34 +147,40 @@ class LazySnapshot:
                 locations.update((db.index, key) for key in _find_expiring_keys(db))
         return locations
 
-    def shelve(self, shelf: SpillFile) -> None:
-        """Move the large values of all views of the keyspace to `shelf`. Raises OSError."""
-        self._log.shelve(shelf)
+    def shelve(self, spill_file: SpillFile) -> None:
+        """Move the large values of all snapshots of the keyspace to `spill_file`. Raises OSError."""
+        self._log.shelve(spill_file)
 
     def existing(self, locations: Iterable[Location]) -> Iterator[tuple[Location, KeyCopy]]:
-        """Yield the original copy of each key in `locations` that existed when the view was created."""
+        """Yield each key in `locations` with the value that it had when the snapshot was created.
+
+        Keys that did not exist then are skipped, as are the hidden keys of an unfinished slot migration.
+        """
         originals, databases = self._log.collect_originals(self), self.keyspace.databases
         for location in locations:
             number, key = location
-            copy = (
-                unshelve(originals[location]) if location in originals else copy_key(databases[number], key)
-            )
+            if location in originals:
+                copy = unshelve(originals[location])
+            else:  # The key has not changed.
+                copy = copy_key(databases[number], key)
             if copy is not None and not (self._hidden and self._hidden.hides(key)):
                 yield location, copy
 
 
 class UndoLog:
-    """Stores the old values of changed keys for all `LazySnapshot` snapshots of a keyspace.
+    """Stores the old values of changed keys for all `LazySnapshot` objects of a keyspace.
 
-    Each view has one layer: a dictionary of the keys that changed while it was the newest view. When all
-    views have been garbage-collected, the next write detaches the log from the keyspace.
+    Each snapshot has one layer: a dictionary with the old values of the keys that changed while it was the
+    newest snapshot. When all snapshots have been garbage-collected, the next write detaches the log from the
+    keyspace.
     """
 
     def __init__(self, keyspace: Keyspace) -> None:
         self._layers: list[tuple[weakref.ref[LazySnapshot], Kept]] = []
-        self._shelved_count = 0
-        """The number of oldest layers that have not grown since they were shelved."""
+        self._spilled_layer_count = 0
+        """How many of the oldest layers have had no new values since they were written to the spill file."""
         self._dropped: list[weakref.ref[LazySnapshot]] = []
+        """The snapshots that have been garbage-collected, but whose layers are not merged yet."""
         self.attach(keyspace)
 
     def attach(self, keyspace: Keyspace) -> None:
@@ -188,63 +202,75 @@ class UndoLog:
         for db in self.keyspace.databases:
             db.__class__ = database_class
 
-    def add_view(self, view: LazySnapshot) -> None:
-        """Start a new layer for `view`, which becomes the newest view."""
-        self._layers.append((weakref.ref(view, self._dropped.append), {}))
+    def add_snapshot(self, snapshot: LazySnapshot) -> None:
+        """Start a new layer for `snapshot`, which becomes the newest snapshot."""
+        self._layers.append((weakref.ref(snapshot, self._dropped.append), {}))
         if self._dropped:
-            self._merge_dropped()
+            self._merge_dropped_layers()
 
-    def shelve(self, shelf: SpillFile) -> None:
-        """Move the large values to `shelf`. O(layers that have grown). Raises OSError."""
-        for _, layer in self._layers[self._shelved_count :]:
-            shelve(layer, shelf)
-        self._shelved_count = len(self._layers) - 1
+    def shelve(self, spill_file: SpillFile) -> None:
+        """Move the large values to `spill_file`. O(layers that have grown). Raises OSError."""
+        for _, layer in self._layers[self._spilled_layer_count :]:
+            shelve(layer, spill_file)
+        self._spilled_layer_count = len(self._layers) - 1
 
-    def collect_originals(self, view: LazySnapshot) -> Kept:
-        """Return the original of each key that was written since `view` was created."""
+    def collect_originals(self, snapshot: LazySnapshot) -> Kept:
+        """Return the old value of each key that has been written since `snapshot` was created."""
         originals: Kept = {}
         for owner, layer in reversed(self._layers):
             originals.update(layer)
-            if owner() is view:
+            if owner() is snapshot:
                 break
         return originals
 
     def save(self, db: Database, key: bytes) -> None:
-        """Store the old value of a key that is about to change, unless the newest view has it already.
+        """Store the old value of a key that is about to change, if the newest layer does not have it yet.
 
-        If no view is left, stop logging instead.
+        If all snapshots have been garbage-collected, stop logging instead.
         """
         if self._dropped:
-            self._merge_dropped()
+            self._merge_dropped_layers()
         if not self._layers:
             self.detach()
-        elif (db.index, key) not in (layer := self._layers[-1][1]):
-            layer[db.index, key] = self._deduplicate((db.index, key), copy_key(db, key))
+            return
+        _, newest_layer = self._layers[-1]
+        location = db.index, key
+        if location not in newest_layer:
+            newest_layer[location] = self._deduplicate(location, copy_key(db, key))
 
     def _deduplicate(self, location: Location, copy: KeyCopy | None) -> KeyCopy | None:
         """Make a large copy share its content with an equal earlier copy, so that it is stored only once."""
-        if copy is not None and isinstance(copy.content, bytes) and len(copy.content) >= _LARGE_BYTES:
+        if (
+            copy is not None
+            and isinstance(copy.content, bytes)
+            and len(copy.content) >= _MIN_DEDUPLICATED_BYTES
+        ):
             for _, layer in self._layers:
                 earlier = layer.get(location)
                 if isinstance(earlier, KeyCopy) and earlier.content == copy.content:
                     return copy._replace(content=earlier.content)
         return copy
 
-    def _merge_dropped(self) -> None:
-        """Merge the layers of dropped views into the next older layer, or discard them if there is none."""
+    def _merge_dropped_layers(self) -> None:
+        """Merge the layer of each garbage-collected snapshot into the next older layer.
+
+        If there is no older layer, no snapshot needs these values, and they are discarded.
+        """
         self._dropped.clear()
         layers, self._layers = self._layers, []
         for owner, layer in layers:
             if owner() is not None:
                 self._layers.append((owner, layer))
                 continue
-            self._shelved_count = min(self._shelved_count, max(len(self._layers) - 1, 0))
+            self._spilled_layer_count = min(self._spilled_layer_count, max(len(self._layers) - 1, 0))
             if self._layers:
+                _, older_layer = self._layers[-1]
                 for location, copy in layer.items():
-                    self._layers[-1][1].setdefault(location, copy)
+                    older_layer.setdefault(location, copy)
 
 
 def _save_originals(db: Database, *keys: bytes) -> None:
+    """Store the current values of `keys` in the keyspace's undo log, if it has one."""
     for key in keys:
         if (log := db.keyspace.undo_log) is not None:
             log.save(db, key)
@@ -271,8 +297,8 @@ def _make_logging_class(plain: type[Database]) -> type[Database]:
         return plain.renew(db)
 
     def swap_contents(db: Database, other: Database) -> None:
-        for each in (db, other):
-            _save_originals(each, *db.values, *other.values)
+        for database in (db, other):
+            _save_originals(database, *db.values, *other.values)
         plain.swap_contents(db, other)
 
     names = ("add", "add_replacing", "put", "discard", "set_expire", "remove_expire")

@@ -59,8 +59,8 @@ def explain_rdb_error(error: RdbError, server: Server) -> str:
 def _belongs_to_disabled_module(name: str, server: Server) -> bool:
     """Return whether `name` is an RDB type or field of a module that `server` could enable."""
     for module in set(optional_modules()) - set(server.config.optional_modules):
-        kinds = module(server.config, server.state.keyspace).value_loaders()
-        if name in module.auxiliary_names or any(kind.rdb_name == name for kind in kinds):
+        loaders = module(server.config, server.state.keyspace).value_loaders()
+        if name in module.auxiliary_names or any(loader.rdb_name == name for loader in loaders):
             return True
     return False
 
@@ -72,7 +72,7 @@ def explain_database_number(server: Server) -> str:
 
 
 def explain_unknown_command(argv: list[bytes], server: Server) -> str:
-    """Return advice for a command that `server` does not know, or an empty text if there is none."""
+    """Return advice for a command that `server` does not know, such as to enable a module; or else ""."""
     from pyredis_cluster.server.aof.loading import is_of_any_version, module_with
 
     option = module_with(argv)

@@ -17,12 +17,13 @@ from pyredis_cluster.server.storage.import_log import IMPORT_LOG_NAME
 
 _MANIFEST: Final = re.compile(r".+\.manifest(\.gz)?")
 _AOF_PART: Final = re.compile(r"(?P<aof>.+)\.\d+\.(base\.(rdb|aof)|(?P<incr>incr)\.aof)(\.gz)?")
+"""Matches a file of a multi-part AOF, such as `appendonly.aof.1.base.rdb` or `appendonly.aof.2.incr.aof`."""
 _AOF: Final = re.compile(r".+\.aof(\.gz)?")
 _DUMP: Final = re.compile(r".+\.(rdb|rdb\.gz)|[^.]+\.gz")
 _MOVED_KEYS_FILE: Final = re.compile(r"(imported-keys-\d+|moved-keys|dropped-keys-\d+)\.aof")
 """The files in which a node of `up` keeps keys of moved slots. They are not the node's AOF."""
 _AOF_FOLDER: Final = "appendonlydir"
-_DEEPEST_LEVEL: Final = 2
+_MAX_FOLDER_DEPTH: Final = 2
 """How far below a named folder the nodes' folders may be, as in `backup/node-1/data`."""
 
 
@@ -46,15 +47,15 @@ def has_aof_name(path: str) -> bool:
     return _AOF.fullmatch(path) is not None
 
 
-def find_backups(paths: Sequence[str], note: Callable[[str], None]) -> list[Backup]:
+def find_backups(paths: Sequence[str], add_note: Callable[[str], None]) -> list[Backup]:
     """Group the files and folders in `paths` into one `Backup` for each server.
 
-    `note` is called with a message about files that are skipped. Raises InitialDataError.
+    `add_note` is called with a message for the user about files that are skipped. Raises InitialDataError.
     """
     backups: list[Backup] = []
     for path in paths:
         if os.path.isdir(path):
-            backups += _find_in_named_folder(path, note)
+            backups += _find_backups_in_folder(path, add_note)
         elif _MANIFEST.fullmatch(path):
             backups.append(_read_manifest(path))
         elif backups and backups[-1].paths and _continues_previous_file(path, backups[-1].paths[-1]):
@@ -65,7 +66,10 @@ def find_backups(paths: Sequence[str], note: Callable[[str], None]) -> list[Back
 
 
 def _continues_previous_file(path: str, previous: str) -> bool:
-    """Return whether the file at `path` has the commands that a server wrote after the file `previous`."""
+    """Return whether the file at `path` has the commands that a server wrote after the file `previous`.
+
+    For example, `appendonly.aof.1.incr.aof` continues `appendonly.aof.1.base.rdb`.
+    """
     part = _AOF_PART.fullmatch(path)
     if previous_part := _AOF_PART.fullmatch(previous):
         return part is not None and bool(part["incr"]) and part["aof"] == previous_part["aof"]
@@ -91,61 +95,70 @@ def _find_plain_or_gzip(path: str) -> str:
     return f"{path}.gz" if not os.path.exists(path) and os.path.exists(f"{path}.gz") else path
 
 
-def _find_in_named_folder(path: str, note: Callable[[str], None]) -> list[Backup]:
-    """Return the backups in a folder that the user has named, and pass the skipped files to `note`."""
+def _find_backups_in_folder(path: str, add_note: Callable[[str], None]) -> list[Backup]:
+    """Return the backups in a folder that the user has named, and report skipped files to `add_note`."""
     try:
-        backups, left_out = _search_folder(Path(path), _DEEPEST_LEVEL)
+        backups, skip_reasons = _search_folder(Path(path), _MAX_FOLDER_DEPTH)
     except OSError as error:
         raise load_error(error.filename or path, error.strerror or str(error)) from None
     if not backups:
         raise load_error(path, "the folder has no .rdb file and no AOF. Name other files one by one.")
-    for reason in dict.fromkeys(left_out.values()):
-        names = ", ".join(str(each) for each in left_out if left_out[each] == reason)
-        note(f"Not read, {reason}: {names}.")
+    for reason in dict.fromkeys(skip_reasons.values()):
+        names = ", ".join(str(skipped) for skipped in skip_reasons if skip_reasons[skipped] == reason)
+        add_note(f"Not read, {reason}: {names}.")
     return backups
 
 
 def _search_folder(folder: Path, depth: int) -> tuple[list[Backup], dict[Path, str]]:
-    """Find the backups in a folder, or in its subfolders if it has none.
+    """Find the backups in a folder. If it has none, search its subfolders, up to `depth` levels down.
 
-    Returns the backups, and the reason for each path that is left out.
+    Like a server, this prefers an AOF to a dump, except if the dump is marked as newer. Of several
+    subfolders, only those with the current data of a shard are used, which usually leaves out replicas.
+
+    Returns the backups, and a mapping from each skipped path to the reason, worded for the user.
     """
     files, subfolders = _list_folder(folder)
     aofs = _find_aofs(files)
     if (aof_folder := _find_aof_folder(subfolders)) is not None:
-        aofs = _find_aofs(_list_folder(aof_folder)[0]) or aofs
+        aof_files, _ = _list_folder(aof_folder)
+        aofs = _find_aofs(aof_files) or aofs
         subfolders.remove(aof_folder)
     dumps = [file for file in files if _DUMP.fullmatch(file.name) and not _AOF_PART.fullmatch(file.name)]
-    left_out = {}
+    skip_reasons = {}
     if aofs and any(is_newer_than_aof(dump, folder / AOF_MARK) for dump in dumps):
-        left_out[aof_folder or Path(aofs[0].paths[0])] = "as the dump is newer"
+        skip_reasons[aof_folder or Path(aofs[0].paths[0])] = "as the dump is newer"
         aofs = []
     backups = aofs or _make_dump_backups(dumps, files)
-    if is_directory_of_up(folder):  # Its nodes read only their own folders.
+    if is_directory_of_up(folder):  # The nodes of `up --dir` read only their own subfolders.
         backups = []
 
-    read = {path for backup in backups for path in backup.paths + backup.imports}
+    used_paths = {path for backup in backups for path in backup.paths + backup.imports}
     for file in files:
-        if str(file) in read or file in left_out or _MANIFEST.fullmatch(file.name):
+        if str(file) in used_paths or file in skip_reasons or _MANIFEST.fullmatch(file.name):
             continue
         if aofs and file in dumps:
-            left_out[file] = "as a server prefers its AOF"
+            skip_reasons[file] = "as a server prefers its AOF"
         elif file.suffix in (".rdb", ".aof", ".gz", ".redis"):
-            left_out[file] = "unless you name them"
-    found = {each: _search_folder(each, depth - 1) for each in subfolders} if depth else {}
-    with_data = [each for each, (its_backups, _) in found.items() if its_backups]
+            skip_reasons[file] = "unless you name them"
+    subfolder_results = {}
+    if depth:
+        subfolder_results = {subfolder: _search_folder(subfolder, depth - 1) for subfolder in subfolders}
+    folders_with_data = [
+        subfolder for subfolder, (inner_backups, _) in subfolder_results.items() if inner_backups
+    ]
     if backups:
-        return backups, left_out | dict.fromkeys(with_data, "unless you name them")
+        return backups, skip_reasons | dict.fromkeys(folders_with_data, "unless you name them")
 
-    current = find_current_folders(folder, with_data) if with_data else {}
-    for each in with_data:
-        if each in current:
-            its_backups, its_left_out = found[each]
-            backups += [replace(backup, slots=backup.slots or current[each]) for backup in its_backups]
-            left_out |= its_left_out
+    slots_by_current_folder = find_current_folders(folder, folders_with_data) if folders_with_data else {}
+    for subfolder in folders_with_data:
+        if subfolder in slots_by_current_folder:
+            inner_backups, inner_reasons = subfolder_results[subfolder]
+            slots = slots_by_current_folder[subfolder]
+            backups += [replace(backup, slots=backup.slots or slots) for backup in inner_backups]
+            skip_reasons |= inner_reasons
         else:
-            left_out[each] = "as they are replicas or former primaries"
-    return backups, left_out
+            skip_reasons[subfolder] = "as they are replicas or former primaries"
+    return backups, skip_reasons
 
 
 def _make_dump_backups(dumps: Sequence[Path], files: Sequence[Path]) -> list[Backup]:
@@ -159,8 +172,10 @@ def _make_dump_backups(dumps: Sequence[Path], files: Sequence[Path]) -> list[Bac
 def _list_folder(folder: Path) -> tuple[list[Path], list[Path]]:
     """Return the files and the subfolders, except hidden and temporary ones."""
     ignored = (".", "temp-", "lost+found")
-    entries = sorted(each for each in folder.iterdir() if not each.name.startswith(ignored))
-    return [each for each in entries if not each.is_dir()], [each for each in entries if each.is_dir()]
+    entries = sorted(entry for entry in folder.iterdir() if not entry.name.startswith(ignored))
+    files = [entry for entry in entries if not entry.is_dir()]
+    subfolders = [entry for entry in entries if entry.is_dir()]
+    return files, subfolders
 
 
 def _find_aof_folder(subfolders: Sequence[Path]) -> Path | None:
@@ -169,10 +184,10 @@ def _find_aof_folder(subfolders: Sequence[Path]) -> Path | None:
     That is `appendonlydir`, or else the only subfolder with a manifest. Several subfolders with a manifest
     are taken to be the folders of different shards.
     """
-    for each in subfolders:
-        if each.name == _AOF_FOLDER:
-            return each
-    with_manifest = [each for each in subfolders if any(each.glob("*.manifest"))]
+    for folder in subfolders:
+        if folder.name == _AOF_FOLDER:
+            return folder
+    with_manifest = [folder for folder in subfolders if any(folder.glob("*.manifest"))]
     return with_manifest[0] if len(with_manifest) == 1 else None
 
 

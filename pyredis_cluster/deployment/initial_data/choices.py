@@ -9,8 +9,9 @@ from dataclasses import dataclass
 class LoadChoices:
     """The options `load_db`, `load_fresh_ttls` and `load_skip_errors`.
 
-    Only the keys of database `db` are taken, and they go to database 0. With `fresh_ttls`, keys have the TTL
-    that they had when their file was saved. With `skip_errors`, failing lines do not stop the start.
+    If `db` is set, only the keys of that database are loaded, and they go to database 0. With `fresh_ttls`,
+    keys get the TTL that they had when their file was saved. With `skip_errors`, lines that fail are reported
+    but do not stop the start.
     """
 
     db: int | None = None

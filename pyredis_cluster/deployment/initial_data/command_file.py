@@ -26,31 +26,35 @@ class LineError(ValueError):
         self.number = number
 
 
-def parse_commands(content: bytes, fail: Callable[[LineError], None]) -> Iterator[tuple[int, list[bytes]]]:
-    """Yield the line number and the words of each command.
+def parse_commands(
+    content: bytes, on_error: Callable[[LineError], None]
+) -> Iterator[tuple[int, list[bytes]]]:
+    """Yield the line number and the words of each command. Empty lines and comments are skipped.
 
-    `fail` is called for a line that cannot be read. Raises LineError if the rest cannot be read either.
+    For a line with unbalanced quotes, `on_error` is called, and parsing continues. Raises LineError for
+    errors that make the rest of the file unreadable, such as binary data or broken RESP.
     """
     file = io.BytesIO(_normalize_text(content))
-    number = 0
+    line_number = 0
     while line := file.readline():
-        number += 1
+        line_number += 1
         line = line.removeprefix(codecs.BOM_UTF8).strip()
         if not line or line.startswith(_COMMENTS):
             continue
         if array := _ARRAY.fullmatch(line):
-            argv = [_read_bulk(file, number) for _ in range(int(array[1]))]
+            argv = [_read_bulk(file, line_number) for _ in range(int(array[1]))]
             if argv:
-                yield number, argv
-            number += sum(2 + word.count(b"\n") for word in argv)
+                yield line_number, argv
+            # Each argument takes a line for its length and one for its content, which may span more lines.
+            line_number += sum(2 + word.count(b"\n") for word in argv)
         else:
-            _require_text(line, number)
+            _require_text(line, line_number)
             try:
                 words = split_words(line)
             except UnbalancedQuotes:
-                fail(LineError(number, "unbalanced quotes"))
+                on_error(LineError(line_number, "unbalanced quotes"))
             else:
-                yield number, words
+                yield line_number, words
 
 
 def selects_database(content: bytes) -> bool:
@@ -61,10 +65,10 @@ def selects_database(content: bytes) -> bool:
 def convert_to_resp(content: bytes) -> bytes:
     """Return the commands as valid RESP, whichever line ends the file has. Raises LineError."""
 
-    def fail(error: LineError) -> None:
+    def raise_error(error: LineError) -> None:
         raise error
 
-    return encode_requests(argv for _, argv in parse_commands(content, fail))
+    return encode_requests(argv for _, argv in parse_commands(content, raise_error))
 
 
 def _normalize_text(content: bytes) -> bytes:
@@ -80,6 +84,7 @@ def _normalize_text(content: bytes) -> bytes:
 
 
 def _require_text(line: bytes, number: int) -> None:
+    """Raise LineError if the line at `number` looks like binary data instead of a command."""
     name = line.split(maxsplit=1)[0]
     if b"\0" in line or _CONTROL_CHARACTER.search(name):
         raise LineError(number, "this is binary data, but neither an RDB file nor an AOF")

@@ -16,14 +16,18 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class InitialData:
-    """The keys, and the functions, scripts and indexes that all shards share. TTLs count from `time_ms`."""
+    """The data with which servers start: keys, function libraries, cached scripts and search indexes.
+
+    Everything except the keys is the same for all shards. The TTL of a key is its expiry time minus the Unix
+    time `time_ms`.
+    """
 
     keys: Mapping[Location, KeyCopy]
     time_ms: int
     functions: Sequence[bytes]
     scripts: Sequence[bytes]
     module_requests: Sequence[list[bytes]]
-    """The requests that create the state of modules apart from the keys, such as indexes."""
+    """The requests that recreate the state that modules keep outside of keys, such as search indexes."""
 
     @classmethod
     def copy_from(cls, server: Server) -> InitialData:
@@ -44,8 +48,13 @@ class InitialData:
         )
 
     def split(self, owners: Sequence[int]) -> dict[int, InitialData]:
-        """Split the keys by shard. `owners` has the port of each slot's primary. O(keys)."""
+        """Split the keys by shard, and return each shard's data by the port of its primary. O(keys).
+
+        `owners[slot]` is the port of the primary that owns `slot`.
+        """
         parts: dict[int, dict[Location, KeyCopy]] = {port: {} for port in owners}
         for location, copy in self.keys.items():
-            parts[owners[key_slot(location[1])]][location] = copy
+            _, key = location
+            port = owners[key_slot(key)]
+            parts[port][location] = copy
         return {port: replace(self, keys=keys) for port, keys in parts.items()}

@@ -48,7 +48,7 @@ def read_content(path: str) -> bytes:
 
 
 def refuse_archive(path: str, content: bytes) -> None:
-    """Raise InitialDataError if `content` is in a format that the user must unpack."""
+    """Raise InitialDataError if `content` is an archive, such as zip or tar, which the user must unpack."""
     for name, (offset, magic) in _OTHER_ARCHIVES.items():
         if content.startswith(magic, offset):
             raise load_error(path, f"this is a {name} file. Unpack it first.")
@@ -87,7 +87,7 @@ class ReadOnlyDisk:
         return len(self.contents[path])
 
     def truncate(self, path: str, size: int) -> None:
-        """Note that only the first `size` bytes of a file count."""
+        """Record that the server wants to cut a file to `size` bytes, but leave the content unchanged."""
         self.truncated[path] = size
 
     def __getattr__(self, operation: str) -> Callable[..., NoReturn]:

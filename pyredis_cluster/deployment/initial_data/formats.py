@@ -17,7 +17,7 @@ _RESP: Final = re.compile(rb"(#TS:\d+\r\n)*\*\d+\r\n\$")
 _RESP_WITHOUT_CR: Final = re.compile(rb"(#TS:\d+\n)*\*\d+\n\$")
 _START_OF_AOF: Final = re.compile(rb"#TS:\d+\r\n|\*2\r\n\$6\r\nSELECT\r\n")
 _TIMESTAMP: Final = re.compile(rb"#TS:(\d{1,12})\r\n\*")
-_SLICE_BYTES: Final = 1 << 20
+_CHUNK_BYTES: Final = 1 << 20
 
 
 def is_rdb(content: bytes) -> bool:
@@ -44,13 +44,13 @@ def has_lost_carriage_returns(content: bytes) -> bool:
 def is_written_by_server(content: bytes, is_data_command: Callable[[list[bytes]], bool]) -> bool:
     """Return whether `content` is an AOF, rather than RESP that a user has made for `redis-cli --pipe`.
 
-    O(size).
+    An AOF begins with a timestamp or SELECT, and `is_data_command` is true for all its commands. O(size).
     """
     if not _START_OF_AOF.match(content):
         return False
     reader = CommandReader(content)
     try:
-        while requests := reader.read(_SLICE_BYTES):
+        while requests := reader.read(_CHUNK_BYTES):
             if not all(map(is_data_command, requests)):
                 return False
     except AofFormatError:
@@ -62,7 +62,7 @@ def find_save_time_ms(contents: Sequence[bytes]) -> int | None:
     """Return the latest Unix time that is recorded in a dump or the files of an AOF, or None."""
     times_s = [int(text) for content in contents for text in _TIMESTAMP.findall(content)[-1:]]
     created = _read_header_fields(contents[0]).get(b"ctime", b"")
-    if created.isdigit() and len(created) <= 12:
+    if created.isdigit() and len(created) <= 12:  # A longer number is no plausible time in seconds.
         times_s.append(int(created))
     return 1000 * max(times_s) if times_s else None
 

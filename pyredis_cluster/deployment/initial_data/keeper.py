@@ -21,17 +21,18 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 _BATCH_BYTES: Final = 1 << 20
-_BYTES_PER_REQUEST: Final = 200
-"""Keeps a batch of small keys from blocking the server for long."""
+_OVERHEAD_BYTES_PER_REQUEST: Final = 200
+"""Added to each request's size, so that a batch of many small keys does not block the server for long."""
 
 Write = tuple[int, list[bytes]]
 """The number of a database, and a request for it."""
 
 
 class DataKeeper:
-    """Writes the initial data to one node, tracks the changes to it, and undoes them.
+    """Writes the initial data to one node, tracks which keys change afterwards, and restores them.
 
-    The keys of `data` have their full TTL at `now_ms`. Methods that write raise StateError.
+    The TTLs of the keys in `data` count from the Unix time `now_ms`. Methods that write raise StateError if a
+    command fails.
 
     Only a primary writes, so that its replicas and its AOF get the data in the usual way. All nodes track
     their changes, because a test may write to any of them after a failover.
@@ -45,40 +46,41 @@ class DataKeeper:
         }
         """The size of each stream with consumers."""
         self._renewal = RenewalSchedule(data, now_ms, self._stream_bytes)
-        self._unwritten = self._make_writes(data.keys, now_ms)
-        self._view: LazySnapshot | None = None
+        self._remaining_writes = self._make_writes(data.keys, now_ms)
+        self._snapshot: LazySnapshot | None = None
+        """Records the keys written since the last `restore`. None while changes are not tracked."""
         self.also_changed: set[Location] = set()
-        """Further keys that the next `restore` of a primary writes."""
+        """Keys that the next `restore` of a primary must write, besides those that this node tracked."""
 
     @cached_property
-    def _ranks(self) -> dict[int, dict[bytes, int]]:
+    def _key_positions(self) -> dict[int, dict[bytes, int]]:
         """For each database, the position of each key in the order of the initial data."""
-        ranks: dict[int, dict[bytes, int]] = {0: {}}
+        positions: dict[int, dict[bytes, int]] = {0: {}}
         for number, key in self._data.keys:
-            of_database = ranks.setdefault(number, {})
-            of_database[key] = len(of_database)
-        return ranks
+            positions_in_database = positions.setdefault(number, {})
+            positions_in_database[key] = len(positions_in_database)
+        return positions
 
     def begin_filling(self, server: Server) -> None:
         """Write the functions, scripts and indexes to an empty primary."""
         self._restore_definitions(server)
 
     def fill(self, server: Server) -> int:
-        """Write the next batch of keys to a primary. Returns their number, which is 0 at the end."""
+        """Write the next batch of keys to a primary. Return their number, or 0 if all keys are written."""
         batch = []
         size = 0
-        for number, request in self._unwritten:
+        for number, request in self._remaining_writes:
             batch.append((number, request))
-            size += _BYTES_PER_REQUEST + sum(map(len, request))
+            size += _OVERHEAD_BYTES_PER_REQUEST + sum(map(len, request))
             if size >= _BATCH_BYTES:
                 break
         _apply_writes(server, batch)
         return len(batch)
 
     def finish_filling(self, server: Server) -> None:
-        """Start tracking changes after all keys are written.
+        """Start tracking changes. Call this when all keys are written.
 
-        Keys that have expired already count as changed.
+        Keys that have already expired count as changed, so that the next `restore` writes them again.
         """
         databases = server.state.keyspace.databases
         self.also_changed = {
@@ -87,35 +89,42 @@ class DataKeeper:
         self._track_changes(server)
 
     def _track_changes(self, server: Server) -> None:
-        self._view = LazySnapshot(server.state.keyspace)
+        self._snapshot = LazySnapshot(server.state.keyspace)
 
     @property
     def is_tracking(self) -> bool:
-        """Whether the changes since the last `restore` are known."""
-        return self._view is not None
+        """Whether changes are being tracked, so that `restore` needs to write only the changed keys."""
+        return self._snapshot is not None
 
     def take_changes(self) -> set[Location]:
         """Return the keys that may differ from the initial data, and stop tracking changes until `restore`.
 
         If changes were not being tracked, return all initial keys.
         """
-        changed = self._view.written() if self._view is not None else set(self._data.keys)
-        self._view = None
+        changed = self._snapshot.written() if self._snapshot is not None else set(self._data.keys)
+        self._snapshot = None
         return changed
 
     def is_intact(self, server: Server) -> bool:
         """Return whether the data is unchanged, so that `restore` has no key to write."""
-        if self._view is None or self._view.written():
+        if self._snapshot is None or self._snapshot.written():
             return False
         return _is_replica(server) or not self._renewal.is_due(_now_ms(server))
 
     def adopt_previous_data(self, server: Server) -> None:
-        """Move the keys of the node's previous server, with the test's changes, to a new empty one. O(1)."""
-        assert self._view is not None
-        move_contents(self._view.keyspace, server)
+        """After a restart, move all keys of the node's previous server into the new, empty `server`. O(1).
+
+        The keys still have the test's changes, which `restore` then undoes.
+        """
+        assert self._snapshot is not None
+        move_contents(self._snapshot.keyspace, server)
 
     def restore(self, server: Server) -> None:
-        """Restore the initial data. A replica must have caught up first. O(size of the changed keys)."""
+        """Return the server to the initial data. O(size of the changed keys).
+
+        A primary rewrites the changed keys. A replica gets these by replication, and only deletes extra keys
+        itself, so it must have caught up with its restored primary first.
+        """
         if _is_replica(server):
             for number, key in self._find_extra_keys(server):
                 server.state.keyspace.databases[number].discard(key)
@@ -131,40 +140,43 @@ class DataKeeper:
         """
         state = server.state
         state.update_time()
-        for number, ranks in self._ranks.items():
-            state.keyspace.databases[number].key_order = KeyOrder(ranks)
-        state.modules.rewind(self._ranks[0])
+        for number, positions in self._key_positions.items():
+            state.keyspace.databases[number].key_order = KeyOrder(positions)
+        state.modules.rewind(self._key_positions[0])
         if state.scripting is not None:
             cast("Scripting", state.scripting).functions.forget_variables()
 
     def _restore_primary(self, server: Server) -> None:
         """Rewrite the changed keys, renew TTLs that are due, and delete the keys that a test has added."""
-        if self._view is not None and self._view.keyspace is not server.state.keyspace:
-            self._view = None  # The server was restarted, and has loaded the user's files.
+        if self._snapshot is not None and self._snapshot.keyspace is not server.state.keyspace:
+            self._snapshot = None  # The server was restarted, and has loaded the user's files.
         changed = self.take_changes() | self.also_changed
         self.also_changed = set()
-        if not self._restore_definitions(server):
+        were_keys_kept = self._restore_definitions(server)
+        if not were_keys_kept:
             changed = set(self._data.keys)
         now_ms = _now_ms(server)
         _apply_writes(server, self._make_renewals(now_ms))
-        awaited = _find_awaited_keys(server) & changed & self._data.keys.keys()
-        _apply_writes(server, self._make_writes(self._sort_by_rank(changed - awaited), now_ms))
+        blocked_on = _find_keys_with_blocked_clients(server) & changed & self._data.keys.keys()
+        _apply_writes(server, self._make_writes(self._sort_in_initial_order(changed - blocked_on), now_ms))
         _apply_writes(server, self._make_writes(self._find_extra_keys(server), now_ms))
         self._track_changes(server)
-        # A blocked worker takes elements from these at once, which the next reset must undo.
-        _apply_writes(server, self._make_writes(sorted(awaited), now_ms))
+        # A client that is blocked on one of these keys, as in BLPOP, takes an element as soon as it is
+        # written. So write them after tracking has begun, and the next reset will undo that too.
+        _apply_writes(server, self._make_writes(sorted(blocked_on), now_ms))
 
-    def _sort_by_rank(self, locations: set[Location]) -> list[Location]:
+    def _sort_in_initial_order(self, locations: set[Location]) -> list[Location]:
         """Sort keys in the order of the initial data, with keys that are not part of it first.
 
         Writing them in this order spares search indexes a second pass.
         """
 
-        def place(location: Location) -> tuple[int, int, bytes]:
+        def sort_key(location: Location) -> tuple[int, int, bytes]:
             number, key = location
-            return number, self._ranks.get(number, {}).get(key, -1), key
+            position = self._key_positions.get(number, {}).get(key, -1)
+            return number, position, key
 
-        return sorted(locations, key=place)
+        return sorted(locations, key=sort_key)
 
     def _restore_definitions(self, server: Server) -> bool:
         """Restore functions, scripts and indexes. Return False if all keys had to be deleted for that."""
@@ -174,11 +186,12 @@ class DataKeeper:
             requests.append([b"FUNCTION", b"FLUSH"])
             requests += [[b"FUNCTION", b"LOAD", code] for code in data.functions]
         requests += [[b"SCRIPT", b"LOAD", source] for source in data.scripts]
-        module_requests = state.modules.restoring_requests()
-        keeps_keys = module_requests in ([], data.module_requests)
+        current_module_requests = state.modules.restoring_requests()
+        # Keys can stay if the indexes are unchanged, or if there are none that would have to be dropped.
+        keeps_keys = current_module_requests in ([], data.module_requests)
         if not keeps_keys:
             requests.append([b"FLUSHDB", b"SYNC"])  # It drops all indexes. FLUSHALL would also save.
-        if module_requests != data.module_requests:
+        if current_module_requests != data.module_requests:
             requests += data.module_requests
         _apply_writes(server, [(0, request) for request in requests])
         return keeps_keys
@@ -214,10 +227,14 @@ class DataKeeper:
         return copy.request(location[1], delay_ms)
 
     def _make_renewals(self, now_ms: int) -> Iterator[Write]:
-        """Yield the requests that restore TTLs and stream consumers' idle times that have drifted too far."""
+        """Yield the requests that give keys their full TTL again, if it has run down too far.
+
+        Likewise, streams are rewritten if the idle times of their consumers have grown too much.
+        """
         delay_ms = now_ms - self._data.time_ms
         for number, key in self._renewal.take_due(now_ms):
             copy = self._data.keys[number, key]
+            # PEXPIREAT cannot change the expiry times of hash fields, or the times of stream consumers.
             has_inner_times = not isinstance(copy.content, bytes) or (number, key) in self._stream_bytes
             if copy.expires_ms is None or has_inner_times:
                 yield number, self._make_restore_request((number, key), delay_ms)
@@ -226,7 +243,10 @@ class DataKeeper:
 
 
 def _apply_writes(server: Server, writes: Iterable[Write]) -> None:
-    """Run requests with keyspace events turned off, so that the next test's subscribers do not see them."""
+    """Run each request in its database.
+
+    Keyspace notifications are off meanwhile, so that the next test's subscribers do not see these writes.
+    """
     requests = []
     selected = 0
     for number, request in writes:
@@ -244,10 +264,10 @@ def _apply_writes(server: Server, writes: Iterable[Write]) -> None:
         server.state.notify_flags = notify_flags
 
 
-def _find_awaited_keys(server: Server) -> set[Location]:
+def _find_keys_with_blocked_clients(server: Server) -> set[Location]:
     """Return the keys on which clients are blocked."""
     blocked = [session.blocked for session in server.state.sessions.values() if session.blocked is not None]
-    return {place for each in blocked for place in each.places}
+    return {location for waiter in blocked for location in waiter.places}
 
 
 def _is_replica(server: Server) -> bool:

@@ -36,10 +36,12 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.host import Timer
     from pyredis_cluster.system import Clock, Disk
 
-_LEAST_DATABASES: Final = 256
+_MIN_DATABASES: Final = 256
 """A file may have more databases than the nodes, because the user can choose one of them."""
-_PROGRESS_MS: Final = 100
-_FAILED_COMMAND: Final = re.compile(r"AOF-loading-client: '-(.*)' after processing the command '(.*)'")
+_PROGRESS_INTERVAL_MS: Final = 100
+_FAILED_COMMAND: Final = re.compile(
+    r"AOF-loading-client: '-(?P<error>.*)' after processing the command '(?P<command>.*)'"
+)
 _HOW_TO_TRUNCATE: Final = re.compile(r": python -c .*")
 
 
@@ -69,8 +71,8 @@ class _WarningLog(Log):
         self.lines.append(f"{message}: {error!r}")
 
 
-class _NamedFiles(AofDirectory):
-    """An AOF whose files may be anywhere: their names are their paths."""
+class _AofFilesByPath(AofDirectory):
+    """An `AofDirectory` whose files may be in any folder, because their names are used as their paths."""
 
     def path(self, file_name: str) -> str:
         return file_name
@@ -80,15 +82,19 @@ class Loader:
     """Loads dumps and AOFs into a server that is never started. Call `close` at the end.
 
     The server has the version and modules of `config`, and its clock stays at the Unix time `now_ms`.
-    `show_progress` is called with progress messages, and `note` with a sentence for each part of a file that
-    is not loaded.
+    `show_progress` is called with progress messages. `add_note` is called with a sentence for the user about
+    each part of a file that is not loaded.
     """
 
     def __init__(
-        self, config: Config, now_ms: int, show_progress: Callable[[str], None], note: Callable[[str], None]
+        self,
+        config: Config,
+        now_ms: int,
+        show_progress: Callable[[str], None],
+        add_note: Callable[[str], None],
     ) -> None:
         self._show_progress = show_progress
-        self._note = note
+        self._add_note = add_note
         clock = _StoppedClock(now_ms)
         self._log = _WarningLog(clock)
         self._disk = ReadOnlyDisk()
@@ -104,6 +110,7 @@ class Loader:
         self.server.state.update_time()
         self.databases = self.server.state.keyspace.databases
         self.expired_count = 0
+        """The number of keys that were not loaded because they had expired."""
 
     def close(self) -> None:
         """Free the data now, without waiting for the garbage collector to free the server."""
@@ -118,7 +125,10 @@ class Loader:
                 client.run("SWAPDB", 0, number)
 
     async def load_dump(self, path: str, content: bytes) -> int:
-        """Load an RDB file, and return the offset after its end. Raises InitialDataError."""
+        """Load the RDB data at the start of `content`, and return its length in bytes.
+
+        `path` is used only for messages. Raises InitialDataError.
+        """
         loading = self.server.loading
 
         def begin(done: Done) -> None:
@@ -134,16 +144,19 @@ class Loader:
         return loading.rdb_bytes
 
     async def load_aof(self, contents: Mapping[str, bytes]) -> list[str]:
-        """Load the files of an AOF, and return the errors of its commands. Raises InitialDataError."""
+        """Load the files of an AOF, and return a message for each command that has failed.
+
+        `contents` maps each path to its content, with the base file first. Raises InitialDataError.
+        """
         from pyredis_cluster.server.aof.loading import load_files
 
-        first, *others = contents
-        directory = _NamedFiles(self.server.config, self.server.disk, self._log)
-        increments = [AofFile(path, sequence, INCREMENT) for sequence, path in enumerate(others, 1)]
-        directory.manifest = Manifest(AofFile(first, 1, BASE), increments)
+        base_path, *increment_paths = contents
+        directory = _AofFilesByPath(self.server.config, self.server.disk, self._log)
+        increments = [AofFile(path, sequence, INCREMENT) for sequence, path in enumerate(increment_paths, 1)]
+        directory.manifest = Manifest(AofFile(base_path, 1, BASE), increments)
         self._disk.contents = dict(contents)
         try:
-            with self._report_progress(first):
+            with self._report_progress(base_path):
                 await load_files(self.server, directory)
         except StartError as error:
             raise self._convert_aof_error(list(contents), error) from None
@@ -151,12 +164,13 @@ class Loader:
             self._disk.contents = {}
         for path, size in self._disk.truncated.items():
             lost = counted(len(contents[path]) - size, "byte")
-            self._note(f"Left out the incomplete end of {path} ({lost}), as a server does.")
+            self._add_note(f"Left out the incomplete end of {path} ({lost}), as a server does.")
         self._finish_loading()
-        failures = [found for line in self._log.lines if (found := _FAILED_COMMAND.search(line))]
-        if any(failure[2] == "select" for failure in failures):  # Its keys would be in the wrong database.
-            raise load_error(first, advice.explain_database_number(self.server))
-        return [f"{failure[2].upper()}: {failure[1]}" for failure in failures]
+        failures = [match for line in self._log.lines if (match := _FAILED_COMMAND.search(line))]
+        # After a failed SELECT, the following keys would be in the wrong database.
+        if any(failure["command"] == "select" for failure in failures):
+            raise load_error(base_path, advice.explain_database_number(self.server))
+        return [f"{failure['command'].upper()}: {failure['error']}" for failure in failures]
 
     def load_imports(self, path: str) -> None:
         """Load a file of keys that a node received in a slot migration (see `ImportLog`).
@@ -178,7 +192,7 @@ class Loader:
         count_before = state.keyspace.key_count()
         for db in self.databases:
             for key in sorted(db.due_keys()):
-                db.peek(key)
+                db.peek(key)  # Looking up a key deletes it if it has expired.
         self.expired_count = self.server.loading.keys_expired + count_before - state.keyspace.key_count()
 
     @contextmanager
@@ -190,7 +204,7 @@ class Loader:
             nonlocal timer
             if percent := self.server.loading.fields().get("loading_loaded_perc"):
                 self._show_progress(f"reading {path} ({float(percent):.0f} %)")
-            timer = self.server.call_later(_PROGRESS_MS, show)
+            timer = self.server.call_later(_PROGRESS_INTERVAL_MS, show)
 
         timer = self.server.call_later(0, show)
         try:
@@ -209,7 +223,7 @@ class Loader:
             error = error.__cause__
         if isinstance(error, RdbError):
             return self._convert_rdb_error(paths[0], error)
-        # The server's command for truncating a file would damage one that is compressed.
+        # The log suggests a command that truncates the file. Drop it: it would damage a compressed file.
         cause = _HOW_TO_TRUNCATE.sub("", self._log.lines[-1])
         path = next((path for path in reversed(paths) if path in cause), paths[0])
         return load_error(path, cause.replace(f" file {path}", " file"))
@@ -217,13 +231,13 @@ class Loader:
 
 def _make_loader_config(config: Config) -> Config:
     """Return a copy of `config` for a standalone server that has no limits and writes no files."""
-    own = config.copy()
-    own.put("databases", max(config.database_count, config.integer("databases"), _LEAST_DATABASES))
-    own.put("save", ())
-    own.put("propagation-error-behavior", "ignore")
+    loader_config = config.copy()
+    loader_config.put("databases", max(config.database_count, config.integer("databases"), _MIN_DATABASES))
+    loader_config.put("save", ())
+    loader_config.put("propagation-error-behavior", "ignore")
     for name in ("cluster-enabled", "appendonly"):
-        own.put(name, False)
+        loader_config.put(name, False)
     for name in ("maxmemory", "min-replicas-to-write", "key-load-delay"):
-        own.put(name, 0)
-    own.renamed_commands = []
-    return own
+        loader_config.put(name, 0)
+    loader_config.renamed_commands = []
+    return loader_config

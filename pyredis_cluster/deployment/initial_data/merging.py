@@ -15,7 +15,11 @@ _LIBRARY_NAME: Final = re.compile(rb"\sname=(\S+)", re.IGNORECASE)
 
 
 class Merger:
-    """Merges data sets. TTLs count from `time_ms`, and later data replaces earlier data of the same name."""
+    """Merges the data of several files or shards into one `InitialData`.
+
+    If two of them have a key, library or index of the same name, the later one wins. Expiry times are shifted
+    so that all TTLs count from the Unix time `time_ms`.
+    """
 
     def __init__(self, time_ms: int) -> None:
         self._time_ms = time_ms
@@ -24,9 +28,9 @@ class Merger:
         self._scripts: set[bytes] = set()
         self._module_requests: dict[tuple[bytes, ...], Sequence[list[bytes]]] = {}
         self.repeated_keys: list[bytes] = []
-        """The keys of which a copy was dropped."""
+        """The keys that occurred in more than one data set."""
         self.conflicts: list[bytes] = []
-        """The names of libraries and indexes of which a different definition was dropped."""
+        """The names of the libraries and indexes that were defined differently in two data sets."""
 
     def add(self, data: InitialData, slots: frozenset[int] | None = None) -> None:
         """Add the keys, functions, scripts and indexes of one shard. O(keys).
@@ -38,21 +42,22 @@ class Merger:
         if delay_ms := self._time_ms - data.time_ms:
             keys = {location: _postpone_expiry(copy, delay_ms) for location, copy in keys.items()}
         for location in sorted(keys.keys() & self._keys.keys()):
-            self.repeated_keys.append(location[1])
-            if slots is not None and key_slot(location[1]) not in slots:
+            _, key = location
+            self.repeated_keys.append(key)
+            if slots is not None and key_slot(key) not in slots:
                 del keys[location]
         self._keys.update(keys)
         self._scripts.update(data.scripts)
         for code in data.functions:
-            found = _LIBRARY_NAME.search(code)
-            name = found[1] if found else code
+            match = _LIBRARY_NAME.search(code)
+            name = match[1] if match else code
             if self._functions.get(name, code) != code:
                 self.conflicts.append(name)
             self._functions[name] = code
-        for subject, requests in _group_by_subject(data.module_requests).items():
-            if self._module_requests.get(subject, requests) != requests:
-                self.conflicts.append(subject[-1])
-            self._module_requests[subject] = requests
+        for definition, requests in _group_by_definition(data.module_requests).items():
+            if self._module_requests.get(definition, requests) != requests:
+                self.conflicts.append(definition[-1])
+            self._module_requests[definition] = requests
 
     def take(self) -> InitialData:
         """Return the merged data, and empty the merger."""
@@ -73,7 +78,7 @@ def _postpone_expiry(copy: KeyCopy, delay_ms: int) -> KeyCopy:
     return copy
 
 
-def _group_by_subject(requests: Sequence[list[bytes]]) -> dict[tuple[bytes, ...], list[list[bytes]]]:
+def _group_by_definition(requests: Sequence[list[bytes]]) -> dict[tuple[bytes, ...], list[list[bytes]]]:
     """Group module requests by their command and first argument, such as the name of an index."""
     groups: dict[tuple[bytes, ...], list[list[bytes]]] = {}
     for request in requests:

@@ -40,7 +40,7 @@ from pyredis_cluster.server.errors import StateError
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
-_SLICE_COMMANDS: Final = 2000
+_COMMANDS_PER_PROGRESS_REPORT: Final = 2000
 
 
 class InitialDataReader:
@@ -63,15 +63,15 @@ class InitialDataReader:
         self._merger = Merger(now_ms)
         self._loader: Loader | None = None
         """The loader with the data of the last file, which is not merged yet."""
-        self._slots: frozenset[int] | None = None
-        """The slots that the last file's node has owned."""
+        self._owned_slots: frozenset[int] | None = None
+        """The slots of the node that wrote the last file, or None if they are unknown."""
         self._can_run_commands = False
         """Whether the loader has all data so far, in its final form, so that commands can run on it."""
         self._notes: list[str] = []
         self._failures: list[str] = []
         self._expired_count = 0
-        self._left_out: Counter[int] = Counter()
-        """The number of keys in each database that was not chosen."""
+        self._skipped_key_counts: Counter[int] = Counter()
+        """With `load_db`, the number of keys that were skipped in each of the other databases."""
 
     async def read(self, paths: Sequence[str]) -> tuple[InitialData, str]:
         """Read the files in order, and return their data and a summary. Raises InitialDataError."""
@@ -87,7 +87,7 @@ class InitialDataReader:
 
     async def _read_backup(self, backup: Backup, *, is_first: bool) -> None:
         """Detect the format of a backup, and load it as a dump, an AOF or a file of commands."""
-        if not backup.paths:
+        if not backup.paths:  # The node has no dump yet, only keys that it received in a slot migration.
             self._start_new_loader(self._now_ms)
             self._finish_backup(backup, is_first=is_first)
             return
@@ -112,11 +112,12 @@ class InitialDataReader:
         self._finish_backup(backup, is_first=is_first)
 
     def _finish_backup(self, backup: Backup, *, is_first: bool) -> None:
-        """After loading a backup, add the keys that its node got in slot migrations, and note its slots."""
+        """After loading a backup, add the keys that its node got in slot migrations, and record its slots."""
         assert self._loader is not None
         for path in backup.imports:
             self._loader.load_imports(path)
-        self._slots = backup.slots
+        self._owned_slots = backup.slots
+        # Commands can run on this loader only if its data needs no merging, filtering or shifting of TTLs.
         self._can_run_commands = is_first and self._choices.db is None and not self._choices.fresh_ttls
 
     def _read_file(self, path: str) -> bytes:
@@ -151,14 +152,17 @@ class InitialDataReader:
         Failing commands are listed in the summary. If the format was only guessed (`is_certain` is false),
         they raise InitialDataError instead, unless the user chose to skip errors.
         """
-        name = next(reversed(contents))
+        last_path = next(reversed(contents))
         errors = await self._start_new_loader(self._find_ttl_start_ms(contents)).load_aof(contents)
         if errors and not is_certain and not self._choices.skip_errors:
-            raise load_error(name, f"{errors[0]}. {advice.SKIP_ERRORS}")
-        self._failures += [f"{name}: {error}" for error in errors]
+            raise load_error(last_path, f"{errors[0]}. {advice.SKIP_ERRORS}")
+        self._failures += [f"{last_path}: {error}" for error in errors]
 
     def _find_ttl_start_ms(self, contents: dict[str, bytes]) -> int:
-        """Return the Unix time from which the TTLs in these files count."""
+        """Return the Unix time from which the TTLs in these files count.
+
+        That is now, or with `load_fresh_ttls` the time at which the files were saved.
+        """
         if not self._choices.fresh_ttls:
             return self._now_ms
         path = next(reversed(contents))
@@ -174,7 +178,7 @@ class InitialDataReader:
     async def _run_commands(self, path: str, content: bytes) -> None:
         """Run a file of commands on the data of all earlier files."""
 
-        def fail(error: LineError) -> None:
+        def handle_error(error: LineError) -> None:
             if not self._choices.skip_errors:
                 cause = f"{str(error).rstrip('.')}. {advice.SKIP_ERRORS}"
                 raise load_error(f"{path}, line {error.number}", cause)
@@ -183,29 +187,29 @@ class InitialDataReader:
         loader = await self._get_loader_with_all_data()
         try:
             # The data of the chosen database is in database 0, but the file knows it by its own number.
-            chosen = self._choices.db if self._choices.db and selects_database(content) else 0
-            loader.swap_with_database_zero(chosen)
-            with CommandFileClient(loader.server, fail) as replay:
-                for count, (number, argv) in enumerate(parse_commands(content, fail), 1):
-                    await replay.run_line(number, argv)
-                    if count % _SLICE_COMMANDS == 0:
-                        self._show_progress(f"reading {path} (line {number})")
+            chosen_db = self._choices.db if self._choices.db and selects_database(content) else 0
+            loader.swap_with_database_zero(chosen_db)
+            with CommandFileClient(loader.server, handle_error) as client:
+                for count, (line_number, argv) in enumerate(parse_commands(content, handle_error), 1):
+                    await client.run_line(line_number, argv)
+                    if count % _COMMANDS_PER_PROGRESS_REPORT == 0:
+                        self._show_progress(f"reading {path} (line {line_number})")
                         await asyncio.tasks.sleep(0)
-                replay.finish()
+                client.finish()
         except LineError as error:
             raise load_error(f"{path}, line {error.number}", str(error)) from None
         if self._choices.db is not None:
-            self._merge_loader_data(chosen)
+            self._merge_loader_data(chosen_db)
 
     async def _get_loader_with_all_data(self) -> Loader:
         """Return a loader that holds the data of all earlier files. Create and fill one if necessary."""
         if self._loader is not None and self._can_run_commands:
             return self._loader
         loader = self._start_new_loader(self._now_ms)
-        data = DataKeeper(self._merger.take(), self._now_ms, loader.server.state.keyspace.limits)
+        keeper = DataKeeper(self._merger.take(), self._now_ms, loader.server.state.keyspace.limits)
         try:
-            data.begin_filling(loader.server)
-            while data.fill(loader.server):
+            keeper.begin_filling(loader.server)
+            while keeper.fill(loader.server):
                 await asyncio.tasks.sleep(0)
         except StateError as error:
             raise load_error("the initial data", str(error)) from None
@@ -218,11 +222,11 @@ class InitialDataReader:
         self._loader = Loader(self._config, time_ms, self._show_progress, self._notes.append)
         return self._loader
 
-    def _merge_loader_data(self, number: int | None = None) -> None:
+    def _merge_loader_data(self, db_index: int | None = None) -> None:
         """Move the loader's data to the merger, and close the loader.
 
-        With `load_db`, only one database is kept: `number` if it is given, or else the one that the user
-        chose.
+        With `load_db`, only one database is kept, and becomes database 0. That is `db_index` if it is given,
+        or else the database that the user chose.
         """
         if self._loader is None:
             return
@@ -230,26 +234,26 @@ class InitialDataReader:
         self._expired_count += self._loader.expired_count
         if any(db.had_field_times and not db.expires_fields for db in self._loader.databases):
             self._notes.append("Hash fields will not expire, because that needs Redis 7.4 or Valkey 9.")
-        slots = self._slots
+        slots = self._owned_slots
         self._close_loader()
-        chosen = self._choices.db if number is None else number
-        if chosen is not None:
-            self._left_out.update(db for db, _ in data.keys if db != chosen)
-            keys = {(0, key): copy for (db, key), copy in data.keys.items() if db == chosen}
+        chosen_db = self._choices.db if db_index is None else db_index
+        if chosen_db is not None:
+            self._skipped_key_counts.update(db for db, _ in data.keys if db != chosen_db)
+            keys = {(0, key): copy for (db, key), copy in data.keys.items() if db == chosen_db}
             data = replace(data, keys=keys)
         self._merger.add(data, slots)
 
     def _close_loader(self) -> None:
         if self._loader is not None:
             self._loader.close()
-        self._loader = self._slots = None
+        self._loader = self._owned_slots = None
         self._can_run_commands = False
 
-    def _check_databases(self, data: InitialData, names: str) -> None:
+    def _check_databases(self, data: InitialData, file_names: str) -> None:
         """Raise InitialDataError if the chosen database is empty, or if the nodes have too few databases."""
-        if self._left_out and not data.keys:
-            others = advice.describe_databases(self._left_out)
-            raise load_error(names, f"database {self._choices.db} has no keys. The data has {others}.")
+        if self._skipped_key_counts and not data.keys:
+            others = advice.describe_databases(self._skipped_key_counts)
+            raise load_error(file_names, f"database {self._choices.db} has no keys. The data has {others}.")
         is_cluster = self._config.flag("cluster-enabled")
         available = self._config.database_count
         if is_cluster and not self._config.has("cluster-databases"):
@@ -257,16 +261,18 @@ class InitialDataReader:
         key_counts = Counter(db for db, _ in data.keys)
         if max(key_counts, default=0) >= available:
             raise load_error(
-                names, advice.explain_extra_databases(key_counts, available, is_cluster=is_cluster)
+                file_names, advice.explain_extra_databases(key_counts, available, is_cluster=is_cluster)
             )
 
-    def _summarize(self, data: InitialData, names: str) -> list[str]:
+    def _summarize(self, data: InitialData, file_names: str) -> list[str]:
         """Return the sentences that tell the user what was loaded and what was left out."""
-        lines = [f"Loaded {counted(len(data.keys), 'key')} from {names}; {self._expired_count} had expired."]
+        lines = [
+            f"Loaded {counted(len(data.keys), 'key')} from {file_names}; {self._expired_count} had expired."
+        ]
         if self._expired_count and not self._choices.fresh_ttls:
             lines.append(advice.FRESH_TTLS)
-        if self._left_out:
-            lines.append(f"Left out {advice.describe_databases(self._left_out)}.")
+        if self._skipped_key_counts:
+            lines.append(f"Left out {advice.describe_databases(self._skipped_key_counts)}.")
         if failures := self._failures:
             lines.append(f"{counted(len(failures), 'command')} failed. The first: {failures[0].rstrip('.')}.")
         if keys := self._merger.repeated_keys:

@@ -1,8 +1,8 @@
-"""Schedules the renewal of the initial data: when a reset restores the full TTLs and the idle times.
+"""Decides when a reset must restore the full TTLs of the initial keys, which is called renewing them.
 
-Renewing all keys each time would make the reset of a large data set slow. So a TTL may run down a
-little: by `_DRIFT_MS_PER_KEY` for each expiring key of the shard, but never by more than a tenth.
-Likewise, the consumers of streams may become a little more idle, depending on the size of these streams.
+Renewing all keys at each reset would be slow for a large data set. So a TTL may run down a little (the
+"drift"): by `_DRIFT_MS_PER_KEY` for each expiring key of the shard, but never by more than a tenth. Likewise,
+the idle times of stream consumers may grow a little, depending on the size of these streams.
 """
 
 from __future__ import annotations
@@ -15,8 +15,8 @@ from pyredis_cluster.deployment.data.undo_log import KeyCopy, Location
 from pyredis_cluster.deployment.initial_data.content import InitialData
 
 _DRIFT_MS_PER_KEY: Final = 1.0
-"""Renewing a key takes about a hundredth of this on each node."""
-_MOST_DRIFT: Final = 0.1
+"""Renewing one key takes about a hundredth of this time on each node."""
+_MAX_DRIFT_FRACTION: Final = 0.1
 _STREAM_BYTES_PER_DRIFT_MS: Final = 100
 
 
@@ -37,16 +37,17 @@ class RenewalSchedule:
     """
 
     def __init__(self, data: InitialData, now_ms: int, stream_bytes: Mapping[Location, int]) -> None:
-        timed = {location: copy for location, copy in data.keys.items() if copy.is_timed}
+        expiring = {location: copy for location, copy in data.keys.items() if copy.is_timed}
+        # Group the keys whose TTLs lie between the same two powers of two.
         by_magnitude: dict[int, _Group] = {}
-        for location, copy in timed.items():
+        for location, copy in expiring.items():
             expires_ms = _first_expiry_ms(copy)
             if expires_ms is None:
                 continue
             magnitude = (expires_ms - data.time_ms).bit_length()
             if magnitude not in by_magnitude:
                 shortest_ttl_ms = 2 ** (magnitude - 1)
-                drift_ms = min(_DRIFT_MS_PER_KEY * len(timed), _MOST_DRIFT * shortest_ttl_ms)
+                drift_ms = min(_DRIFT_MS_PER_KEY * len(expiring), _MAX_DRIFT_FRACTION * shortest_ttl_ms)
                 by_magnitude[magnitude] = _Group(drift_ms, now_ms)
             by_magnitude[magnitude].locations.append(location)
         self._groups = list(by_magnitude.values())
@@ -67,7 +68,7 @@ class RenewalSchedule:
         return locations
 
     def _due_groups(self, now_ms: int) -> list[_Group]:
-        # A test may also have set the time back.
+        # `abs`, because a test may also have set the time back.
         return [group for group in self._groups if abs(now_ms - group.renewed_ms) > group.allowed_drift_ms]
 
 

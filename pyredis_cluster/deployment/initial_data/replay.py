@@ -17,65 +17,70 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 _SKIPPED: Final = frozenset({b"auth", b"hello", b"save", b"bgsave", b"bgrewriteaof", b"quit", b"exit"})
-"""Scripts for redis-cli often have these, and they make no difference to the data."""
+"""Commands that are ignored. Scripts for redis-cli often have them, and they do not change the data."""
 _REFUSED: Final = frozenset(
     {
         *("subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe"),
         *("client|reply", "script|debug", "reset", "migrate", "ft.config", "ft.config|set"),
     }
 )
-"""Commands that are refused like administrative ones, because their effect is not data."""
+"""Commands that are refused, as administrative ones are, because they change something other than data."""
 
 
 class CommandFileClient(LocalClient):
     """Runs the commands of one file. Blocking commands return at once, as they do in a transaction.
 
-    `fail` is called for each command that fails, and may raise an exception.
+    `on_error` is called for each command that fails, and may raise an exception.
     """
 
-    def __init__(self, server: Server, fail: Callable[[LineError], None]) -> None:
+    def __init__(self, server: Server, on_error: Callable[[LineError], None]) -> None:
         super().__init__(server)
-        self._fail = fail
+        self._on_error = on_error
         self._session.deny_blocking = True
-        self._transaction: list[int] = []
+        self._transaction_lines: list[int] = []
         """The line numbers of an open MULTI and of its commands."""
 
     async def run_line(self, number: int, argv: list[bytes]) -> None:
-        """Run the command at line `number`, and report its errors to `fail`."""
+        """Run the command at line `number`, and report its errors to `on_error`."""
         if argv[0].lower() in _SKIPPED:
             return
         if name := _find_refused_name(argv, self._server):
-            self._fail(LineError(number, f"{name} cannot be part of the initial data, which holds only data"))
+            self._on_error(
+                LineError(number, f"{name} cannot be part of the initial data, which holds only data")
+            )
             return
         self._send(argv)
-        if not self._session.out:  # A long script lets the event loop run.
+        if not self._session.out:  # A long script replies later, after the event loop has run.
             await until(lambda: bool(self._session.out), math.inf, "")
         reply = self._receive()
         is_error = isinstance(reply, hiredis.ReplyError)
         if argv[0].lower() == b"exec" and not is_error:
             self._check_transaction(number, reply)
         elif (error := _find_error(reply)) is not None:
-            self._fail(LineError(number, self._add_advice(error, argv)))
+            self._on_error(LineError(number, self._add_advice(error, argv)))
         if self._session.transaction is None:
-            self._transaction.clear()
+            self._transaction_lines.clear()
         elif not is_error:
-            self._transaction.append(number)
+            self._transaction_lines.append(number)
 
     def finish(self) -> None:
         """Report a MULTI that is still open at the end of the file."""
-        if self._transaction:
-            self._fail(LineError(self._transaction[0], "MULTI has no EXEC"))
+        if self._transaction_lines:
+            self._on_error(LineError(self._transaction_lines[0], "MULTI has no EXEC"))
 
     def _check_transaction(self, number: int, replies: list[object] | None) -> None:
         """Report an aborted transaction, or each error in the reply of EXEC with the line of its command."""
         if replies is None:
-            self._fail(LineError(number, "the transaction was aborted, because a watched key has changed"))
+            self._on_error(
+                LineError(number, "the transaction was aborted, because a watched key has changed")
+            )
             return
-        for queued_at, reply in zip(self._transaction[1:], replies, strict=True):
+        for line_number, reply in zip(self._transaction_lines[1:], replies, strict=True):
             if (error := _find_error(reply)) is not None:
-                self._fail(LineError(queued_at, error))
+                self._on_error(LineError(line_number, error))
 
     def _add_advice(self, error: str, argv: list[bytes]) -> str:
+        """Return the error message, with a hint for the user if the command is unknown."""
         if error.startswith("ERR unknown command"):
             return f"{error}. {advice.explain_unknown_command(argv, self._server)}".strip()
         return error

@@ -19,9 +19,11 @@ _EPOCH: Final = re.compile(r"^sentinel config-epoch .+ (\d+)\s*$", re.MULTILINE)
 
 @dataclass(frozen=True, slots=True)
 class _ClusterNode:
+    """What the nodes.conf in `folder` says about the node that wrote it."""
+
     folder: Path
     shard: str
-    """The id of the primary."""
+    """The node id of the shard's primary."""
     is_replica: bool
     epoch: int
     slots: frozenset[int]
@@ -40,15 +42,20 @@ def find_current_folders(root: Path, folders: Sequence[Path]) -> dict[Path, froz
     """
     nodes = [node for folder in folders if (node := _read_cluster_node(folder))]
     if nodes:
-        known = {node.folder for node in nodes}
-        return {folder: None for folder in folders if folder not in known} | _choose_folder_per_shard(nodes)
+        cluster_folders = {node.folder for node in nodes}
+        other_folders = {folder: None for folder in folders if folder not in cluster_folders}
+        return other_folders | _choose_folder_per_shard(nodes)
+    # Outside a cluster, trust the sentinels first, and then the servers' own configuration files.
     primaries = [folder for folder in folders if not _REPLICA_OF.search(_read_conf_files(folder))]
     monitored = [folder for folder in folders if folder.name == _read_monitored_port(root)]
     chosen = monitored or primaries or folders
-    return dict.fromkeys(chosen[:1] if is_directory_of_up(root) else chosen)
+    if is_directory_of_up(root):  # All its servers belong to one shard.
+        chosen = chosen[:1]
+    return dict.fromkeys(chosen)
 
 
 def _read_conf_files(folder: Path) -> str:
+    """Return the joined text of all `.conf` files in a folder."""
     return "\n".join(path.read_text("latin-1") for path in sorted(folder.glob("*.conf")) if path.is_file())
 
 
@@ -84,10 +91,10 @@ def _choose_folder_per_shard(nodes: Sequence[_ClusterNode]) -> dict[Path, frozen
 
 def _read_monitored_port(root: Path) -> str | None:
     """Return the primary's port from the newest sentinel configuration in `root`, or None."""
-    views = []
+    epochs_and_ports = []
     for folder in root.iterdir():
         text = _read_conf_files(folder)
         if monitor := _MONITOR.search(text):
             epoch = _EPOCH.search(text)
-            views.append((int(epoch[1]) if epoch else 0, monitor[1]))
-    return max(views)[1] if views else None
+            epochs_and_ports.append((int(epoch[1]) if epoch else 0, monitor[1]))
+    return max(epochs_and_ports)[1] if epochs_and_ports else None
