@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.cluster.node import KnownNode
     from pyredis_cluster.cluster.state import ClusterState
 
-_RUNS_NAMED: Final = 8
+_MAX_LISTED_RANGES: Final = 8
 
 
 class _Peer(NamedTuple):
@@ -47,7 +47,7 @@ class ClusterWatch:
 
     def changes(self) -> Iterator[str]:
         """Yield a text for each change since the previous call."""
-        return (text_of(*each) for each in self.detect_changes())
+        return (text_of(*change) for change in self.detect_changes())
 
     def detect_changes(self) -> Iterator[Happening]:
         """Yield the event kind and the fields of each change since the previous call."""
@@ -88,6 +88,7 @@ def _make_fingerprint(state: ClusterState) -> tuple[object, ...]:
 
 
 def _capture_view(state: ClusterState) -> _View:
+    """Copy the parts of a node's cluster state whose changes are reported."""
     me = state.myself
     return _View(
         {node.node_id: _capture_peer(node) for node in state.nodes.values() if node is not me},
@@ -116,19 +117,19 @@ def _diff_peers(old: Mapping[str, _Peer], new: Mapping[str, _Peer], epoch: int) 
     The events say that a node was added, removed, suspected, marked as failed or reachable again, or that
     this node voted in its failover.
     """
-    for node_id, known in new.items():
+    for node_id, peer in new.items():
         before = old.get(node_id)
         if before is None:
-            yield "met", {"peer": known.address}
+            yield "met", {"peer": peer.address}
             continue
-        if known.is_failed and not before.is_failed:
-            yield "marked_failed", {"peer": known.address}
-        elif known.is_suspected and not before.is_suspected:
-            yield "suspected", {"peer": known.address}
-        elif (before.is_failed or before.is_suspected) and not (known.is_failed or known.is_suspected):
-            yield "heard_again", {"peer": known.address}
-        if known.voted_ms > before.voted_ms:
-            yield "voted", {"primary": known.address, "epoch": epoch}
+        if peer.is_failed and not before.is_failed:
+            yield "marked_failed", {"peer": peer.address}
+        elif peer.is_suspected and not before.is_suspected:
+            yield "suspected", {"peer": peer.address}
+        elif (before.is_failed or before.is_suspected) and not (peer.is_failed or peer.is_suspected):
+            yield "heard_again", {"peer": peer.address}
+        if peer.voted_ms > before.voted_ms:
+            yield "voted", {"primary": peer.address, "epoch": epoch}
     for node_id, before in old.items():
         if node_id not in new:
             yield "forgot", {"peer": before.address}
@@ -139,21 +140,24 @@ def _diff_slots(old: bytes, new: bytes) -> Iterator[Happening]:
     if old == new:
         return
     before, after = int.from_bytes(old, "little"), int.from_bytes(new, "little")
-    if after & ~before:
-        yield "slots_gained", _describe_slots(after & ~before)
-    if before & ~after:
-        yield "slots_lost", _describe_slots(before & ~after)
+    if gained := after & ~before:
+        yield "slots_gained", _describe_slots(gained)
+    if lost := before & ~after:
+        yield "slots_lost", _describe_slots(lost)
 
 
 def _describe_slots(slots: int) -> Fields:
     """Return the event fields for a bit mask of slots: the first few ranges, and the number of slots."""
     texts = [f"{first}-{last}" if last > first else f"{first}" for first, last in runs(slots)]
-    named = [*texts[:_RUNS_NAMED], "…"] if len(texts) > _RUNS_NAMED else texts
-    return {"slots": " ".join(named), "slot_count": slots.bit_count()}
+    listed = [*texts[:_MAX_LISTED_RANGES], "…"] if len(texts) > _MAX_LISTED_RANGES else texts
+    return {"slots": " ".join(listed), "slot_count": slots.bit_count()}
 
 
 def _diff_open_slots(kind: str, old: Mapping[int, str], new: Mapping[int, str]) -> Iterator[Happening]:
-    """Yield an event for each slot that has begun or stopped migrating or importing."""
+    """Yield an event of this `kind` for each slot whose migration has begun, and one for each that ended.
+
+    `old` and `new` map the migrating (or importing) slots to the address of the other node.
+    """
     for slot, address in new.items():
         if old.get(slot) != address:
             yield kind, {"slot": slot, "peer": address}

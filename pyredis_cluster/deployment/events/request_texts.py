@@ -15,7 +15,7 @@ _MOST_BYTES: Final = 60
 _MOST_CHARACTERS: Final = 140
 _MOST_WORDS: Final = 12
 _MOST_KEYS: Final = 4
-_is_plain = re.compile(rb"[!#-&(-\[\]-~]+").fullmatch
+_needs_no_quotes = re.compile(rb"[!#-&(-\[\]-~]+").fullmatch
 _TAG: Final = re.compile(rb"\{[^}]+\}")
 _NAMESPACE: Final = re.compile(rb"(?:\{\*\}[:./|]?)?+[^:./|]*[:./|]")
 _DJANGO_VERSION: Final = re.compile(rb":\d+:")
@@ -24,9 +24,9 @@ _NUMBER: Final = re.compile(rb"[0-9a-f]{8,}(?:-[0-9a-f]{4,})*|\d+")
 
 def word_text(word: bytes) -> str:
     """Format a key or argument, quoted as by redis-cli if necessary. A long one is truncated."""
-    cut = word[:_MOST_BYTES]
-    text = (cut if _is_plain(cut) else quote_word(cut)).decode()
-    return text if cut == word else text + "..."
+    shown = word[:_MOST_BYTES]
+    text = (shown if _needs_no_quotes(shown) else quote_word(shown)).decode()
+    return text if shown == word else text + "..."
 
 
 def request_text(*requests: list[bytes]) -> str:
@@ -42,10 +42,10 @@ def _format_words(argv: list[bytes]) -> str:
 
 def pick_one_key_per_slot(keys: Iterable[bytes]) -> list[bytes]:
     """Return the first key of each slot in `keys`, for at most four slots."""
-    firsts: dict[int, bytes] = {}
+    first_key_by_slot: dict[int, bytes] = {}
     for key in keys:
-        firsts.setdefault(key_slot(key), key)
-    return list(firsts.values())[:_MOST_KEYS]
+        first_key_by_slot.setdefault(key_slot(key), key)
+    return list(first_key_by_slot.values())[:_MOST_KEYS]
 
 
 def format_keys_with_slots(keys: Sequence[bytes]) -> str:
@@ -54,18 +54,19 @@ def format_keys_with_slots(keys: Sequence[bytes]) -> str:
 
 
 def shape_of(key: bytes) -> str:
-    """Return a pattern for keys like this one: its first part, with `*` for the rest, numbers and hash tag.
+    """Return a pattern that groups similar keys in reports, such as `cart:*` for `cart:ann`.
 
-    `cart:ann` gives `cart:*`, `{ann}:cart` gives `{*}:cart`, and `job17` gives `job*`. The version
-    prefix of Django's cache is kept: `:1:cart:ann` gives `:1:cart:*`.
+    The pattern keeps the key's prefix, and has `*` for the rest, for numbers and for the hash tag:
+    `{ann}:cart` gives `{*}:cart`, and `job17` gives `job*`. The version prefix of Django's cache is kept:
+    `:1:cart:ann` gives `:1:cart:*`.
     """
-    return _compute_shape(key[: 4 * _MOST_BYTES])
+    return _make_key_pattern(key[: 4 * _MOST_BYTES])
 
 
 @lru_cache(maxsize=1024)
-def _compute_shape(key: bytes) -> str:
+def _make_key_pattern(key: bytes) -> str:
     if version := _DJANGO_VERSION.match(key):
-        return version[0].decode() + _compute_shape(key[version.end() :])
+        return version[0].decode() + _make_key_pattern(key[version.end() :])
     key = _TAG.sub(b"{*}", key, count=1)
     if namespace := _NAMESPACE.match(key):
         key = namespace[0] + b"*"

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 _EVENTS_KEPT: Final = 1000
 _MOST_CHARACTERS: Final = 300
-_HANDSHAKE: Final = re.compile(r"'(?:MAINT_NOTIFICATIONS|SETINFO)'\. Try CLIENT HELP", re.IGNORECASE)
+_HANDSHAKE_ERROR: Final = re.compile(r"'(?:MAINT_NOTIFICATIONS|SETINFO)'\. Try CLIENT HELP", re.IGNORECASE)
 """Matches the errors for CLIENT SETINFO and CLIENT MAINT_NOTIFICATIONS in versions that lack them.
 
 Client libraries try these optional commands whenever they connect.
@@ -64,7 +64,8 @@ class Timeline:
     def __init__(self, now_s: Callable[[], float]) -> None:
         self._now_s = now_s
         self._begun_s = now_s()
-        self._errors: dict[tuple[str, str], Event] = {}
+        self._recent_errors: dict[tuple[str, str], Event] = {}
+        """The errors since the last other event, by node and key. A repetition only raises their count."""
         self.events: deque[Event] = deque(maxlen=_EVENTS_KEPT)
         self.listeners: list[Callable[[Event], object]] = []
         """Functions that are called with each new event, but not for a repetition."""
@@ -72,7 +73,7 @@ class Timeline:
     def begin(self) -> None:
         """Delete all events, and measure the time of later events from now."""
         self._begun_s = self._now_s()
-        self._errors.clear()
+        self._recent_errors.clear()
         self.events.clear()
 
     def add(self, node: str, kind: str, /, **fields: str | float) -> None:
@@ -84,11 +85,11 @@ class Timeline:
         if kind == "error_reply":
             self._add_error(node, f"{fields['command']} {fields['code']}", kind, fields)
         else:
-            self._errors.clear()
+            self._recent_errors.clear()
             self._append(node, kind, fields)
 
     def note(self, node: str, what: str) -> None:
-        """Add an event that is only a text."""
+        """Add an event of the server at `node` that has only the text `what`, and no other details."""
         self.add(node, "note", text=what)
 
     def note_error(self, node: str, kind: str, what: str) -> None:
@@ -100,15 +101,18 @@ class Timeline:
 
     def _add_error(self, node: str, key: str, kind: str, fields: Fields) -> None:
         """Add an error event, or count a repetition if the node's recent errors include one with this key."""
-        event = self._errors.get((node, key))
+        event = self._recent_errors.get((node, key))
         if event is None:
-            self._errors[node, key] = self._append(node, kind, fields, is_error=True)
+            self._recent_errors[node, key] = self._append(node, kind, fields, is_error=True)
         else:
             event.count += 1
 
     def _append(self, node: str, kind: str, fields: Fields, *, is_error: bool = False) -> Event:
         """Create an event with truncated texts, store it, and pass it to the listeners."""
-        fields = {name: it[:_MOST_CHARACTERS] if isinstance(it, str) else it for name, it in fields.items()}
+        fields = {
+            name: value[:_MOST_CHARACTERS] if isinstance(value, str) else value
+            for name, value in fields.items()
+        }
         what = text_of(kind, fields)[:_MOST_CHARACTERS]
         event = Event(self._now_s() - self._begun_s, node, what, is_error=is_error)
         event.kind, event.fields = kind, fields
@@ -132,7 +136,7 @@ class NodeObserver:
         self._node = node
         self._core = core
         self._watch: ClusterWatch | None = None
-        self._crossing: Fields = {}
+        self._cross_slot_fields: Fields = {}
 
     def error_replied(self, entry: Entry | None, error: CommandError) -> None:
         """Record an error reply to a client as an event.
@@ -140,23 +144,27 @@ class NodeObserver:
         Unknown-subcommand errors for CLIENT SETINFO and CLIENT MAINT_NOTIFICATIONS are left out, because
         client libraries try these commands whenever they connect.
         """
-        if _HANDSHAKE.search(str(error)):
+        if _HANDSHAKE_ERROR.search(str(error)):
             return
         name = command_text(entry.command.name) if entry is not None else "unknown command"
-        crossing, self._crossing = self._crossing, {}
+        cross_slot_fields, self._cross_slot_fields = self._cross_slot_fields, {}
         code = error.code.decode("utf-8", "replace")
-        self.happened("error_reply", command=name, code=code, message=str(error), **crossing)
+        self.happened("error_reply", command=name, code=code, message=str(error), **cross_slot_fields)
 
     def slots_crossed(self, keys: list[bytes]) -> None:
         """Remember the keys and their slots for the event of the CROSSSLOT error that follows."""
-        self._crossing = {"keys": format_keys_with_slots(pick_one_key_per_slot(keys))}
+        self._cross_slot_fields = {"keys": format_keys_with_slots(pick_one_key_per_slot(keys))}
 
     def happened(self, kind: str, /, **fields: str | float) -> None:
         """Add an event of this server."""
         self._timeline.add(self._node, kind, **fields)
 
     def sentinel_published(self, channel: str, message: str) -> None:
-        """Add an event of a sentinel. The words of `message` are as Sentinel's manual describes them."""
+        """Add an event for a message that a sentinel has published, such as `+switch-master`.
+
+        Addresses and epochs in `message`, whose format Sentinel's manual describes, become fields of the
+        event.
+        """
         fields: dict[str, str | int] = {"channel": channel, "message": message}
         match message.split(" "):
             case [*_, host, port] if channel == "+switch-master":
@@ -172,7 +180,10 @@ class NodeObserver:
         self._timeline.note(self._node, what)
 
     def cluster_changed(self) -> None:
-        """Add an event for each change in the server's view of the cluster."""
+        """Add an event for each change in the server's view of the cluster since the previous call.
+
+        The first call only records the view.
+        """
         core = self._core()
         if core is None:
             return

@@ -10,18 +10,22 @@ import pickle
 import threading
 import traceback
 from collections.abc import Callable
-from typing import IO, Any
+from typing import IO, Any, Final
 
 from pyredis_cluster.server.errors import StateError
 
+_NO_REPLY_WANTED: Final = 0
+"""The number of a call whose outcome is not sent back. Other calls are numbered from 1."""
+
 
 class Channel:
-    """One end of a two-way channel for remote calls.
+    """One end of a two-way channel, over which two processes call each other's functions.
 
-    `subject` is passed as the first argument to each function that the other end calls here.
+    Each function that the other end calls here gets `subject` as its first argument.
 
-    Both streams are buffered. A thread reads `incoming`, because not every event loop can watch a pipe. When
-    the stream ends, the thread calls `closed`, and all calls raise StateError with the text that it returns.
+    `incoming` and `outgoing` must be buffered streams. A thread reads `incoming`, because not every event
+    loop can watch a pipe. When that stream ends, the thread calls `closed`, which returns an error message.
+    All pending and later calls then raise StateError with this message.
     """
 
     def __init__(
@@ -35,28 +39,28 @@ class Channel:
         self._loop = loop
         self._outgoing = outgoing
         self._subject = subject
-        self._numbers = itertools.count(1)
-        self._waiting: dict[int, asyncio.Future[Any]] = {}
+        self._call_numbers = itertools.count(1)
+        self._pending_calls: dict[int, asyncio.Future[Any]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self.ended: asyncio.Future[str] = self._loop.create_future()
-        """Gets the text that `closed` has returned."""
+        """Completes when the channel closes. Its result is the message that `closed` has returned."""
         threading.Thread(target=self._read_messages, args=(incoming, closed), daemon=True).start()
 
     async def call(self, function: Callable[..., Any], *arguments: object) -> Any:
         """Call a function in the other process, and return its result or raise its exception."""
         if self.ended.done():
             raise StateError(self.ended.result())
-        number = next(self._numbers)
-        result = self._waiting[number] = self._loop.create_future()
+        number = next(self._call_numbers)
+        result = self._pending_calls[number] = self._loop.create_future()
         self._send(number, function, arguments)
         try:
             return await result
         finally:
-            del self._waiting[number]
+            del self._pending_calls[number]
 
     def tell(self, function: Callable[..., Any], *arguments: object) -> None:
         """Call a function in the other process, without waiting for the result."""
-        self._send(0, function, arguments)
+        self._send(_NO_REPLY_WANTED, function, arguments)
 
     def _send(self, number: int, function: Callable[..., Any] | None, content: object) -> None:
         """Send a call with its arguments, or, if `function` is None, the outcome of call `number`."""
@@ -81,17 +85,17 @@ class Channel:
             task = self._loop.create_task(self._run_call(number, function, content))
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
-        elif (waiting := self._waiting.get(number)) is not None and not waiting.done():
+        elif (future := self._pending_calls.get(number)) is not None and not future.done():
             result, error = content
             if error is None:
-                waiting.set_result(result)
+                future.set_result(result)
             else:
-                waiting.set_exception(error)
+                future.set_exception(error)
 
     async def _run_call(
         self, number: int, function: Callable[..., Any], arguments: tuple[object, ...]
     ) -> None:
-        """Run a call from the other process, and send back its outcome unless `number` is 0."""
+        """Run a call from the other process, and send back its result or exception if the caller waits."""
         outcome: tuple[Any, Exception | None]
         try:
             result = function(self._subject, *arguments)
@@ -99,10 +103,10 @@ class Channel:
                 result = await result
             outcome = result, None
         except Exception as error:
-            if not number:
+            if number == _NO_REPLY_WANTED:
                 raise
             outcome = None, _make_picklable(error)
-        if number:
+        if number != _NO_REPLY_WANTED:
             self._send(number, None, outcome)
 
     def _close(self, reason: str) -> None:
@@ -110,9 +114,9 @@ class Channel:
         with contextlib.suppress(OSError):
             self._outgoing.close()
         self.ended.set_result(reason)
-        for waiting in self._waiting.values():
-            if not waiting.done():
-                waiting.set_exception(StateError(reason))
+        for future in self._pending_calls.values():
+            if not future.done():
+                future.set_exception(StateError(reason))
 
 
 def _make_picklable(error: Exception) -> Exception:

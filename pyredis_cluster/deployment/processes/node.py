@@ -34,10 +34,11 @@ class Launched(NamedTuple):
 
 
 class ProcessNode:
-    """A proxy for a node that runs in a separate process. Each start calls `launch` for a new process.
+    """A proxy for a node that runs in a separate process.
 
-    Calls travel through a `Channel` on the standard streams of the process, and get its `LocalNode` as their
-    first argument. Calls from the process to us get `subject`. When the process exits, `ended(node,
+    `launch` starts the process: once on creation, and again for each start after it has exited. Calls travel
+    through a `Channel` on its standard streams. Functions that we call there get its `LocalNode` as their
+    first argument, and functions that it calls here get `subject`. When the process exits, `ended(node,
     was_killed)` is called.
     """
 
@@ -55,22 +56,25 @@ class ProcessNode:
         self.port = port
         self._launch = launch
         self._subject = subject
-        self._ended = ended
+        self._on_exit = ended
         self._is_killed = False
         self.exit_code = 0
         """The exit code of the last process that has ended; negative for a signal."""
         self._launch_process()
 
     def _launch_process(self) -> None:
+        """Start a new process for the node, and open the channel to it."""
         process = self._process = self._launch()
         self._is_killed = False
 
-        def closed() -> str:
+        def wait_and_describe_exit() -> str:
             self.exit_code = process.wait()
             return f"Node {self.host}:{self.port} has ended: {self.end_text}."
 
-        self._channel = Channel(self._loop, process.answers, process.requests, self._subject, closed)
-        self._channel.ended.add_done_callback(lambda _: self._ended(self, self._is_killed))
+        self._channel = Channel(
+            self._loop, process.answers, process.requests, self._subject, wait_and_describe_exit
+        )
+        self._channel.ended.add_done_callback(lambda _: self._on_exit(self, self._is_killed))
 
     @property
     def pid(self) -> int:
@@ -102,13 +106,12 @@ class ProcessNode:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self.pid, signal.SIGCONT)
         result = await self._channel.call(function, *arguments)
-        return await self._wait_for_exit() if function is stop else result
+        if function is stop:
+            return await self._wait_for_exit()
+        return result
 
     async def query(self, function: Callable[[LocalNode], _T]) -> _T | None:
-        """Call a read-only function on the node.
-
-        Return None if the node is down or does not answer in time.
-        """
+        """Call a read-only function on the node. Return None if it is down or does not answer in time."""
         with contextlib.suppress(TimeoutError, StateError):
             async with asyncio.timeout(_QUERY_LIMIT_S):
                 result: _T | None = await self._channel.call(LocalNode.query, function)

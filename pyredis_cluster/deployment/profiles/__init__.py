@@ -1,1 +1,1 @@
-"""Profiles, which describe the limits of hosted services, and servers that enforce them."""
+"""Profiles, which describe the limits of managed services, and servers that enforce them."""

@@ -1,4 +1,4 @@
-"""Finds the rule of a profile that a request breaks. Both the servers and the provider check use this."""
+"""Finds the rule of a profile that a request violates, for servers with a profile and the provider check."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.protocol.errors import CommandError
 
 _SCRIPTS: Final = frozenset({"eval", "evalsha", "eval_ro", "evalsha_ro"})
-_CONTAINERS: Final = frozenset(
+_COMMANDS_WITH_SUBCOMMANDS: Final = frozenset(
     {"acl", "client", "cluster", "command", "config", "latency", "memory", "module", "object"}
     | {"pubsub", "script", "slowlog", "xgroup", "xinfo"}
 )
@@ -50,17 +50,18 @@ class RuleViolation(NamedTuple):
 def full_name(entry: Entry, argv: Request) -> str:
     """Return the command's name with its subcommand, such as `client|kill`, also for versions before 7.0."""
     name = entry.command.name.lower()
-    if name in _CONTAINERS and len(argv) > 1 and not entry.subcommands:
+    if name in _COMMANDS_WITH_SUBCOMMANDS and len(argv) > 1 and not entry.subcommands:
         return f"{name}|{argv[1].decode('latin-1').lower()}"
     return name
 
 
-def _find_version_breach(
+def _find_version_violation(
     profile: Profile, session: Session, entry: Entry, argv: Request
 ) -> RuleViolation | None:
-    """Return a breach if the request uses a command or argument that the service's version lacks."""
+    """Return a violation if the request uses a command or argument that the service's version lacks."""
     version, name = profile.version, full_name(entry, argv)
-    # A server of the service's version needs no help, and modules have versions of their own.
+    # A server that is not newer than the service refuses such requests by itself. Module commands, whose
+    # names have a dot, have versions of their own.
     if version is None or version >= session.server.version or "." in name:
         return None
     rule = profile.rule("version")
@@ -77,9 +78,9 @@ def find_in_request(profile: Profile, session: Session, entry: Entry, argv: Requ
     name = full_name(entry, argv)
     if rule := profile.find_refusing_rule(name):
         return RuleViolation("refused_command", rule)
-    if breach := _find_version_breach(profile, session, entry, argv):
-        return breach
-    if not entry.takes(len(argv)):
+    if violation := _find_version_violation(profile, session, entry, argv):
+        return violation
+    if not entry.takes(len(argv)):  # The server will refuse the wrong number of arguments itself.
         return None
     if (rule := profile.rule("most_arguments")) and len(argv) - 1 > rule.value:
         return RuleViolation("too_many_arguments", rule)
@@ -108,11 +109,10 @@ def find_in_script_call(
     name = full_name(entry, argv)
     if rule := profile.find_refusing_rule(name):
         return RuleViolation("refused_command", rule)
-    if breach := _find_version_breach(profile, caller, entry, argv):
-        return breach
-    if (rule := profile.rule("refuse_in_scripts")) and (
-        name in rule.value or name.partition("|")[0] in rule.value
-    ):
+    if violation := _find_version_violation(profile, caller, entry, argv):
+        return violation
+    parent_name = name.partition("|")[0]
+    if (rule := profile.rule("refuse_in_scripts")) and (name in rule.value or parent_name in rule.value):
         return RuleViolation("refused_in_script", rule)
     if rule := profile.rule("script_stays_in_slot"):
         key_count = int(script[2])

@@ -1,6 +1,7 @@
-"""The forms of commands that Redis 6.2 and later added, such as LPOP with a count.
+"""The variants of commands that Redis 6.2 and later added, such as LPOP with a count.
 
-A server that stands in for Redis 6.0 refuses them, and the check reports them for any older service.
+A server that emulates a service with Redis 6.0 refuses them. The provider check reports those that are newer
+than the version of the service.
 """
 
 from __future__ import annotations
@@ -58,11 +59,12 @@ def _match_exclusive_range(start: int) -> _Matcher:
 
 def _parse_xadd_head(argv: Request) -> Request:
     """Return the option names of an XADD request, followed by its entry ID."""
-    head, words = [], (word.upper() for word in argv[2:] if word not in (b"~", b"="))
+    head = []
+    words = (word.upper() for word in argv[2:] if word not in (b"~", b"="))
     for word in words:
         head.append(word)
         if word in (b"MAXLEN", b"MINID", b"LIMIT"):
-            next(words, None)
+            next(words, None)  # Skip the option's value.
         elif not word.isalpha():
             break
     return head
@@ -77,14 +79,16 @@ def _arity_error(argv: Request) -> CommandError:
     return wrong_arity(argv[0].decode("latin-1").lower())
 
 
-_GEOADD: Final = CommandError("ERR syntax error. Try GEOADD key [x1] [y1] [name1] [x2] [y2] [name2] ... ")
-_FORMS: Final = (
+_GEOADD_SYNTAX_ERROR: Final = CommandError(
+    "ERR syntax error. Try GEOADD key [x1] [y1] [name1] [x2] [y2] [name2] ... "
+)
+_VARIANTS: Final = (
     CommandVariant("6.2", "lpop rpop", _match_longer_than(2), _arity_error),
     CommandVariant("6.2", "hello", lambda argv: len(argv) == 1, _arity_error),
     CommandVariant("6.2", "set", _match_option(b"GET EXAT PXAT", 3)),
     CommandVariant("6.2", "zadd", _match_leading_option(b"GT LT")),
     CommandVariant("6.2", "zrange", _match_option(b"BYSCORE BYLEX REV LIMIT", 4)),
-    CommandVariant("6.2", "geoadd", _match_leading_option(b"NX XX CH"), _GEOADD),
+    CommandVariant("6.2", "geoadd", _match_leading_option(b"NX XX CH"), _GEOADD_SYNTAX_ERROR),
     CommandVariant(
         "6.2", "georadius georadius_ro georadiusbymember georadiusbymember_ro", _match_option(b"ANY", 7)
     ),
@@ -117,19 +121,19 @@ _FORMS: Final = (
     CommandVariant("8.4,valkey-8.1", "set", _match_option(b"IFEQ", 3)),
     CommandVariant("8.4", "set", _match_option(b"IFNE IFDEQ IFDNE", 3)),
 )
-_BY_COMMAND: Final = {
-    name: [each for each in _FORMS if name in each.commands.split()]
-    for form in _FORMS
-    for name in form.commands.split()
+_VARIANTS_BY_COMMAND: Final = {
+    name: [other for other in _VARIANTS if name in other.commands.split()]
+    for variant in _VARIANTS
+    for name in variant.commands.split()
 }
 
 
-def find_form_error(of: Version, command: str, argv: Request) -> CommandError | None:
-    """Return the error that the version `of` gives if a request uses syntax that was added later, or None.
+def find_form_error(version: Version, command: str, argv: Request) -> CommandError | None:
+    """Return the error with which `version` refuses a request that uses newer syntax, or else None.
 
-    The caller must have checked the number of arguments.
+    `command` is the full name, such as `client|kill`. The caller must have checked the number of arguments.
     """
-    for form in _BY_COMMAND.get(command, ()):
-        if not has(of, form.since) and form.is_used(argv):
-            return form.error(argv) if callable(form.error) else form.error
+    for variant in _VARIANTS_BY_COMMAND.get(command, ()):
+        if not has(version, variant.since) and variant.is_used(argv):
+            return variant.error(argv) if callable(variant.error) else variant.error
     return None

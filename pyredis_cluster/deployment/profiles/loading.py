@@ -29,7 +29,7 @@ from pyredis_cluster.version import RELEASES, is_valkey
 SUFFIX: Final = ".toml"
 DATA: Final = Path(__file__).with_name("data")
 
-_KINDS: Final[dict[str, type]] = {
+_VALUE_TYPE_BY_KIND: Final[dict[str, type]] = {
     "refuse": list,
     "accept": list,
     "refuse_in_scripts": list,
@@ -43,7 +43,13 @@ _KINDS: Final[dict[str, type]] = {
     "failover": str,
     "version": str,
 }
-_RULE_KEYS: Final = _KINDS | {"source": str, "date": datetime.date, "error": str, "fix": str, "but": list}
+_RULE_KEYS: Final = _VALUE_TYPE_BY_KIND | {
+    "source": str,
+    "date": datetime.date,
+    "error": str,
+    "fix": str,
+    "but": list,
+}
 _FILE_KEYS: Final[dict[str, type]] = {"title": str, "like": str, "rule": list}
 _KINDS_WITH_ERROR: Final = (
     "refuse",
@@ -53,7 +59,7 @@ _KINDS_WITH_ERROR: Final = (
     "script_needs_key",
     "most_arguments",
 )
-_TYPES: Final = {
+_TYPE_DESCRIPTIONS: Final = {
     list: "a list",
     bool: "true or false",
     int: "a whole number",
@@ -62,7 +68,7 @@ _TYPES: Final = {
     datetime.date: "a date such as 2026-12-27, without quotes",
 }
 _DEPLOYMENT_DIRECTIVES: Final = frozenset({"port", "tls-port", "bind", "dir", "cluster-enabled", "replicaof"})
-_is_header = re.compile(r"\s*\[\[\s*rule\s*\]\]").match
+_is_rule_header = re.compile(r"\s*\[\[\s*rule\s*\]\]").match
 
 
 def list_built_in_profiles() -> list[str]:
@@ -80,24 +86,24 @@ def load_profile(name: str) -> Profile:
     if name not in list_built_in_profiles():
         choices = ", ".join(list_built_in_profiles())
         raise ProfileError(f"there is no profile {name!r}; choose from {choices}, or a {SUFFIX} file")
-    # Checking the names of commands would import their handlers. The tests do that for these files.
+    # Skip the check of command names, which would import all handlers. The test suite checks these files.
     return _ProfileReader(DATA / f"{name}{SUFFIX}", lambda _: True).read_profile()
 
 
 def _make_command_checker() -> Callable[[str], bool]:
     """Return a function that tells whether any version or module has a command such as `client|kill`."""
-    newest = {is_valkey(of): of for of in sorted(RELEASES)}
-    tables = [commands_for(of) for of in newest.values()]
+    newest_versions = {is_valkey(version): version for version in sorted(RELEASES)}
+    tables = [commands_for(version) for version in newest_versions.values()]
     module_commands = (
         b" ".join(module.command_names.encode() for module in optional_modules()).lower().split()
     )
 
     def exists(command: str) -> bool:
         name, _, subcommand = command.encode().partition(b"|")
-        found = [table[name] for table in tables if name in table]
-        return name in module_commands or any(
-            not subcommand or subcommand in each.subcommands for each in found
-        )
+        commands = [table[name] for table in tables if name in table]
+        if name in module_commands:
+            return True
+        return any(not subcommand or subcommand in entry.subcommands for entry in commands)
 
     return exists
 
@@ -108,8 +114,8 @@ class _ProfileReader:
     def __init__(self, path: Path, is_command: Callable[[str], bool]) -> None:
         self._path = path
         self._is_command = is_command
-        self._first_line = 0
-        """The index of the line with which the present rule begins."""
+        self._rule_start = 0
+        """The index of the line on which the current rule begins."""
         try:
             text = as_utf8(path.read_bytes()).decode()
             self._file = tomllib.loads(text)
@@ -126,10 +132,10 @@ class _ProfileReader:
         if like is not None:
             self._check_choice(like, list_built_in_profiles())
         base = load_profile(like) if like is not None else Profile(self._path.stem, ())
-        headers = [at for at, line in enumerate(self._lines) if _is_header(line)]
+        header_lines = [index for index, line in enumerate(self._lines) if _is_rule_header(line)]
         rules = []
-        for at, table in enumerate(self._file.get("rule", ())):
-            self._first_line = headers[at] if at < len(headers) else 0
+        for index, table in enumerate(self._file.get("rule", ())):
+            self._rule_start = header_lines[index] if index < len(header_lines) else 0
             if not isinstance(table, dict):
                 self._fail("rule", "each rule begins with the line [[rule]]")
             rules.append(self._parse_rule(table))
@@ -142,26 +148,26 @@ class _ProfileReader:
         self._check_keys(table, _RULE_KEYS | {"mend": str})
         if "mend" in table and table.setdefault("fix", table["mend"]) != table["mend"]:
             self._fail("mend", "`mend` is the old name of `fix`: keep only one of them")
-        kinds = [key for key in table if key in _KINDS]
+        kinds = [key for key in table if key in _VALUE_TYPE_BY_KIND]
         if len(kinds) != 1:
             second_kind = kinds[1] if kinds else ""
-            self._fail(second_kind, f"a rule needs exactly one of {', '.join(_KINDS)}")
+            self._fail(second_kind, f"a rule needs exactly one of {', '.join(_VALUE_TYPE_BY_KIND)}")
         kind = kinds[0]
         if not (table.get("source", "").strip() and "date" in table):
             self._fail("", "a rule needs its `source`, and the `date` on which that was read")
-        for key, of_kinds in (("but", ("one_slot",)), ("error", _KINDS_WITH_ERROR)):
-            if key in table and kind not in of_kinds:
+        for key, allowed_kinds in (("but", ("one_slot",)), ("error", _KINDS_WITH_ERROR)):
+            if key in table and kind not in allowed_kinds:
                 self._fail(key, f"`{key}` has no effect beside `{kind}`")
         if "error" in table and not re.match(r"[A-Z]+ ", table["error"]):
             self._fail("error", "an error must begin with its code, such as ERR")
         for field in re.findall(r"\{(\w+)\}", table.get("error", "")):
             self._check_choice(field, ("command", "key", "slot", "other_key", "other_slot"))
-        texts = {key: table[key] for key in ("source", "date", "error", "fix") if key in table}
+        details = {key: table[key] for key in ("source", "date", "error", "fix") if key in table}
         return Rule(
             kind,
             self._parse_value(kind, table[kind]),
             but=self._parse_commands(table.get("but", ())),
-            **texts,
+            **details,
         )
 
     def _parse_value(self, kind: str, value: Any) -> object:
@@ -169,7 +175,7 @@ class _ProfileReader:
         if kind in ("refuse", "accept", "refuse_in_scripts"):
             return self._parse_commands(value)
         if kind in ("fixed", "defaults"):
-            return dict(self._parse_setting(name, each) for name, each in value.items())
+            return dict(self._parse_setting(name, setting) for name, setting in value.items())
         if kind == "most_arguments" and value < 0:
             self._fail(kind, "`most_arguments` must be positive, or 0 for no limit")
         if kind in ("failover", "version"):
@@ -209,16 +215,21 @@ class _ProfileReader:
             if key not in types:
                 self._check_choice(key, types)
             if type(value) is not types[key]:
-                self._fail(key, f"`{key}` must be {'[[rule]]' if key == 'rule' else _TYPES[types[key]]}")
+                self._fail(
+                    key, f"`{key}` must be {'[[rule]]' if key == 'rule' else _TYPE_DESCRIPTIONS[types[key]]}"
+                )
 
     def _check_choice(self, word: str, choices: Collection[str]) -> None:
+        """Raise ProfileError if `word` is not one of `choices`, and suggest the most similar one."""
         if word not in choices:
             similar = get_close_matches(word, choices, 1) or choices
             self._fail(word, f"{word!r} is unknown here; did you mean {' or '.join(similar)}?")
 
     def _fail(self, word: str, reason: str) -> NoReturn:
         """Raise ProfileError, pointing to the first line of the current rule that contains `word`."""
+        # This matches a line that is not a comment, and that contains `word` as a whole word.
         has_word = re.compile(rf"(?!\s*#).*(?<![\w-]){re.escape(word)}(?![\w-])").match
-        later = range(self._first_line, len(self._lines))
-        at = next((at for at in later if word and has_word(self._lines[at])), self._first_line)
-        raise ProfileError(f"{self._path}, line {at + 1}: {reason}")
+        candidates = range(self._rule_start, len(self._lines))
+        matching = (index for index in candidates if word and has_word(self._lines[index]))
+        index = next(matching, self._rule_start)
+        raise ProfileError(f"{self._path}, line {index + 1}: {reason}")

@@ -1,4 +1,4 @@
-"""The profile of a hosted service: its rules, each with a source and a date."""
+"""The profile of a managed service: its rules, each with a source and a date."""
 
 from __future__ import annotations
 
@@ -25,9 +25,12 @@ FAILOVERS: Final = {
     "keep": "stay on the old primary",
     "close_on_write": "stay on the old primary until they write",
 }
-"""What becomes of old connections."""
+"""What can happen to existing connections after a failover, with a description for messages."""
 VERSIONS: Final = {"6.0": "6.0.14"} | {name_of(of): release for of, release in RELEASES.items()}
-"""The versions that a service can have, and their releases. 6.0 is emulated as 6.2 without its additions."""
+"""Maps each version that a service can have to its full release number.
+
+Redis 6.0 is emulated by a 6.2 server that refuses the additions of 6.2.
+"""
 _VERSION_DIRECTIVES: Final = frozenset({"redis-version", "valkey-version"})
 
 
@@ -53,7 +56,7 @@ class Rule:
 
 
 class Profile:
-    """The restrictions of a hosted Redis service, as a list of rules.
+    """The restrictions of a managed Redis service, as a list of rules.
 
     If two rules concern the same command or setting, the later one wins.
     """
@@ -61,22 +64,27 @@ class Profile:
     def __init__(self, title: str, rules: Iterable[Rule]) -> None:
         self.title = title
         self.rules = tuple(rules)
-        self._commands: dict[str, Rule] = {}
-        self._settings: dict[str, Rule] = {}
-        self._others: dict[str, Rule] = {}
+        self._rule_by_command: dict[str, Rule] = {}
+        self._rule_by_directive: dict[str, Rule] = {}
+        self._rule_by_kind: dict[str, Rule] = {}
         for rule in self.rules:
             if rule.kind in ("refuse", "accept"):
-                kept = {n: old for n, old in self._commands.items() if n.partition("|")[0] not in rule.value}
-                self._commands = kept | dict.fromkeys(rule.value, rule)
+                # A rule for a whole command overrides the earlier rules for its subcommands.
+                kept = {
+                    name: earlier
+                    for name, earlier in self._rule_by_command.items()
+                    if name.partition("|")[0] not in rule.value
+                }
+                self._rule_by_command = kept | dict.fromkeys(rule.value, rule)
             elif rule.kind in ("fixed", "defaults"):
-                self._settings |= dict.fromkeys(rule.value, rule)
+                self._rule_by_directive |= dict.fromkeys(rule.value, rule)
                 if _VERSION_DIRECTIVES & rule.value.keys():
-                    self._others.pop("version", None)
+                    self._rule_by_kind.pop("version", None)
             else:
-                self._others[rule.kind] = rule
-        stated = self.rule("version")
-        self.version: Version | None = version(stated.value) if stated else None
-        """None if the profile leaves the version open."""
+                self._rule_by_kind[rule.kind] = rule
+        version_rule = self.rule("version")
+        self.version: Version | None = version(version_rule.value) if version_rule else None
+        """The Redis or Valkey version of the service, or None if the profile does not specify one."""
 
     def at_version(self, name: str) -> Profile:
         """Return a copy of this profile with the version `name`, a key of `VERSIONS`. Raises ProfileError."""
@@ -95,9 +103,10 @@ class Profile:
         return self.at_version(str(directives["redis-version"])) if "redis-version" in directives else self
 
     def choose_reported_release(self, emulated: Version) -> str:
-        """Return the service's release if it is older than the `emulated` version, or else an empty text.
+        """Return the release number that the server should report instead of its own, or "" for none.
 
-        The server reports this release, because client libraries choose their commands by it.
+        If the service runs an older Redis than the `emulated` version, the server reports the service's
+        release, because client libraries choose their commands by it.
         """
         if self.version is None or self.version >= emulated or is_valkey(self.version):
             return ""
@@ -105,23 +114,26 @@ class Profile:
 
     def rule(self, kind: str) -> Rule | None:
         """Return the rule of a kind such as `one_slot`, or None if there is none, or if it is turned off."""
-        rule = self._others.get(kind)
+        rule = self._rule_by_kind.get(kind)
         return rule if rule is not None and rule.value else None
 
     def find_refusing_rule(self, command: str) -> Rule | None:
         """Return the rule that refuses a command or subcommand, if any."""
-        rule = self._commands.get(command) or self._commands.get(command.partition("|")[0])
+        rule = self._rule_by_command.get(command) or self._rule_by_command.get(command.partition("|")[0])
         return rule if rule is not None and rule.kind == "refuse" else None
 
     def find_fixing_rule(self, directive: str) -> Rule | None:
         """Return the rule that forbids changing `directive`, or None if the service lets users change it."""
-        rule = self._settings.get(directive)
+        rule = self._rule_by_directive.get(directive)
         return rule if rule is not None and rule.kind == "fixed" else None
 
     @property
     def settings(self) -> dict[str, str]:
-        """The directives of the service, fixed or not, with its version."""
-        settings = {name: rule.value[name] for name, rule in self._settings.items()}
+        """The directives with which a server emulates the service, including the one for its version.
+
+        These are both the fixed directives and those that are only defaults.
+        """
+        settings = {name: rule.value[name] for name, rule in self._rule_by_directive.items()}
         if self.version is not None:
             overridden = set(_VERSION_DIRECTIVES)
             if is_valkey(self.version):
@@ -154,9 +166,9 @@ class Profile:
 
     def require_fixed_settings(self, config: Config) -> None:
         """Raise ProfileError if `config` has another value for a directive that the service has fixed."""
-        own = load_text(self.lines)
+        service_config = load_text(self.lines)
         for name in filter(self.find_fixing_rule, self.settings):
-            if config.value(name) != own.value(name):
+            if config.value(name) != service_config.value(name):
                 raise ProfileError(f"{name} cannot be changed: on {self.title} it is {self.settings[name]!r}")
 
     @property
@@ -172,8 +184,8 @@ class Profile:
         """
         if offered := [shape for shape in wanted if shape in self.shapes]:
             return offered[0]
-        has = " or ".join(SHAPES[shape] for shape in self.shapes)
-        raise ProfileError(f"{self.title} is {has}, not {SHAPES[wanted[0]]}")
+        description = " or ".join(SHAPES[shape] for shape in self.shapes)
+        raise ProfileError(f"{self.title} is {description}, not {SHAPES[wanted[0]]}")
 
     @property
     def failover(self) -> str:

@@ -1,4 +1,4 @@
-"""Makes a server refuse the requests that the hosted service of a profile refuses."""
+"""Makes a server refuse the requests that the managed service of a profile refuses."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.table import Entry
 
 _NODE_COMMANDS: Final = frozenset({"psync", "replconf", "restore-asking"})
-_ERRORS: Final = {
+_DEFAULT_ERRORS: Final = {
     "refused_command": UNKNOWN_IN_SCRIPT,
     "newer_command": UNKNOWN_IN_SCRIPT,
     "refused_in_script": NOT_FROM_SCRIPT,
@@ -38,46 +38,49 @@ _ERRORS: Final = {
     "transaction": CROSS_SLOT,
     "undeclared_key": CROSS_SLOT_IN_SCRIPT,
 }
-"""The default error for each kind of breach, for rules without `error`."""
+"""The default error for each kind of violation, for rules without `error`."""
 _FIELD: Final = re.compile(rb"\{\w+\}")
 
 
 class ProfiledService:
-    """Enforces a profile on the node that has `own_port`. Other nodes and our own tools are exempt."""
+    """Makes the node on `own_port` refuse the requests that violate `profile`.
+
+    Requests from other nodes and from this project's own tools are exempt.
+    """
 
     def __init__(self, profile: Profile, own_port: int) -> None:
         self._profile = profile
-        self._own_address_end = f":{own_port}"
+        self._own_port_suffix = f":{own_port}"
 
     def refusal(self, session: Session, entry: Entry, argv: Request) -> CommandError | None:
         """Return the error for a client's request, or None if it may run."""
         name = breaches.full_name(entry, argv)
-        is_from_node = name in _NODE_COMMANDS and session.local_address.endswith(self._own_address_end)
-        if (
-            is_from_node
-            or _is_internal_client(session)
-            or (name == "client|setname" and argv[2:] == [TOOL_NAME])
-        ):
+        is_from_node = name in _NODE_COMMANDS and session.local_address.endswith(self._own_port_suffix)
+        identifies_as_tool = name == "client|setname" and argv[2:] == [TOOL_NAME]
+        if is_from_node or identifies_as_tool or _is_internal_client(session):
             return None
-        breach = breaches.find_in_request(self._profile, session, entry, argv)
+        violation = breaches.find_in_request(self._profile, session, entry, argv)
         if (
-            breach is not None
-            and breach.kind in ("refused_command", "newer_command")
-            and not breach.rule.error
+            violation is not None
+            and violation.kind in ("refused_command", "newer_command")
+            and not violation.rule.error
         ):
-            container = name.partition("|")[0]
-            if container == name or self._profile.find_refusing_rule(container):
-                return session.server.refusals.unknown_command(argv)
-            if not has(session.server.version, "7.0"):
-                return former_subcommand_syntax(argv)
-            return unknown_subcommand(container, argv[1])
-        if session.gate & GATE_UNAUTHENTICATED and not (breach and breach.kind == "refused_command"):
+            return self._make_unknown_command_error(session, name, argv)
+        # Before a client has logged in, only commands that the service disables are refused here.
+        if session.gate & GATE_UNAUTHENTICATED and not (violation and violation.kind == "refused_command"):
             return None
-        return (
-            _make_error(breach, argv)
-            if breach is not None
-            else self._disconnect_if_writing_to_replica(session, entry)
-        )
+        if violation is not None:
+            return _make_error(violation, argv)
+        return self._disconnect_if_writing_to_replica(session, entry)
+
+    def _make_unknown_command_error(self, session: Session, name: str, argv: Request) -> CommandError:
+        """Return the error that a server gives if it does not have the command or subcommand `name`."""
+        parent_name = name.partition("|")[0]
+        if parent_name == name or self._profile.find_refusing_rule(parent_name):
+            return session.server.refusals.unknown_command(argv)
+        if not has(session.server.version, "7.0"):
+            return former_subcommand_syntax(argv)
+        return unknown_subcommand(parent_name, argv[1])
 
     def refusal_in_script(
         self, caller: Session, script: Request, entry: Entry, argv: Request
@@ -85,15 +88,16 @@ class ProfiledService:
         """Return the error for a command of a script, or None if it may run."""
         if _is_internal_client(caller):
             return None
-        breach = breaches.find_in_script_call(self._profile, caller, script, entry, argv)
-        return (
-            _make_error(breach, script)
-            if breach is not None
-            else self._disconnect_if_writing_to_replica(caller, entry)
-        )
+        violation = breaches.find_in_script_call(self._profile, caller, script, entry, argv)
+        if violation is not None:
+            return _make_error(violation, script)
+        return self._disconnect_if_writing_to_replica(caller, entry)
 
     def _disconnect_if_writing_to_replica(self, session: Session, entry: Entry) -> CommandError | None:
-        """Disconnect a client that writes to a replica, if the service does so. Return the READONLY error."""
+        """Disconnect a client that writes to a replica, if the service does so (`close_on_write`).
+
+        Returns the READONLY error that the client gets before it is disconnected, or else None.
+        """
         server = session.server
         if not entry.is_write or self._profile.failover != "close_on_write" or server.cluster is not None:
             return None
@@ -109,11 +113,13 @@ def _is_internal_client(session: Session) -> bool:
     return session.obeys or type(session.connection) is LocalClient or session.name == TOOL_NAME
 
 
-def _make_error(breach: breaches.RuleViolation, argv: Request) -> CommandError:
-    """Return the error reply for a breach: the rule's own text with its fields filled in, or the default."""
-    if not breach.rule.error:
-        return breach.error or _ERRORS[breach.kind]
+def _make_error(violation: breaches.RuleViolation, argv: Request) -> CommandError:
+    """Return the error for a violation: the rule's own text with its fields filled in, or the default."""
+    if not violation.rule.error:
+        return violation.error or _DEFAULT_ERRORS[violation.kind]
     fields = {b"{command}": argv[0].lower()}
-    for prefix, key in zip((b"", b"other_"), pick_one_key_per_slot(breach.keys), strict=False):
+    for prefix, key in zip((b"", b"other_"), pick_one_key_per_slot(violation.keys), strict=False):
         fields |= {b"{%bkey}" % prefix: key, b"{%bslot}" % prefix: b"%d" % key_slot(key)}
-    return CommandError(_FIELD.sub(lambda field: fields.get(field[0], field[0]), breach.rule.error.encode()))
+    return CommandError(
+        _FIELD.sub(lambda field: fields.get(field[0], field[0]), violation.rule.error.encode())
+    )

@@ -13,12 +13,14 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.system import Clock as ServerClock
 
-_STEPWISE_S: Final = 30.0
-_MARGIN_S: Final = 10.0
-_LAST_S: Final = 15.0
+_MIN_STEPWISE_S: Final = 30.0
+"""`advance` runs every timer for at least this long before it begins to jump ahead."""
+_TIMEOUT_MARGIN_S: Final = 10.0
+_FINAL_STEPWISE_S: Final = 15.0
+"""`advance` also runs every timer in this many seconds before the end."""
 _BETWEEN_JUMPS_S: Final = 1.0
 _MOST_JUMPS: Final = 10_000
-_EXPIRY_S: Final = 0.001
+_EXPIRY_MARGIN_S: Final = 0.001
 """Extra time that `advance` adds to a running clock, as a key expires only 1 ms after its expiry time."""
 
 
@@ -29,7 +31,10 @@ class MovableTime(Protocol):
         """Return the present time, in seconds since an arbitrary moment."""
 
     def moving(self) -> contextlib.AbstractContextManager[None]:
-        """Return a context manager within which a test moves time. Raises RuntimeError if it is nested."""
+        """Return a context manager inside which `pass_until` and `jump` may be called.
+
+        Raises RuntimeError if it is nested.
+        """
 
     async def pass_until(self, end_s: float) -> None:
         """Let time pass until `end_s`. All timers that are due until then fire in order."""
@@ -100,17 +105,19 @@ class Clock:
             raise ValueError(f"time can be moved on by some seconds, not by {delay_s}")
         time = self._time
         with time.moving():
-            end_s = time.time() + delay_s + (0 if self._is_frozen else _EXPIRY_S)
+            end_s = time.time() + delay_s + (0 if self._is_frozen else _EXPIRY_MARGIN_S)
             await time.pass_until(min(end_s, time.time() + self._compute_stepwise_s()))
             jumps = 0
-            while end_s - time.time() > _LAST_S + _BETWEEN_JUMPS_S:
+            while end_s - time.time() > _FINAL_STEPWISE_S + _BETWEEN_JUMPS_S:
                 if jumps == _MOST_JUMPS:
                     raise StateError(
                         f"after {delay_s - (end_s - time.time()):.0f} s time was moved no further: a short"
                         " timer keeps repeating; advance in smaller steps"
                     )
                 jumps += 1
-                time.jump(max(time.time(), min(time.next_long_timer_s(), end_s - _LAST_S - _BETWEEN_JUMPS_S)))
+                latest_target_s = end_s - _FINAL_STEPWISE_S - _BETWEEN_JUMPS_S
+                target_s = min(time.next_long_timer_s(), latest_target_s)
+                time.jump(max(time.time(), target_s))
                 for server in self._list_running_servers():
                     server.clock_moved()
                 await time.pass_until(time.time() + _BETWEEN_JUMPS_S)
@@ -136,14 +143,14 @@ class Clock:
 
         This is long enough for full syncs and failovers to finish with the servers' configured timeouts.
         """
-        longest_s = _STEPWISE_S
+        longest_s = _MIN_STEPWISE_S
         for server in self._list_running_servers():
             config = server.config
             if server.replicas or server.replication_roles.primary is not None:
-                longest_s = max(longest_s, config.integer("repl-timeout") + _MARGIN_S)
+                longest_s = max(longest_s, config.integer("repl-timeout") + _TIMEOUT_MARGIN_S)
             if server.cluster is not None:
                 longest_s = max(longest_s, 4 * config.integer("cluster-node-timeout") / 1000)
             if server.sentinel is not None:
                 for master in server.sentinel.core.state.masters.values():
-                    longest_s = max(longest_s, 3 * master.down_after_ms / 1000 + _MARGIN_S)
+                    longest_s = max(longest_s, 3 * master.down_after_ms / 1000 + _TIMEOUT_MARGIN_S)
         return longest_s
