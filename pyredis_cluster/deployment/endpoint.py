@@ -1,7 +1,8 @@
-"""An address that follows the primary, as that of a hosted service does.
+"""The endpoint: one address that always leads to the current primary, as on a managed service.
 
-No proxy stands between client and server. Like a floating IP address, the endpoint is a further port of one
-node at a time, its *holder*. So TLS, faults and CLIENT LIST work as on the node's own port.
+No proxy stands between client and server. Like a floating IP address, the endpoint is an additional port on
+which one node at a time listens. That node is called its *holder*. So TLS, faults and CLIENT LIST work as on
+the node's own port.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from pyredis_cluster.server.errors import StartError, StateError
 OldConnections = Literal["keep", "close"]
 """What becomes of the connections to the endpoint when it moves away from a running node."""
 
-_CHECK_S: Final = 0.1
+_CHECK_INTERVAL_S: Final = 0.1
 
 
 def parse_endpoint_option(option: bool | str) -> OldConnections | None:
@@ -35,7 +36,8 @@ def parse_endpoint_option(option: bool | str) -> OldConnections | None:
 class Endpoint(Generic[MemberT]):
     """A port that moves to whichever node is the primary.
 
-    Without sentinels, a primary is replaced after it has been silent for `down_after_s` seconds.
+    `old_connections` says whether clients of the port stay connected to the previous node when it moves.
+    Without sentinels, a primary is replaced after it has been down or paused for `down_after_s` seconds.
     """
 
     def __init__(
@@ -46,12 +48,13 @@ class Endpoint(Generic[MemberT]):
         self.old_connections = old_connections
         self.down_after_s = down_after_s
         self.holder: MemberT | None = None
-        """The node that had the endpoint last. It may be down."""
+        """The node that listens on the endpoint's port, or did so until it went down."""
         self._move_lock = asyncio.Lock()
-        self._following: asyncio.Task[None] | None = None
+        self._follow_task: asyncio.Task[None] | None = None
 
     @property
     def _loop(self) -> asyncio.AbstractEventLoop:
+        """The event loop that provides the servers' time and timers."""
         movable = self._node_host.movable
         return movable.for_servers if movable is not None else asyncio.get_running_loop()
 
@@ -60,9 +63,12 @@ class Endpoint(Generic[MemberT]):
         return self._loop.time()
 
     async def move(self, choose: Callable[[], Awaitable[MemberT | None]]) -> None:
-        """Give the endpoint to the running node that `choose` returns, if any. Raises StartError."""
+        """Move the endpoint to the running node that `choose` returns. If it returns None, do nothing.
+
+        Raises StartError if the node cannot listen on the port.
+        """
         async with self._move_lock:
-            with contextlib.suppress(StateError):  # The process of a node has just ended.
+            with contextlib.suppress(StateError):  # The process of a node has just exited.
                 if (new := await choose()) is not None:
                     await self._move_to(new)
 
@@ -85,7 +91,7 @@ class Endpoint(Generic[MemberT]):
         async def move_repeatedly() -> None:
             while True:
                 is_due = asyncio.Event()
-                timer = self._loop.call_later(_CHECK_S, is_due.set)
+                timer = self._loop.call_later(_CHECK_INTERVAL_S, is_due.set)
                 try:
                     await is_due.wait()
                 finally:
@@ -93,13 +99,13 @@ class Endpoint(Generic[MemberT]):
                 with contextlib.suppress(StartError):  # The port is taken, as the node's log says.
                     await self.move(choose)
 
-        self._following = asyncio.ensure_future(move_repeatedly())
+        self._follow_task = asyncio.ensure_future(move_repeatedly())
 
     def stop_following(self) -> None:
         """Stop the task that `follow` has started. The endpoint stays on its current node."""
-        if self._following is not None:
-            self._following.cancel()
-            self._following = None
+        if self._follow_task is not None:
+            self._follow_task.cancel()
+            self._follow_task = None
 
 
 def _open_endpoint(node: LocalNode, port: int) -> None:
@@ -116,5 +122,7 @@ def _close_endpoint(node: LocalNode, old_connections: OldConnections) -> None:
     if old_connections == "keep":
         return
     for session in list(node.server.state.sessions.values()):
-        if session.local_address.endswith(f":{port}") and not (session.waits_in_fault or session.is_closing):
+        uses_endpoint = session.local_address.endswith(f":{port}")
+        # A client that waits for a FAULT operation, such as this failover, must still get its reply.
+        if uses_endpoint and not (session.waits_in_fault or session.is_closing):
             session.close(after_flush=False)

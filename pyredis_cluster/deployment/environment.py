@@ -17,16 +17,17 @@ FIELDS: Final = (
 )
 """The names that a template may have in braces. The standard variable for `url` is `REDIS_URL`, and so on."""
 
-_STANDARD: Final = {f"REDIS_{name.upper()}": name for name in FIELDS}
+_FIELD_BY_STANDARD_VARIABLE: Final = {f"REDIS_{name.upper()}": name for name in FIELDS}
 _FIELD: Final = re.compile(r"\{([a-z_]+)\}")
 _ASSIGNMENT: Final = re.compile(r"([^=\s]+)\s*=\s*(.*)", re.DOTALL)
 
 
 @dataclass(frozen=True, slots=True)
 class Endpoints:
-    """The addresses and credentials of a group of servers. `nodes` has each host and port, a primary first.
+    """The addresses and credentials with which clients connect to a group of servers.
 
-    `endpoint` is the address that follows the primary, if there is one.
+    `nodes` has the host and port of each node, starting with a primary. `endpoint` is the address that always
+    leads to the current primary, if the group has one.
     """
 
     nodes: Sequence[tuple[str, int]]
@@ -41,33 +42,40 @@ class Endpoints:
     def fields(self) -> dict[str, str]:
         """Return the value for each name in `FIELDS`. A field that does not apply is empty."""
         host, port = self.endpoint or self.nodes[0]
-        files = self.certificates
+        certificates = self.certificates
         return {
-            "url": url_of(host, port, self.username, self.password, tls=files is not None),
+            "url": url_of(host, port, self.username, self.password, tls=certificates is not None),
             "host": host,
             "port": str(port),
-            "nodes": ",".join([_format_address(*each) for each in self.nodes]),
+            "nodes": ",".join([_format_address(*address) for address in self.nodes]),
             "username": self.username,
             "password": self.password,
-            "sentinels": ",".join([_format_address(*each) for each in self.sentinels]),
+            "sentinels": ",".join([_format_address(*address) for address in self.sentinels]),
             "master_name": self.master_name,
             "sentinel_password": self.sentinel_password,
-            "tls_ca": files.ca if files else "",
-            "tls_cert": files.client if files else "",
-            "tls_key": files.client_key if files else "",
+            "tls_ca": certificates.ca if certificates else "",
+            "tls_cert": certificates.client if certificates else "",
+            "tls_key": certificates.client_key if certificates else "",
         }
 
     def variables(self, templates: Mapping[str, str]) -> dict[str, str]:
-        """Fill in the fields of each template, and return the values by variable name."""
+        """Fill in the templates, and return the value of each environment variable.
+
+        For example, `{"CACHE": "{url}/1"}` gives `{"CACHE": "redis://127.0.0.1:6379/1"}`.
+        """
         fields = self.fields()
-        return {name: _FIELD.sub(lambda found: fields[found[1]], text) for name, text in templates.items()}
+        return {name: _FIELD.sub(lambda match: fields[match[1]], text) for name, text in templates.items()}
 
     def environment(self, inherited: Mapping[str, str], templates: Mapping[str, str]) -> dict[str, str]:
-        """Return a copy of `inherited` with the standard variables and those of `templates`.
+        """Return the environment for a program that should use these servers.
 
-        Standard variables without a value are removed, because an inherited one belongs to other servers.
+        It is a copy of `inherited` plus the standard variables, such as REDIS_URL, and the variables in
+        `templates`. A standard variable that does not apply here is removed, because its inherited value
+        belongs to other servers.
         """
-        standard = self.variables({variable: f"{{{name}}}" for variable, name in _STANDARD.items()})
+        standard = self.variables(
+            {variable: f"{{{name}}}" for variable, name in _FIELD_BY_STANDARD_VARIABLE.items()}
+        )
         kept = {name: value for name, value in inherited.items() if name not in standard}
         with_values = {name: value for name, value in standard.items() if value}
         return kept | with_values | self.variables(templates)
@@ -84,23 +92,24 @@ def parse_templates(assignments: Iterable[str]) -> dict[str, str]:
     for text in assignments:
         assignment = text
         if text.isidentifier():
-            field = _STANDARD.get(text, "url")
+            field = _FIELD_BY_STANDARD_VARIABLE.get(text, "url")
             assignment = f"{text}={{{field}}}"
-        found = _ASSIGNMENT.fullmatch(assignment)
-        if found is None:
+        match = _ASSIGNMENT.fullmatch(assignment)
+        if match is None:
             raise ValueError(f"{text!r} is not NAME=TEMPLATE, such as CACHE={{url}}")
-        for name in _FIELD.findall(found[2]):
+        variable, template = match.groups()
+        for name in _FIELD.findall(template):
             if name not in FIELDS:
                 raise ValueError(f"{text!r}: there is no field {{{name}}}; choose from {', '.join(FIELDS)}")
-        templates[found[1]] = found[2]
+        templates[variable] = template
     return templates
 
 
 def url_of(host: str, port: int, user: str = "", password: str = "", *, tls: bool = False) -> str:
     """Build the URL of a server, such as `redis://user:password@host:port`."""
     user, password = [quote(word, safe="", errors="surrogateescape") for word in (user, password)]
-    sign_in = f"{user}:{password}@" if user or password else ""
-    return f"{'rediss' if tls else 'redis'}://{sign_in}{_format_address(host, port)}"
+    credentials = f"{user}:{password}@" if user or password else ""
+    return f"{'rediss' if tls else 'redis'}://{credentials}{_format_address(host, port)}"
 
 
 def _format_address(host: str, port: int) -> str:

@@ -224,13 +224,13 @@ class NodeFaults:
         Each write is delayed by `seconds`, or the latest `bytes` are held back until more data follows. With
         neither, all data is held back until `heal`. Returns the number of the fault.
         """
-        held_all = not (seconds or bytes)
+        blocks_all_data = not (seconds or bytes)
         return self.wire(
             wires=["replication"],
             latency_ms=1000 * seconds,
             held_bytes=bytes,
             only="in",
-            blocks_in=held_all,
+            blocks_in=blocks_all_data,
         )
 
     def topology(
@@ -259,7 +259,7 @@ class NodeFaults:
         cluster = self._server.state.cluster
         if cluster is None:
             raise StateError("this server is not a cluster node")
-        owners = tuple((run, _parse_address(address)) for run, address in (slots or {}).items())
+        owners = tuple((slot_range, _parse_address(address)) for slot_range, address in (slots or {}).items())
         topology = FalseTopology(stale, owners, tuple(map(_parse_address, without)), no_hosts)
         if topology == FalseTopology():
             raise ValueError("pass at least one of stale, slots, without and no_hosts")
@@ -278,7 +278,7 @@ class NodeFaults:
 
         def send() -> int:
             state.update_time()
-            count = notify(state, name.upper().encode(), [str(each).encode() for each in arguments])
+            count = notify(state, name.upper().encode(), [str(argument).encode() for argument in arguments])
             state.flush_outboxes()
             return count
 
@@ -322,6 +322,7 @@ def _to_lowercase_set(words: str | Iterable[str]) -> frozenset[str]:
 
 
 def _check_commands(names: Iterable[str], table: CommandTable) -> None:
+    """Raise ValueError if `table` lacks one of these commands, which are named like `get` or `config|set`."""
     for name in names:
         entry = table.find(name.encode().split(b"|"))
         if entry is None or entry.command.name.lower() != name:
@@ -329,6 +330,7 @@ def _check_commands(names: Iterable[str], table: CommandTable) -> None:
 
 
 def _check_wires(names: Iterable[str]) -> None:
+    """Raise ValueError if a name is not a kind of connection, such as `client` or `bus`."""
     unknown = sorted(set(names) - _WIRES)
     if unknown:
         raise ValueError(f"there is no wire {unknown[0]!r}; choose from {', '.join(sorted(_WIRES))}")

@@ -46,6 +46,7 @@ class LocalClient(NoConnection):
         return reply
 
     def _send(self, argv: list[bytes]) -> None:
+        """Run a request in the server. `_receive` then returns its reply."""
         self._server.state.update_time()
         self._session.execute([argv])
         self._server.state.flush_outboxes()

@@ -1,4 +1,4 @@
-"""The handle of one server, which stays valid while the server ends and starts again."""
+"""The handle of one server, which stays valid when the server stops and starts again."""
 
 from __future__ import annotations
 
@@ -30,8 +30,9 @@ _T = TypeVar("_T")
 _Args = TypeVarTuple("_Args")
 
 _POLL_S = 0.01
-_MOST_TURNS = 10_000
-_QUIET_TURNS = 3
+_MAX_IDLE_CHECKS = 10_000
+_LOOP_ITERATIONS_PER_CHECK = 3
+"""With `_MAX_IDLE_CHECKS`, this limits how long a reset waits for a server to process its pending input."""
 
 
 class Member(Protocol):
@@ -62,7 +63,7 @@ class Member(Protocol):
 class LocalNode(ABC):
     """A node in this process. Subclasses define how its server is created, and where its files are.
 
-    With a `profile`, the server refuses the requests that the hosted service refuses. The subclass applies
+    With a `profile`, the server refuses the requests that the managed service refuses. The subclass applies
     the profile's settings.
     """
 
@@ -70,19 +71,20 @@ class LocalNode(ABC):
         self.host = host
         self.port = port
         self.endpoint_port = 0
-        """The port of the endpoint while this node has it; else 0."""
+        """The port of the endpoint (the address that follows the primary) while this node has it; else 0."""
         self._data_keeper: DataKeeper | None = None
         self._handover: Handover | None = None
+        """The in-memory data of a killed server, which the next start takes instead of reading files."""
         self._profile = profile
         self._server: Server | None = None
         self._latest: Server | None = None
-        """The server, also after `kill` and `stop`."""
+        """The most recent server. Unlike `_server`, it is kept after `kill` and `stop`."""
         self._last_cleared_server: Server | None = None
-        self._lasting_state: UnclearableState | None = None
+        self._unclearable_state: UnclearableState | None = None
         self._is_prepared = False
         self._is_about_to_start = True
         self._settings: Mapping[str, object] = {}
-        """The directives to which `clear` returns."""
+        """The original values of the directives, which `clear` restores."""
         self._timeline: Timeline | None = None
         self._restarting: asyncio.Task[None] | None = None
 
@@ -95,7 +97,11 @@ class LocalNode(ABC):
 
     @abstractmethod
     def _delete_files(self, *, only_snapshot: bool) -> None:
-        """Delete the RDB file of the running server, or all files of the one that has ended."""
+        """Delete the node's files.
+
+        With `only_snapshot`, delete only the RDB file of the running server. Otherwise, delete all files of
+        the stopped server.
+        """
 
     def _remember_snapshot(self) -> None:  # noqa: B027
         """Remember the RDB file from a new replica's first full sync, so that a reset can restore it."""
@@ -130,7 +136,7 @@ class LocalNode(ABC):
     @overload
     async def call(self, function: Callable[[LocalNode, *_Args], _T], *arguments: *_Args) -> _T: ...
     async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:  # type: ignore[misc]
-        """Return what `function(self, *arguments)` returns, after awaiting that if necessary."""
+        """Call `function(self, *arguments)` and return its result. A coroutine is awaited first."""
         result = function(self, *arguments)
         return await result if inspect.iscoroutine(result) else result
 
@@ -177,22 +183,22 @@ class LocalNode(ABC):
         return NodeFaults(self.server)
 
     def report_to(self, timeline: Timeline | None) -> None:
-        """From now on, add the events of this node to `timeline`; with None, report them nowhere."""
+        """From now on, add the events of this node to `timeline`. With None, stop recording them."""
         self._timeline = timeline
         if self._server is not None:
             self._server.state.observer = None
             if timeline is not None:
                 observe(self._server, timeline, self.address)
 
-    def _note(self, kind: str, **fields: float) -> None:
+    def _record_event(self, kind: str, **fields: float) -> None:
         if self._timeline is not None:
             self._timeline.add(self.address, kind, **fields)
 
     @final
     def prepare(self) -> Server:
-        """Create the server object, which `start` then starts.
+        """Create and return the server object without starting it. The next `start` starts this object.
 
-        Raises RuntimeError if the server already runs, and ValueError for directives that are refused.
+        Raises RuntimeError if the server is already running, and ValueError for invalid directives.
         """
         if self.is_up:
             raise StateError(f"the server on {self.address} is running")
@@ -208,7 +214,7 @@ class LocalNode(ABC):
             server.state.service_release = self._profile.choose_reported_release(server.config.version)
         server.shows_logo = server.config.flag("always-show-logo")
         server.stopping.start_again = self._start_after
-        server.stopping.on_stop.append(lambda: self._note("stopped"))
+        server.stopping.on_stop.append(lambda: self._record_event("stopped"))
         self.report_to(self._timeline)
         return server
 
@@ -220,18 +226,23 @@ class LocalNode(ABC):
         """
         if not (self._is_prepared and self.is_up):
             self.prepare()
-            self._note("started")
+            self._record_event("started")
         self._is_prepared = False
         try:
             await self.server.start()
         except StartError as error:
-            unknown = f"The server on {self.address} cannot start, and its `loglevel` hides the reason."
-            raise StartError(self._explain_start() or str(error) or unknown) from None
+            fallback_message = (
+                f"The server on {self.address} cannot start, and its `loglevel` hides the reason."
+            )
+            raise StartError(self._explain_start() or str(error) or fallback_message) from None
         self._handover = None
         self._started()
 
     def _start_after(self, delay_s: float) -> None:
-        """Start the server again after DEBUG RESTART. If that fails, it stays down, and its log says why."""
+        """Schedule a start in `delay_s` seconds, for DEBUG RESTART.
+
+        If that start fails, the server stays down, and its log says why.
+        """
 
         async def start() -> None:
             await real_time.sleep(delay_s)
@@ -256,7 +267,7 @@ class LocalNode(ABC):
         if self.is_up:
             self._before_kill()
             self.server.stopping.kill()
-            self._note("killed")
+            self._record_event("killed")
         self._server = None
 
     @final
@@ -291,7 +302,7 @@ class LocalNode(ABC):
         return not (self.is_up or self._is_about_to_start)
 
     async def wait_until_ended(self) -> int:
-        """Wait until `has_ended`. Returns the exit code of the server."""
+        """Wait until the server is down and is not about to restart, and return its exit code."""
         while not self.has_ended:
             if self.is_up:
                 await self.server.stopped.wait()
@@ -307,20 +318,20 @@ class LocalNode(ABC):
         """
         self.server.freeze(seconds * 1000)
         if math.isinf(seconds):
-            self._note("paused")
+            self._record_event("paused")
         else:
-            self._note("paused", seconds=seconds)
+            self._record_event("paused", seconds=seconds)
 
     @final
     def resume(self) -> None:
         """End a pause. Raises RuntimeError if the server is down."""
         if self.is_paused:
-            self._note("resumed")
+            self._record_event("resumed")
         self.server.freezer.thaw()
 
     @final
     def end_faults(self) -> int:
-        """End all faults and the pause of the running server. Returns the number of faults."""
+        """End all faults and any pause of the running server. Return the number of faults."""
         faults = self.server.state.faults
         count = faults.heal_all() if faults is not None else 0
         self.resume()
@@ -374,7 +385,7 @@ class LocalNode(ABC):
         self.end_faults()
         clear(self.server, self._settings, reset_data)
         self._rewind_random()
-        if self._lasting_state is None or self._lasting_state.has_saved(self.server):
+        if self._unclearable_state is None or self._unclearable_state.has_saved(self.server):
             self._rewind_snapshot()
         self._last_cleared_server = self.server
 
@@ -402,13 +413,16 @@ def delete_snapshot(node: LocalNode) -> None:
 
 def remember_initial_state(node: LocalNode) -> None:
     """Record the current state of a running node as the state to which a reset returns."""
-    node._lasting_state = UnclearableState(node.server)
+    node._unclearable_state = UnclearableState(node.server)
     node._remember_snapshot()
     node._rewind_random()
 
 
 def kill_keeping_data(node: LocalNode) -> None:
-    """Kill a running node, and keep its data in memory for its next start, instead of the RDB file. O(1)."""
+    """Kill a running node, but keep its data in memory. O(1).
+
+    Its next start takes over this data instead of loading the RDB file.
+    """
     from pyredis_cluster.server.storage.handover import Handover
 
     if not node.server.config.is_sentinel:
@@ -423,20 +437,24 @@ async def prepare_clearing(node: LocalNode) -> bool:
     """
     server = node.server
     node.end_faults()
-    for _ in range(_MOST_TURNS):
+    for _ in range(_MAX_IDLE_CHECKS):
         if server.freezer.turns.is_idle or server.is_frozen:
             break
-        for _ in range(_QUIET_TURNS):  # for more data from the kernel
+        for _ in range(_LOOP_ITERATIONS_PER_CHECK):  # Let the event loop read more data from the sockets.
             await asyncio.tasks.sleep(0)
     try:
         node._require_own_files()
     except StateError:
-        return True
-    return node._lasting_state is not None and node._lasting_state.matches(server)
+        return True  # The files belong to the user, so a restart without them is not an option.
+    return node._unclearable_state is not None and node._unclearable_state.matches(server)
 
 
 def needs_clearing(node: LocalNode) -> bool:
-    """Return whether a running node has been started or used since its last `clear`."""
+    """Return whether a running node needs a reset.
+
+    It does if it has been started or used since its last `clear`, or if its keys differ from the initial data
+    (without initial data: if it has any keys).
+    """
     if node._last_cleared_server is not node.server or was_used(node.server, node._settings):
         return True
     if node._data_keeper is not None:

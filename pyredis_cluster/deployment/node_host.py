@@ -1,4 +1,4 @@
-"""Where the nodes of a deployment run: in a test's process, in that of `up`, or each in its own."""
+"""The interface to the place where nodes run: the process of a test or of `up`, or one process per node."""
 
 from __future__ import annotations
 
@@ -27,13 +27,16 @@ class NodeHost(ABC, Generic[MemberT]):
     timeline: Timeline
     random: Random
     clock: Clock | None = None
-    """None if the time of the nodes cannot be moved."""
+    """The clock with which a test moves the time of the nodes. None if their time cannot be moved."""
     movable: MovableLoop | None = None
-    """The loop behind `clock`, if a reset can set its time back."""
+    """The event loop wrapper that `clock` moves. None if a reset cannot set the time back."""
     is_local = True
     """Whether the nodes run in this process."""
     is_kept = False
-    """Whether the nodes and their files outlive the deployment. Then none is deleted, added or removed."""
+    """Whether the nodes and their files outlive the deployment, as with `up --dir`.
+
+    If so, files are never deleted, and nodes cannot be added or removed.
+    """
     start_limit_s = 60.0
     """How long nodes may take to get ready when they have loaded their data."""
 

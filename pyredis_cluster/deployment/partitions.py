@@ -1,4 +1,4 @@
-"""Separates nodes from each other. Clients still reach all of them."""
+"""Network partitions, which separate nodes from each other. Clients still reach all nodes."""
 
 from __future__ import annotations
 
@@ -15,16 +15,18 @@ _FAULTS_DISABLED: Final = CommandError("ERR not all of these nodes may have faul
 
 
 async def cut(some: Collection[Member], others: Collection[Member], *, one_way: bool = False) -> None:
-    """Block the connections between two sets of nodes; with `one_way`, only data from `some` to `others`.
+    """Block all traffic between the nodes in `some` and the nodes in `others`.
 
-    Raises CommandError, without any change, if faults are disabled on a node.
+    With `one_way`, block only the data that `some` send to `others`. If faults are disabled on one of the
+    nodes, raise CommandError and block nothing.
     """
-    if False in [await node.query(_allows_faults) for node in (*some, *others)]:
+    answers = [await node.query(_allows_faults) for node in (*some, *others)]
+    if False in answers:  # A node that is down answers None, and is skipped below.
         raise _FAULTS_DISABLED
-    for one in some:
+    for node in some:
         for other in others:
-            await _block_traffic(one, other, blocks_in=not one_way, blocks_out=True)
-            await _block_traffic(other, one, blocks_in=True, blocks_out=not one_way)
+            await _block_traffic(node, other, blocks_in=not one_way, blocks_out=True)
+            await _block_traffic(other, node, blocks_in=True, blocks_out=not one_way)
 
 
 def _allows_faults(node: LocalNode) -> bool:

@@ -24,10 +24,11 @@ _ADDRESS = "127.0.0.1"
 
 
 class PortReservation:
-    """Reserves `count` free ports until `close`; with `with_bus`, also the cluster bus port of each.
+    """Finds `count` free ports, lists them in `ports`, and reserves them until `close`.
 
-    The search begins at a random port of `among`, or at its first port with `in_order`. Raises RuntimeError
-    if `among` has too few free ports.
+    With `with_bus`, the cluster bus port of each (`bus_offset` higher) is reserved too. The search begins at
+    a random port of the range `among`, or with `in_order` at its first port. Raises RuntimeError if the range
+    has too few free ports.
     """
 
     def __init__(
@@ -40,12 +41,12 @@ class PortReservation:
         bus_offset: int = BUS_PORT_OFFSET,
     ) -> None:
         self.ports: list[int] = []
-        self._holders = contextlib.ExitStack()
+        self._sockets = contextlib.ExitStack()
         self._bus_offset = bus_offset
-        # The module's own generator belongs to the user, who may have seeded it.
+        # Leave the global generator of `random` alone, because the user may have seeded it.
         start = 0 if in_order else random.SystemRandom().randrange(len(among))
-        for at in range(len(among)):
-            port = among[(start + at) % len(among)]
+        for offset in range(len(among)):
+            port = among[(start + offset) % len(among)]
             if len(self.ports) == count:
                 return
             if self._try_to_reserve(port, with_bus):
@@ -56,22 +57,23 @@ class PortReservation:
 
     def close(self) -> None:
         """End the reservation, so that others can use the ports."""
-        self._holders.close()
+        self._sockets.close()
 
     def _try_to_reserve(self, port: int, with_bus: bool) -> bool:
         """Reserve a port, and with `with_bus` its bus port. Return False if one of them is in use."""
         numbers = [port, port + self._bus_offset] if with_bus else [port]
-        with contextlib.ExitStack() as holders:
+        with contextlib.ExitStack() as sockets:
             for number in numbers:
                 try:
-                    holders.enter_context(_bind_socket(number, socket.SOCK_DGRAM))
+                    sockets.enter_context(_bind_socket(number, socket.SOCK_DGRAM))
                     _bind_socket(number, socket.SOCK_STREAM).close()
                 except OSError as error:
+                    # Without free file descriptors or a loopback address, every other port would fail too.
                     if error.errno in (errno.EMFILE, errno.ENFILE, errno.EADDRNOTAVAIL):
                         self.close()
                         raise StateError(f"no port of {_ADDRESS} can be opened: {error.strerror}") from error
                     return False
-            self._holders.push(holders.pop_all())
+            self._sockets.push(sockets.pop_all())
         return True
 
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.sentinel.instance import Master
 
 ClusterView = dict[str, tuple[str, bytes | bytearray]]
-"""For the id of each cluster node, the id of its primary and its slots."""
+"""A node's view of its cluster. Maps each node id to a pair: the id of its primary (or ""), and its slots."""
 
 
 class WatchedPrimary(NamedTuple):
@@ -27,9 +27,9 @@ class WatchedPrimary(NamedTuple):
     port: int
     """The port that the sentinel names to clients."""
     replica_ports: frozenset[int]
-    """The replicas that it reaches, and that are in sync."""
+    """The ports of the replicas that the sentinel reaches and that are in sync."""
     sentinel_count: int
-    """The other sentinels that it reaches."""
+    """The number of other sentinels that this sentinel reaches."""
 
 
 @dataclass(slots=True)
@@ -39,22 +39,26 @@ class NodeState:
     host: str
     port: int
     is_paused: bool
-    """Whether the node is paused, or in a black hole."""
+    """Whether the node is paused, or a fault drops all its packets."""
     is_serving: bool
-    """Whether the node has its data, is in sync if it is a replica, and finds its cluster ok."""
+    """Whether the node has loaded its data, is in sync if it is a replica, and sees its cluster as ok."""
     primary: tuple[str, int] | None
+    """The host and port of the node's primary, or None if it is not a replica."""
     offset: int
     """How much of the replication stream a primary has written, or a replica has applied."""
     replica_count: int
     needs_restart: bool
     """Whether a reset must restart the node, even if it has its initial role and slots."""
     watched: list[WatchedPrimary] | None = None
-    """None if the node is no sentinel."""
+    """The primaries that the node monitors, or None if it is not a sentinel."""
     node_id: str = ""
     slot_count: int = 0
     view: ClusterView = field(default_factory=dict)
     hidden_ids: frozenset[str] = frozenset()
-    """The replicas that CLUSTER SLOTS leaves out, because their offset is not known to be above 0."""
+    """The ids of the replicas that this node leaves out of CLUSTER SLOTS.
+
+    A replica is listed only once the node knows that its replication offset is above 0.
+    """
 
 
 def read_state(node: LocalNode) -> NodeState:
@@ -62,14 +66,16 @@ def read_state(node: LocalNode) -> NodeState:
     server = node.server
     config, roles, maintenance = server.config, server.replication_roles, server.state.maintenance
     faults = server.state.faults
-    has_begun = server.cluster is not None or not config.flag("cluster-enabled")
+    # A cluster node gets its `cluster` object only during its start.
+    is_initialized = server.cluster is not None or not config.flag("cluster-enabled")
     # An unfinished replacement would close the connections of the next test.
     is_being_replaced = maintenance is not None and maintenance.is_replacing
+    is_loaded = is_initialized and not server.loading.is_active
     state = NodeState(
         host=node.host,
         port=node.port,
         is_paused=server.freezer.is_paused or (faults is not None and faults.is_cut_off),
-        is_serving=has_begun and not server.loading.is_active and (not node.is_replica or roles.is_link_up),
+        is_serving=is_loaded and (not node.is_replica or roles.is_link_up),
         primary=roles.primary,
         offset=read_replication_progress(node).offset,
         replica_count=len(server.state.replicas or ()),
@@ -100,15 +106,18 @@ class Shard(NamedTuple):
 def group_into_shards(nodes: Sequence[Member], states: Sequence[NodeState]) -> list[Shard]:
     """Group the nodes into shards by their states. A sentinel counts as a primary without replicas."""
     by_port = {node.port: node for node in nodes}
-    shards = {each.port: Shard(by_port[each.port], []) for each in states if each.primary is None}
-    for each in states:
-        if each.primary is not None and each.primary[1] in shards:
-            shards[each.primary[1]].replicas.append(by_port[each.port])
+    shards = {state.port: Shard(by_port[state.port], []) for state in states if state.primary is None}
+    for state in states:
+        if state.primary is None:
+            continue
+        _, primary_port = state.primary
+        if primary_port in shards:
+            shards[primary_port].replicas.append(by_port[state.port])
     return list(shards.values())
 
 
 class ReplicationProgress(NamedTuple):
-    """The replication fields of `NodeState`, which are much cheaper to read than all of it."""
+    """The replication fields of `NodeState`, which are much cheaper to read than a whole `NodeState`."""
 
     port: int
     primary: tuple[str, int] | None
@@ -126,31 +135,36 @@ def read_replication_progress(node: LocalNode) -> ReplicationProgress:
 def _add_cluster_fields(state: NodeState, node: LocalNode) -> None:
     """Fill in the fields of `state` that only a cluster node has."""
     cluster, migrations = get_cluster_driver(node).core.state, node.server.slot_migrations
-    myself, known = cluster.myself, cluster.nodes.values()
-    state.is_serving &= cluster.ok and not (myself.is_replica and cluster.manual_failover)
+    myself, known_nodes = cluster.myself, cluster.nodes.values()
+    is_taking_over = myself.is_replica and cluster.manual_failover
+    state.is_serving &= cluster.ok and not is_taking_over
     is_migrating = cluster.migrating_to or cluster.importing_from or (migrations and not migrations.is_unused)
     state.needs_restart |= bool(is_migrating)
     state.node_id, state.slot_count = myself.node_id, myself.slot_count
-    state.view = {each.node_id: (each.primary.node_id if each.primary else "", each.slots) for each in known}
+    state.view = {
+        known.node_id: (known.primary.node_id if known.primary else "", known.slots) for known in known_nodes
+    }
     state.hidden_ids = frozenset(
-        each.node_id
-        for each in known
-        if each.is_replica and not (cluster.repl_offset() if each is myself else each.repl_offset)
+        known.node_id
+        for known in known_nodes
+        if known.is_replica and not (cluster.repl_offset() if known is myself else known.repl_offset)
     )
 
 
 def _describe_watched_primary(master: Master) -> WatchedPrimary:
+    """Summarize a sentinel's record of one primary: its health, and the replicas and sentinels it reaches."""
     from pyredis_cluster.sentinel.instance import DOWN, FailoverState  # only where there are sentinels
 
     replicas, sentinels = master.replicas.values(), master.sentinels.values()
     is_reached = master.info_ms != 0 and not master.flags & DOWN
-    in_sync = [each for each in replicas if each.info_ms and each.master_link_up and not each.flags & DOWN]
+    reached_replicas = [replica for replica in replicas if replica.info_ms and not replica.flags & DOWN]
+    in_sync = [replica for replica in reached_replicas if replica.master_link_up]
     return WatchedPrimary(
         name=master.name,
         is_healthy=is_reached and master.failover_state == FailoverState.NONE,
         port=master.current_address.port,
-        replica_ports=frozenset(each.address.port for each in in_sync),
-        sentinel_count=sum(not each.link.is_disconnected and not each.flags & DOWN for each in sentinels),
+        replica_ports=frozenset(replica.address.port for replica in in_sync),
+        sentinel_count=sum(not peer.link.is_disconnected and not peer.flags & DOWN for peer in sentinels),
     )
 
 
@@ -160,18 +174,21 @@ async def collect_states(nodes: Iterable[Member]) -> list[NodeState]:
 
 
 def exclude_removed_nodes(states: Sequence[NodeState]) -> Sequence[NodeState]:
-    """Drop the states of nodes that have left their cluster, as after `del-node`, unless all have left."""
+    """Return the states without those of nodes that have left their cluster, as after `del-node`.
+
+    Such a node has no slots and knows only itself. If that is true of all nodes, return all states.
+    """
     members = [state for state in states if state.slot_count or len(state.view) != 1]
     return members or states
 
 
 def are_serving(states: Sequence[NodeState]) -> bool:
-    """Return whether each server serves clients, and each sentinel reaches all the other nodes."""
-    ports = {state.port for state in states if state.watched is None}
-    other_sentinel_count = len(states) - len(ports) - 1
+    """Return whether each data server serves clients, and each sentinel reaches all the other nodes."""
+    server_ports = {state.port for state in states if state.watched is None}
+    other_sentinel_count = len(states) - len(server_ports) - 1
 
     def reaches_all(watched: WatchedPrimary) -> bool:
-        reaches_servers = ports <= {watched.port, *watched.replica_ports}
+        reaches_servers = server_ports <= {watched.port, *watched.replica_ports}
         return watched.is_healthy and reaches_servers and watched.sentinel_count >= other_sentinel_count
 
     for state in states:
@@ -186,21 +203,23 @@ def are_serving(states: Sequence[NodeState]) -> bool:
 def is_ready(states: Sequence[NodeState]) -> bool:
     """Return whether the nodes are serving, agree on their roles, and have a primary for all keys.
 
-    Paused nodes do not count, even if the others still wait for them.
+    Paused nodes are ignored, even if the other nodes have not yet noticed that they are silent.
     """
-    awake = [state for state in states if not state.is_paused]
-    if not (awake and are_serving(awake)):
+    unpaused = [state for state in states if not state.is_paused]
+    if not (unpaused and are_serving(unpaused)):
         return False
-    if awake[0].view:
-        is_whole = sum(state.slot_count for state in awake) == SLOT_COUNT
-        return is_whole and all(state.view == awake[0].view for state in awake)
-    servers = [state for state in awake if state.watched is None]
+    if unpaused[0].view:  # Only cluster nodes have a view.
+        covers_all_slots = sum(state.slot_count for state in unpaused) == SLOT_COUNT
+        return covers_all_slots and all(state.view == unpaused[0].view for state in unpaused)
+    servers = [state for state in unpaused if state.watched is None]
     primaries = [(state.host, state.port) for state in servers if state.primary is None]
     if len(primaries) != 1:
         return False
     host, port = primaries[0]
     replicas_agree = all(state.primary in (None, (host, port)) for state in servers)
-    sentinels_agree = all(port in [each.port for each in state.watched] for state in awake if state.watched)
+    sentinels_agree = all(
+        port in [watched.port for watched in state.watched] for state in unpaused if state.watched
+    )
     return replicas_agree and sentinels_agree
 
 

@@ -23,24 +23,27 @@ if TYPE_CHECKING:
     from pyredis_cluster.sentinel.state import SentinelState
     from pyredis_cluster.server.server import Server
 
-_DOUBTS: Final[dict[int, Doubt]] = {
+_DOUBT_BY_FLAG: Final[dict[int, Doubt]] = {
     wire.FAIL: "failed",
     wire.PFAIL: "suspected",
     wire.HANDSHAKE: "joining",
     wire.NOADDR: "lost",
 }
-_ANY_DOUBT: Final = sum(_DOUBTS)
+_DOUBT_FLAGS: Final = sum(_DOUBT_BY_FLAG)
 _ROLES: Final[dict[bytes, Role]] = {b"master": "primary", b"slave": "replica", b"sentinel": "sentinel"}
 
 
 async def describe_problems(nodes: Iterable[Member]) -> list[str]:
     """Return a sentence for each problem of these nodes, the most important first. O(nodes²)."""
-    facts = [await node.query(collect_node_facts) or _make_silent_node_facts(node) for node in nodes]
+    facts = [await node.query(collect_node_facts) or _make_unresponsive_node_facts(node) for node in nodes]
     return [reason.text for reason in reasons(Survey(facts)) if reason.level != "good"]
 
 
 async def explain_why_not_ready(nodes: Sequence[Member]) -> list[str]:
-    """Return the reasons why these nodes are not ready, the most important first; none if they are ready."""
+    """Return the reasons why these nodes are not ready, the most important first.
+
+    The list is empty if they are ready.
+    """
     if is_ready(await collect_states(nodes)):
         return []
     return await describe_problems(nodes) or [
@@ -49,28 +52,36 @@ async def explain_why_not_ready(nodes: Sequence[Member]) -> list[str]:
 
 
 def obstacles(nodes: Sequence[LocalNode]) -> Iterator[str]:
-    """Yield the reasons why these nodes, which run in this process, are not ready."""
+    """Yield the reasons why these nodes are not ready, one sentence each.
+
+    This is `explain_why_not_ready` without `await`, for nodes in this process.
+    """
     yield from at_once(explain_why_not_ready(nodes))
 
 
 def collect_node_facts(node: LocalNode) -> Facts:
-    """Collect the facts of a node, which may be down."""
-    return collect_server_facts(node.server, node.address) if node.is_up else _make_silent_node_facts(node)
+    """Return a node's state and its view of the other nodes, for the diagnosis. The node may be down."""
+    return (
+        collect_server_facts(node.server, node.address) if node.is_up else _make_unresponsive_node_facts(node)
+    )
 
 
-def _make_silent_node_facts(node: Member) -> Facts:
+def _make_unresponsive_node_facts(node: Member) -> Facts:
     """Return the facts of a node that does not answer: it is either paused or down."""
     return Facts(f"{node.host}:{node.port}", state="paused" if node.is_up else "down")
 
 
 def collect_server_facts(server: Server, address: str = "") -> Facts:
-    """Collect the facts of a running or paused server, and name it `address` in them."""
+    """Return a server's role, replication state and view of the other nodes, for the diagnosis.
+
+    The server may be running or paused. The result refers to it as `address`.
+    """
     # A server's own `now_ms` stands still while it is idle or paused.
     now_ms = server.state.clock.unix_ns() // 1_000_000
     facts = Facts(
         address,
-        address,
-        "paused" if server.freezer.is_paused else "up",
+        node_id=address,
+        state="paused" if server.freezer.is_paused else "up",
         is_cluster=server.config.flag("cluster-enabled"),
         cut_from=_find_blocked_peers(server),
     )
@@ -91,16 +102,22 @@ def collect_server_facts(server: Server, address: str = "") -> Facts:
     beliefs = [Belief(address, address, "replica" if primary else "primary", primary)]
     if primary:
         beliefs.append(Belief(primary, primary, "primary"))
-    return replace(facts, beliefs={each.node_id: each for each in beliefs})
+    return replace(facts, beliefs={belief.node_id: belief for belief in beliefs})
 
 
 def _find_blocked_peers(server: Server) -> frozenset[str]:
     """Return the addresses of the peers with which a fault blocks the server's cluster bus traffic."""
     faults = server.state.faults
-    described = [fault.describe() for fault in faults.active.values()] if faults is not None else []
-    blocks = [each for each in described if b"blocks" in each and "bus" in str(each.get(b"wires", "bus"))]
-    peers = [each.get(b"peer") for each in blocks]
-    return frozenset([peer.decode() for peer in peers if isinstance(peer, bytes)])
+    if faults is None:
+        return frozenset()
+    peers = set()
+    for fault in faults.active.values():
+        fields = fault.describe()
+        applies_to_bus = "bus" in str(fields.get(b"wires", "bus"))  # Without `wires`, it applies to all.
+        peer = fields.get(b"peer")
+        if b"blocks" in fields and applies_to_bus and isinstance(peer, bytes):
+            peers.add(peer.decode())
+    return frozenset(peers)
 
 
 def _describe_primary_link(server: Server) -> Link:
@@ -129,7 +146,7 @@ def _add_cluster_facts(facts: Facts, state: ClusterState, now_ms: int) -> Facts:
         facts,
         node_id=state.myself.node_id,
         beliefs=beliefs,
-        owners=frozenset([(each.node_id, each.slots) for each in beliefs.values() if each.slots]),
+        owners=frozenset([(belief.node_id, belief.slots) for belief in beliefs.values() if belief.slots]),
         is_ok=state.ok,
         epoch=state.current_epoch,
         is_failing_over=state.myself.is_replica and state.manual_failover is not None,
@@ -146,43 +163,43 @@ def _add_cluster_facts(facts: Facts, state: ClusterState, now_ms: int) -> Facts:
 def _describe_known_node(node: KnownNode, now_ms: int, is_tls: bool) -> Belief:
     """Convert a cluster node's record of `node` (role, slots, failure flags) to a `Belief`."""
     flags = node.flags
-    is_awaited = node.ping_sent_ms and node.ping_sent_ms >= node.data_received_ms
+    awaits_pong = node.ping_sent_ms and node.ping_sent_ms >= node.data_received_ms
     doubt: Doubt = ""
-    if flags & _ANY_DOUBT:
-        doubt = next(name for flag, name in _DOUBTS.items() if flags & flag)
+    if flags & _DOUBT_FLAGS:
+        doubt = next(name for flag, name in _DOUBT_BY_FLAG.items() if flags & flag)
     return Belief(
-        node.node_id,
-        f"{node.ip}:{node.client_port(is_tls)}",
-        "replica" if flags & wire.REPLICA else "primary",
-        node.primary.node_id if node.primary is not None else "",
-        node.slot_owner.config_epoch,
-        node.slot_bits() if node.slot_count else 0,
-        doubt,
-        max(now_ms - node.ping_sent_ms, 1) if is_awaited else 0,
-        not flags & wire.NOFAILOVER,
-        node.bus_port,
+        node_id=node.node_id,
+        address=f"{node.ip}:{node.client_port(is_tls)}",
+        role="replica" if flags & wire.REPLICA else "primary",
+        primary_id=node.primary.node_id if node.primary is not None else "",
+        epoch=node.slot_owner.config_epoch,
+        slots=node.slot_bits() if node.slot_count else 0,
+        doubt=doubt,
+        silent_ms=max(now_ms - node.ping_sent_ms, 1) if awaits_pong else 0,
+        may_take_over=not flags & wire.NOFAILOVER,
+        bus_port=node.bus_port,
     )
 
 
 def _add_sentinel_facts(facts: Facts, state: SentinelState, now_ms: int) -> Facts:
-    """Return `facts` with the sentinel's view of its first primary, the replicas and the sentinels added."""
+    """Return `facts` plus a sentinel's view of its first primary, the replicas and the other sentinels."""
     beliefs = [Belief(facts.address, facts.address, "sentinel")]
     if state.masters:
         primary = next(iter(state.masters.values()))
         watched = (primary, *primary.replicas.values(), *primary.sentinels.values())
-        beliefs += [_describe_watched_instance(each, now_ms) for each in watched]
+        beliefs += [_describe_watched_instance(member, now_ms) for member in watched]
         facts = replace(
             facts,
             epoch=primary.config_epoch,
             rules=Rules(primary.down_after_ms, quorum=primary.quorum),
             is_failing_over=primary.failover_state > instance.FailoverState.WAIT_START,
         )
-    return replace(facts, beliefs={each.node_id: each for each in beliefs})
+    return replace(facts, beliefs={belief.node_id: belief for belief in beliefs})
 
 
 def _describe_watched_instance(watched: instance.Instance, now_ms: int) -> Belief:
     """Convert a sentinel's record of a server or another sentinel to a `Belief` for the diagnosis."""
-    address, flags, awaited_ms = _format_address(watched), watched.flags, watched.link.awaited_ping_ms
+    address, flags, ping_sent_ms = _format_address(watched), watched.flags, watched.link.awaited_ping_ms
     server = watched if isinstance(watched, instance.DataInstance) else None
     doubt: Doubt = ""
     if flags & instance.O_DOWN:
@@ -190,13 +207,13 @@ def _describe_watched_instance(watched: instance.Instance, now_ms: int) -> Belie
     elif flags & instance.S_DOWN:
         doubt = "suspected"
     return Belief(
-        address,
-        address,
-        _ROLES[watched.type],
-        _format_address(watched.master) if isinstance(watched, instance.Replica) else "",
-        watched.config_epoch if isinstance(watched, instance.Master) else 0,
+        node_id=address,
+        address=address,
+        role=_ROLES[watched.type],
+        primary_id=_format_address(watched.master) if isinstance(watched, instance.Replica) else "",
+        epoch=watched.config_epoch if isinstance(watched, instance.Master) else 0,
         doubt=doubt,
-        silent_ms=max(now_ms - awaited_ms, 1) if awaited_ms else 0,
+        silent_ms=max(now_ms - ping_sent_ms, 1) if ping_sent_ms else 0,
         may_take_over=server is None or server.priority != 0,
         has_info=server is None or server.info_ms != 0,
     )

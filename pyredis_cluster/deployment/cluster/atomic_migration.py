@@ -21,10 +21,10 @@ if TYPE_CHECKING:
 
 _MemberT = TypeVar("_MemberT", bound=Member)
 
-_LIMIT_S: Final = 600.0
+_PHASE_LIMIT_S: Final = 600.0
 _PROPAGATION_LIMIT_S: Final = 2.0
 """How long to wait for all nodes to learn the new owner of the slots; paused or partitioned ones cannot."""
-_COPIED: Final = (Phase.WAITING_TO_PAUSE, Phase.WAITING_FOR_PAUSE, Phase.ENDED)
+_PHASES_AFTER_COPYING: Final = (Phase.WAITING_TO_PAUSE, Phase.WAITING_FOR_PAUSE, Phase.ENDED)
 
 
 async def agree_on_secret(nodes: Iterable[Member]) -> None:
@@ -52,15 +52,18 @@ def _set_secret(node: LocalNode, secret: bytes) -> None:
 
 
 class AtomicMigration(MigrationSteps[_MemberT]):
-    """An atomic migration of `slots` that waits before the handover until `finish` is called."""
+    """An atomic migration of `slots`, which a test can stop halfway.
+
+    After `begin`, the keys are copied, but the target becomes the owner (the handover) only at `finish`.
+    """
 
     _name: str
-    _starter: _MemberT
+    _initiator: _MemberT
     """The node that runs the migration: the target in Redis, the source in Valkey."""
 
     def __init__(self, slots: Sequence[int], source: _MemberT, target: _MemberT) -> None:
         super().__init__(slots[0], source, target)
-        self.held_slots = self._slots = slots
+        self.pending_slots = self._slots = slots
         """The slots that wait for the handover; empty after `finish`."""
 
     async def begin(self) -> None:
@@ -68,13 +71,14 @@ class AtomicMigration(MigrationSteps[_MemberT]):
 
         Raises CommandError if it is refused, and ValueError if the version of the nodes has none.
         """
-        words, self._starter = range_words(ranges_of(self._slots)), self.target
+        words = range_words(ranges_of(self._slots))
+        self._initiator = self.target
         if await self.source.call(_is_valkey):
             words = [b"SLOTSRANGE", *words, b"NODE", (await self.target.call(get_node_id)).encode()]
-            self._starter = self.source
+            self._initiator = self.source
         async with stall_clients(self.source):
-            self._name = await self._starter.call(_start_migration, words)
-            await self.source.call(_hold_migration, self._name, True)
+            self._name = await self._initiator.call(_start_migration, words)
+            await self.source.call(_pause_before_handover, self._name, True)
 
     async def move_keys(self, part: float = 1.0) -> list[bytes]:
         """Wait until the target has copied all keys of the migrating slots. `part` is ignored.
@@ -82,7 +86,7 @@ class AtomicMigration(MigrationSteps[_MemberT]):
         Returns an empty list of moved keys, because the source serves all keys until `finish` is called.
         Raises CommandError if the migration fails.
         """
-        await self._wait_for_phase(_COPIED, "the keys are copied")
+        await self._wait_for_phase(_PHASES_AFTER_COPYING, "the keys are copied")
         return []
 
     async def finish(self, primaries: Iterable[_MemberT] = ()) -> None:
@@ -90,39 +94,45 @@ class AtomicMigration(MigrationSteps[_MemberT]):
 
         Raises CommandError if the migration fails.
         """
-        self.held_slots = ()
+        self.pending_slots = ()
         if self.source.is_up:
-            await self.source.call(_hold_migration, self._name, False)
+            await self.source.call(_pause_before_handover, self._name, False)
         await self._wait_for_phase([Phase.ENDED], "the slots have moved")
-        nodes, target_id = (self.source, *primaries), await self.target.call(get_node_id)
+        nodes = (self.source, *primaries)
+        target_id = await self.target.call(get_node_id)
 
-        async def is_known() -> bool:
+        async def all_know_new_owner() -> bool:
             return all(
                 [await node.call(_get_owner_id, self.slot) == target_id for node in nodes if node.is_up]
             )
 
         with suppress(TimeoutError):
-            await until(is_known, _PROPAGATION_LIMIT_S, "the primaries know the new owner")
+            await until(all_know_new_owner, _PROPAGATION_LIMIT_S, "the primaries know the new owner")
 
     async def _wait_for_phase(self, phases: Collection[Phase], what: str) -> None:
         """Wait until the migration is in one of `phases`. Raises CommandError if it fails."""
 
         async def is_reached() -> bool:
-            if not self._starter.is_up:
+            if not self._initiator.is_up:
                 raise _migration_error("a node is down")
-            are_up = self.source.is_up and self.target.is_up
-            return await self._starter.call(_has_reached_phase, self._name, phases, are_up)
+            both_are_up = self.source.is_up and self.target.is_up
+            return await self._initiator.call(_has_reached_phase, self._name, phases, both_are_up)
 
-        await until(is_reached, _LIMIT_S, what)
+        await until(is_reached, _PHASE_LIMIT_S, what)
 
 
 async def move_atomically(
     owners: Mapping[int, _MemberT], target: _MemberT, primaries: Sequence[_MemberT]
 ) -> None:
-    """Move the slots in `owners` to `target`, with one migration for each owner. Raises CommandError."""
+    """Move slots to `target` atomically, with one migration for each current owner.
+
+    `owners` maps each slot to its current owner. Waits briefly until `primaries` know the new owner. Raises
+    CommandError if a migration is refused or fails.
+    """
     for source in dict.fromkeys(owners.values()):
         if source is not target:
-            migration = AtomicMigration([slot for slot in owners if owners[slot] is source], source, target)
+            slots = [slot for slot, owner in owners.items() if owner is source]
+            migration = AtomicMigration(slots, source, target)
             await migration.begin()
             await migration.finish(primaries)
 
@@ -151,8 +161,8 @@ def _start_migration(node: LocalNode, words: list[bytes]) -> str:
     return job.name
 
 
-def _hold_migration(node: LocalNode, name: str, on: bool) -> None:
-    """Make a migration wait before the handover, or let it continue."""
+def _pause_before_handover(node: LocalNode, name: str, on: bool) -> None:
+    """Make the migration `name` wait before it hands the slots over. With `on=False`, let it continue."""
     _get_migration_driver(node).hold(name, on)
 
 
@@ -161,22 +171,22 @@ def _get_owner_id(node: LocalNode, slot: int) -> str:
     return owner.node_id if owner is not None else ""
 
 
-def _has_reached_phase(node: LocalNode, name: str, phases: Collection[Phase], are_up: bool) -> bool:
+def _has_reached_phase(node: LocalNode, name: str, phases: Collection[Phase], both_are_up: bool) -> bool:
     """Return whether the migration `name` is in one of `phases`.
 
-    `are_up` says whether both source and target are running. If the migration has failed, or cannot finish
+    `both_are_up` says whether source and target are running. If the migration has failed, or cannot finish
     because a node is down, raise CommandError.
     """
     driver = _get_migration_driver(node)
     migrations = driver.migrations
     job = driver.watched.get(name)
-    if job is None:  # The node has been started again.
+    if job is None:  # The node has restarted, and so has forgotten the migration.
         raise _migration_error("a node is down")
     if job.phase in phases:
         if job.outcome in (None, Outcome.SUCCESS):
             return True
         cause = migrations.message_of(job) or migrations.state_of(job)
-    elif are_up:
+    elif both_are_up:
         return False
     else:
         cause = "a node is down"

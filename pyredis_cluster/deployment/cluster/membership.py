@@ -27,9 +27,9 @@ if TYPE_CHECKING:
 _MemberT = TypeVar("_MemberT", bound=Member)
 
 _MEET_LIMIT_S: Final = 30.0
-_STEP_S: Final = 60.0
+_STEP_LIMIT_S: Final = 60.0
 """The time limit for each step of replacing a node: the new node's full sync, and the failover to it."""
-_FAIL_OVER_S: Final = 6.0
+_FAILOVER_ATTEMPT_S: Final = 6.0
 """How long one attempt of a failover may take. After that time the replica gives up."""
 _NO_SLOTS: Final = CommandError("ERR only a primary with slots, or its replica, can be replaced")
 
@@ -44,11 +44,12 @@ async def introduce(node: Member, others: Sequence[Member]) -> None:
 
     Wait until all nodes are connected to each other and the new one serves clients. Raises TimeoutError.
     """
-    await node.call(_meet, [(other.host, other.port, await other.call(_get_bus_port)) for other in others])
-    everyone = {await each.call(get_node_id) for each in (node, *others)}
+    addresses = [(other.host, other.port, await other.call(_get_bus_port)) for other in others]
+    await node.call(_meet, addresses)
+    all_ids = {await member.call(get_node_id) for member in (node, *others)}
 
     async def know_each_other() -> bool:
-        return all([everyone <= await each.call(_get_linked_ids) for each in (node, *others)])
+        return all([all_ids <= await member.call(_get_linked_ids) for member in (node, *others)])
 
     await until(know_each_other, _MEET_LIMIT_S, "the nodes know each other")
     await node.call(_wait_until_serving)
@@ -74,7 +75,9 @@ def _get_linked_ids(node: LocalNode) -> set[str]:
     A node can only vote for a replica to which it is connected.
     """
     state = get_cluster_driver(node).core.state
-    return {name for name, known in state.nodes.items() if known.link is not None or known is state.myself}
+    return {
+        node_id for node_id, known in state.nodes.items() if known.link is not None or known is state.myself
+    }
 
 
 async def _wait_until_serving(node: LocalNode) -> None:
@@ -87,7 +90,7 @@ async def _wait_until_serving(node: LocalNode) -> None:
 
 
 def replicate(node: LocalNode, primary_id: str) -> None:
-    """Make a node a replica, and tell the others. Raises CommandError."""
+    """Make a node a replica of `primary_id`, and announce its new role. Raises CommandError."""
     get_cluster_driver(node).replicate(primary_id)
     get_cluster_driver(node).announce()
 
@@ -105,7 +108,8 @@ def _allow_elections(node: LocalNode) -> None:
 async def promote(replica: Member, *, force: bool, limit_s: float) -> None:
     """Run CLUSTER FAILOVER on `replica`, and retry until it has become a primary.
 
-    Raises CommandError, RuntimeError and TimeoutError.
+    `force` adds the option FORCE. Raises CommandError if the command is refused, RuntimeError if the replica
+    is down, and TimeoutError after `limit_s` seconds.
     """
     await replica.call(_fail_over_with_retries, force, limit_s)
     await allow_elections([replica])
@@ -117,7 +121,7 @@ async def _fail_over_with_retries(replica: LocalNode, force: bool, limit_s: floa
     def is_primary() -> bool:
         return replica.is_up and not replica.is_replica
 
-    attempts = max(1, round(limit_s / _FAIL_OVER_S))
+    attempts = max(1, round(limit_s / _FAILOVER_ATTEMPT_S))
     for attempts_left in reversed(range(attempts)):
         driver = get_cluster_driver(replica)
         driver.announce()  # The primary ignores a node that it does not know as its replica yet.
@@ -134,14 +138,14 @@ async def _fail_over_with_retries(replica: LocalNode, force: bool, limit_s: floa
 async def forget_node(node_id: str, nodes: Sequence[Member]) -> None:
     """Wait until no running node in `nodes` assigns slots to `node_id`, then make them all forget it."""
 
-    async def is_unused() -> bool:
+    async def has_no_slots_anywhere() -> bool:
         for state in await collect_states(nodes):
             _, slot_bitmap = state.view.get(node_id, ("", b""))
             if any(slot_bitmap):
                 return False
         return True
 
-    await until(is_unused, _STEP_S, "all nodes know the new owner of the slots")
+    await until(has_no_slots_anywhere, _STEP_LIMIT_S, "all nodes know the new owner of the slots")
     for node in nodes:
         if node.is_up:
             await node.call(_forget, node_id)
@@ -165,26 +169,27 @@ async def replace_standalone(node: LocalNode, schedule: Schedule) -> int:
 async def replace_in_cluster(
     old: Member, nodes: Sequence[Member], add_node: Callable[[], Awaitable[_MemberT]], schedule: Schedule
 ) -> tuple[_MemberT, int]:
-    """Replace the cluster node `old` with a new node from `add_node`, as a hosted service does.
+    """Replace the cluster node `old` with a new node from `add_node`, as a managed service does.
 
-    The new node syncs the shard's data and takes over the role of `old`, which is then killed.
+    The new node syncs the shard's data and takes over the role of `old`, which is then killed. `schedule`
+    says how long writes are paused, and how long clients have to disconnect.
 
     Returns the new node and the number of client connections that had to be closed. Raises CommandError,
-    RuntimeError if one of the two nodes ends, and TimeoutError. After an error, neither node is removed.
+    TimeoutError, and RuntimeError if one of the two nodes stops. After an error, neither node is removed.
     """
-    old_id, owner_id = await old.call(_begin_replacement)
+    old_id, primary_id = await old.call(_begin_replacement)
     try:
         others = [node for node in nodes if node is not old]
         new = await add_node()
-        await new.call(_sync_with_primary, owner_id)
-        if old_id == owner_id:
-            await _hand_over(old, new, schedule.pause_ms)
+        await new.call(_sync_with_primary, primary_id)
+        if old_id == primary_id:
+            await _hand_over_slots(old, new, schedule.pause_ms)
         await forget_node(old_id, [new, *others])
-        closed = await old.call(_drain_clients, schedule.grace_s)
+        closed_count = await old.call(_drain_clients, schedule.grace_s)
     finally:
         await old.query(_end_replacement)
     await old.call(LocalNode.kill)
-    return new, closed
+    return new, closed_count
 
 
 def require_notifications(node: LocalNode) -> None:
@@ -213,17 +218,17 @@ def _end_replacement(node: LocalNode) -> None:
 async def _sync_with_primary(node: LocalNode, primary_id: str) -> None:
     """Make a node a replica of `primary_id`, and wait until it has the data."""
     replicate(node, primary_id)
-    await until(lambda: read_state(node).is_serving, _STEP_S, "the new node has the data")
+    await until(lambda: read_state(node).is_serving, _STEP_LIMIT_S, "the new node has the data")
     get_cluster_driver(node).announce()
 
 
-async def _hand_over(old: Member, new: Member, pause_ms: int) -> None:
+async def _hand_over_slots(old: Member, new: Member, pause_ms: int) -> None:
     """Announce that all slots of `old` move, pause its writes, and fail over to its replica `new`."""
     slots = await old.call(_announce_move)
     try:
         await old.call(_pause_writes, pause_ms)
-        await promote(new, force=False, limit_s=_STEP_S)
-        await until(lambda: old.call(is_replica), _STEP_S, "the old node is a replica")
+        await promote(new, force=False, limit_s=_STEP_LIMIT_S)
+        await until(lambda: old.call(is_replica), _STEP_LIMIT_S, "the old node is a replica")
     finally:
         if old.is_up:
             await old.call(_announce_move_end, slots)
@@ -239,11 +244,13 @@ def _announce_move(node: LocalNode) -> int:
 
 
 def _announce_move_end(node: LocalNode, slots: int) -> None:
+    """Notify clients that the slots in the bit mask `slots` are no longer moving."""
     if (maintenance := get_cluster_driver(node).maintenance) is not None:
         node.server.work(maintenance.end_move, (slots,))
 
 
 async def _pause_writes(node: LocalNode, pause_ms: int) -> None:
+    """Pause the writes of the node's clients for `pause_ms`, and wait until the pause is over."""
     await _await_callback(
         node.server, lambda done: pause_writes(node.server.state, pause_ms, lambda: done(0))
     )

@@ -18,9 +18,11 @@ _MemberT = TypeVar("_MemberT", bound=Member)
 
 async def find_slot_owner(slot: int, primaries: Iterable[_MemberT]) -> _MemberT:
     """Return the primary that owns a slot. Raises MissingError if none of `primaries` does."""
-    epochs = {
-        node: epoch for node in primaries if (epoch := await node.call(_get_epoch_if_owner, slot)) is not None
-    }
+    epochs: dict[_MemberT, int] = {}
+    for node in primaries:
+        epoch = await node.call(_get_epoch_if_owner, slot)
+        if epoch is not None:
+            epochs[node] = epoch
     if not epochs:
         raise MissingError(f"no running node owns slot {slot}")
     # After a partition, two nodes may claim the slot for a while: the one with the newer epoch counts.
@@ -43,6 +45,7 @@ async def find_migration_target(slot: int, owner: Member, primaries: Iterable[_M
 
 
 def _get_target_id(node: LocalNode, slot: int) -> str:
+    """Return the id of the node to which `node` is migrating a slot, or "" if the slot is not migrating."""
     target = get_cluster_driver(node).core.state.migrating_to.get(slot)
     return target.node_id if target is not None else ""
 
@@ -51,7 +54,8 @@ def _get_target_id(node: LocalNode, slot: int) -> str:
 async def stall_clients(node: Member) -> AsyncIterator[None]:
     """Keep a node from serving clients while the block runs.
 
-    A node in this process needs no stall, because it cannot run between two calls anyway.
+    This is only needed for a node in another process. One in this process cannot serve clients between two of
+    our calls anyway.
     """
     if isinstance(node, LocalNode):
         yield
@@ -96,24 +100,27 @@ class MigrationSteps(Generic[_MemberT]):
         `part` is the share of the source's remaining keys to move in each database, from 0 to 1. Returns
         the moved keys. Raises `redis.ResponseError` and `redis.ConnectionError`.
         """
-        chosen = await self.source.call(_choose_keys_in_slot, self.slot, part)
-        for index, keys in chosen.items():
-            await self._transfer(keys, index)
-        return [key for keys in chosen.values() for key in keys]
+        keys_by_database = await self.source.call(_choose_keys_in_slot, self.slot, part)
+        for db_index, keys in keys_by_database.items():
+            await self._transfer(keys, db_index)
+        return [key for keys in keys_by_database.values() for key in keys]
 
     async def move_key(self, key: bytes) -> None:
         """Move one key of the slot, if it exists. Raises the errors of `move_keys`."""
-        for index, keys in (await self.source.call(_choose_keys_in_slot, self.slot, 1.0)).items():
+        keys_by_database = await self.source.call(_choose_keys_in_slot, self.slot, 1.0)
+        for db_index, keys in keys_by_database.items():
             if key in keys:
-                await self._transfer([key], index)
+                await self._transfer([key], db_index)
 
-    async def _transfer(self, keys: list[bytes], index: int) -> None:
-        """Move keys of the database `index` to the target, with DUMP, RESTORE-ASKING and DEL."""
+    async def _transfer(self, keys: list[bytes], db_index: int) -> None:
+        """Move keys of the database `db_index` to the target, with DUMP, RESTORE-ASKING and DEL."""
         async with stall_clients(self.source):
             for key in keys:
-                if (dumped := await self.source.call(_dump_key, index, key)) is not None:
-                    await self.target.call(_run_in_database, index, ("RESTORE-ASKING", key, *dumped))
-                    await self.source.call(_run_in_database, index, ("DEL", key))
+                if (ttl_and_payload := await self.source.call(_dump_key, db_index, key)) is not None:
+                    await self.target.call(
+                        _run_in_database, db_index, ("RESTORE-ASKING", key, *ttl_and_payload)
+                    )
+                    await self.source.call(_run_in_database, db_index, ("DEL", key))
 
     async def finish(self, primaries: Iterable[_MemberT] = ()) -> None:
         """Move the remaining keys, and make the target the owner of the slot.
@@ -134,12 +141,12 @@ def _set_slot(node: LocalNode, slot: int, action: str, node_id: str) -> None:
     `action` is IMPORTING, MIGRATING or NODE. A Valkey primary also sends the command to its replicas.
     """
     server, driver = node.server, get_cluster_driver(node)
-    steps = {
+    methods = {
         "IMPORTING": driver.mark_importing,
         "MIGRATING": driver.mark_migrating,
         "NODE": driver.assign_slot,
     }
-    steps[action](slot, node_id)
+    methods[action](slot, node_id)
     if driver.settings.is_valkey and server.state.replicas and not driver.is_replica:
         request = [b"CLUSTER", b"SETSLOT", b"%d" % slot, action.encode(), node_id.encode()]
         server.work(server.state.replicas.replicate, (request,))
@@ -153,39 +160,42 @@ def _choose_keys_in_slot(node: LocalNode, slot: int, part: float) -> dict[int, l
     chosen = {}
     for database in node.server.state.keyspace.databases:
         count = database.count_keys_in_slot(slot)
-        if wanted := math.ceil(count * part):
-            chosen[database.index] = sorted(database.keys_in_slot(slot, count))[:wanted]
+        if count_to_move := math.ceil(count * part):
+            chosen[database.index] = sorted(database.keys_in_slot(slot, count))[:count_to_move]
     return chosen
 
 
-def _dump_key(node: LocalNode, index: int, key: bytes) -> tuple[int, bytes] | None:
+def _dump_key(node: LocalNode, db_index: int, key: bytes) -> tuple[int, bytes] | None:
     """Return the TTL and the payload of a key as arguments for RESTORE, or None if the key has expired."""
-    if node.server.state.keyspace.databases[index].peek(key) is None:
+    if node.server.state.keyspace.databases[db_index].peek(key) is None:
         return None
-    ttl_ms = _run_in_database(node, index, ("PTTL", key))
-    payload = _run_in_database(node, index, ("DUMP", key))
-    if ttl_ms == -1:
+    ttl_ms = _run_in_database(node, db_index, ("PTTL", key))
+    payload = _run_in_database(node, db_index, ("DUMP", key))
+    if ttl_ms == -1:  # The key does not expire, for which RESTORE expects a TTL of 0.
         return 0, payload
     return max(ttl_ms, 1), payload
 
 
-def _run_in_database(node: LocalNode, index: int, request: Sequence[str | bytes | int]) -> Any:
-    """Run a request on a node in the database `index`, even if the node is stalled, and return the reply."""
+def _run_in_database(node: LocalNode, db_index: int, request: Sequence[str | bytes | int]) -> Any:
+    """Run a request in the database `db_index` and return the reply, even inside `stall_clients`."""
     with LocalClient(node.server) as client:
         if node.server.owns_process:  # See `stall_clients`.
             client.ignore_stall()
-        if index:
-            client.run("SELECT", index)
+        if db_index:
+            client.run("SELECT", db_index)
         return client.run(*request)
 
 
-async def settle_slot_owner(
+async def prepare_migration_source(
     slot: int, to: _MemberT, primaries: Sequence[_MemberT], steps: type[MigrationSteps[_MemberT]]
 ) -> _MemberT:
-    """Return the primary from which a slot is to be moved to `to`. Raises MissingError.
+    """Return the primary that must be the source when a slot moves to `to`. Normally, that is its owner.
 
-    If the slot is migrating to a third primary, that migration is finished first by `steps`, because clients
-    would otherwise no longer find the keys that the third primary has already.
+    If the slot is already migrating to a third primary, finish that migration first with the class `steps`,
+    and return the third primary. Otherwise clients would no longer find the keys that it has already
+    received.
+
+    Raises MissingError if the slot has no running owner.
     """
     owner = await find_slot_owner(slot, primaries)
     target = await find_migration_target(slot, owner, primaries)

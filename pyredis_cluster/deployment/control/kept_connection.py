@@ -26,8 +26,8 @@ class KeptConnection:
     def __init__(self, server: Server, session: Session) -> None:
         self._server = server
         self._session = session
-        self._kept: tuple[ClientConnection, FaultyConnection] | None = None
-        self._pending: list[list[bytes]] = []
+        self._detached: tuple[ClientConnection, FaultyConnection] | None = None
+        self._pending_requests: list[list[bytes]] = []
         server.stopping.on_kill.append(self._detach_from_server)
 
     def _detach_from_server(self) -> None:
@@ -38,19 +38,20 @@ class KeptConnection:
         faulty = faulty_connection_of(connection)
         assert faulty is not None
         faulty.change_owner(lambda lost: None)
-        self._pending = list(self._session.pending)
+        self._pending_requests = list(self._session.pending)
         connection.leave_server()
-        self._kept = connection, faulty
+        self._detached = connection, faulty
 
     def release(self, successor: Server | None, reply: Reply) -> None:
-        """If the server was killed, attach the client to `successor`, and send it `reply` from there.
+        """Stop watching for a kill. If the server was killed, attach the client to `successor` and reply.
 
-        It keeps its protocol, user, name and database. Without a successor or a reply, it is disconnected.
+        The client keeps its protocol, user, name and database. It is disconnected instead if `successor` is
+        None or `reply` is NO_REPLY. If the server was not killed, nothing is sent here.
         """
         self._server.stopping.on_kill.remove(self._detach_from_server)
-        if self._kept is None:
+        if self._detached is None:
             return
-        connection, faulty = self._kept
+        connection, faulty = self._detached
         if successor is None or reply is NO_REPLY or faulty.is_closing():
             faulty.abort()
             return
@@ -61,7 +62,7 @@ class KeptConnection:
         if connection.session is not None:
             _copy_settings(self._session, connection.session)
             connection.session.reply(reply)
-            connection.session.pending.extend(self._pending)
+            connection.session.pending.extend(self._pending_requests)
             successor.work(connection.resume)
 
 

@@ -18,15 +18,16 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.time.clock import Clock
     from pyredis_cluster.execution.maintenance.replacement import Schedule
 
-_FAIL_OVER_S = 60.0
+_FAILOVER_LIMIT_S = 60.0
 _CANCELLED_BY_RESET = ("add", "fail_over", "migrate", "remove", "replace")
-"""The operations whose later steps would change the nodes after a reset."""
+"""Operations of several steps. A reset cancels them, because their later steps would change the nodes."""
 
 
 class FaultOperations:
-    """Runs the operations of FAULT.
+    """Runs the operations of the command FAULT, such as killing a node or moving slots, on a deployment.
 
-    Each has a method `_<operation>`, which returns the reply or None for OK.
+    The operation `kill` is handled by the method `_kill`, and so on. Each of these methods returns the reply,
+    or None for OK.
     """
 
     def __init__(self, deployment: Deployment[Any]) -> None:
@@ -35,16 +36,18 @@ class FaultOperations:
         self._restart_lock = asyncio.Lock()
 
     async def perform(self, operation: Operation, arguments: Sequence[object]) -> Any:
-        """Carry out an operation. Raises CommandError; any other exception is a bug."""
+        """Run an operation, and return its result (None for OK).
+
+        Expected failures are converted to CommandError. Any other exception is a bug.
+        """
         try:
             work = getattr(self, f"_{operation}")(*arguments)
             if operation in _CANCELLED_BY_RESET:
                 return await self._deployment.run_unless_reset(work)
             return await work
         except StartError as error:
-            raise CommandError(
-                f"ERR a node cannot be started: {' '.join(str(error).split()) or 'see its log'}"
-            ) from None
+            reason = " ".join(str(error).split()) or "see its log"
+            raise CommandError(f"ERR a node cannot be started: {reason}") from None
         except (MissingError, UnsupportedError, hiredis.ReplyError) as error:
             prefix = "cannot migrate: " if operation == "migrate" else ""
             raise CommandError(f"ERR {prefix}{str(error).removeprefix('ERR ')}") from None
@@ -58,7 +61,7 @@ class FaultOperations:
         """
         for node in self._deployment.nodes:
             if node.port == port:
-                if is_up not in (None, node.is_up):
+                if is_up is not None and node.is_up != is_up:
                     raise MissingError(f"the node on port {port} is {'down' if is_up else 'running'}")
                 found: Member = node
                 return found
@@ -89,24 +92,25 @@ class FaultOperations:
         await self._find_node(port).call(LocalNode.resume)
 
     async def _replace(self, port: int, schedule: Schedule) -> dict[bytes, int]:
-        successor, closed = await self._deployment.replace_node(self._find_node(port), schedule)
-        return replacement_reply(successor.port, closed)
+        successor, closed_count = await self._deployment.replace_node(self._find_node(port), schedule)
+        return replacement_reply(successor.port, closed_count)
 
     async def _add(self, primary_port: int) -> int:
-        node: Member = await self._deployment.add_node(
-            self._find_node(primary_port) if primary_port else None
-        )
+        """Add a node and return its port. If `primary_port` is not 0, it replicates the node on that port."""
+        primary = self._find_node(primary_port) if primary_port else None
+        node: Member = await self._deployment.add_node(primary)
         return node.port
 
     async def _remove(self, port: int) -> None:
         await self._deployment.remove_node(self._find_node(port, is_up=None))
 
     async def _fail_over(self, port: int, force: bool) -> None:
-        await self._deployment.fail_over(
-            self._find_node(port) if port else None, force=force, limit_s=_FAIL_OVER_S
-        )
+        """Promote the replica on `port`. Outside a cluster, `port` is 0 and the deployment chooses one."""
+        replica = self._find_node(port) if port else None
+        await self._deployment.fail_over(replica, force=force, limit_s=_FAILOVER_LIMIT_S)
 
     async def _partition(self, ports: Sequence[int], other_ports: Sequence[int], one_way: bool) -> None:
+        """Separate the nodes on `ports` from those on `other_ports`, or from all others if that is empty."""
         some = list(map(self._find_node, ports))
         others = list(map(self._find_node, other_ports)) or self._deployment.running
         await self._deployment.partition(some, [node for node in others if node not in some], one_way=one_way)
@@ -129,6 +133,7 @@ class FaultOperations:
             self._require_clock().unfreeze()
 
     async def _reset(self) -> None:
+        """Reset all nodes. If they have had any events, first report the reset as an event too."""
         async with self._restart_lock:
             timeline = self._deployment.node_host.timeline
             if timeline.events and not self._deployment.node_host.is_kept:
@@ -161,7 +166,7 @@ class FaultOperations:
         primaries = await cluster.primaries()
         # Check all slots before any of them moves.
         owners = [await find_slot_owner(slot, primaries) for slot in slots]
-        target: Member | None = next((each for each in primaries if each.port == port), None)
+        target: Member | None = next((node for node in primaries if node.port == port), None)
         if port and target is None:
             raise MissingError(f"no primary runs on port {port}")
         target = target or await cluster.next_owner(slots[0])
@@ -177,12 +182,16 @@ class FaultOperations:
         return target.port
 
     async def _events(self, has_fields: bool) -> list[object]:
+        """Return the events of all nodes: as maps if `has_fields` is true, or else as lines of text."""
         events = self._deployment.node_host.timeline.events
         return [_event_to_map(event) if has_fields else str(event).encode() for event in events]
 
 
 def _event_to_map(event: Event) -> dict[bytes, object]:
-    fields = {name.encode(): it.encode() if isinstance(it, str) else it for name, it in event.fields.items()}
+    fields = {
+        name.encode(): value.encode() if isinstance(value, str) else value
+        for name, value in event.fields.items()
+    }
     return {
         b"time-ms": round(1000 * event.time_s),
         b"node": event.node.encode(),

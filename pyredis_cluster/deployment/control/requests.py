@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 class ControlRequests(Control):
     """Passes FAULT operations to the deployment, and returns their replies to the clients.
 
-    `perform` calls `FaultOperations.perform`, here or in another process. `nodes` returns the nodes of this
+    `perform` is a function that calls `FaultOperations.perform`, in this process or in another one. `nodes`
+    is a function that returns the nodes of this process. `is_local` says whether all nodes run in this
     process.
     """
 
@@ -49,6 +50,7 @@ class ControlRequests(Control):
         done: Callable[[Reply], object],
     ) -> None:
         """Start an operation for the client `asking`, and call `done` with the reply when it is complete."""
+        # These two operations may restart the server to which the client is connected.
         release = self._keep_connected(asking) if operation in ("reset", "restore") else None
 
         def send_reply(task: asyncio.Task[Reply]) -> None:
@@ -57,7 +59,7 @@ class ControlRequests(Control):
                 return
             reply: Reply = NO_REPLY
             try:
-                reply = task.result()  # A bug goes to the handler of the event loop.
+                reply = task.result()  # If this raises, it is a bug, which the event loop reports.
             finally:
                 if release is not None:
                     release(reply)
@@ -75,17 +77,21 @@ class ControlRequests(Control):
             return error.drop_frames()
         return OK if result is None else result
 
-    def _keep_connected(self, asking: Client) -> Callable[[Reply], None]:
+    def _keep_connected(self, client: Client) -> Callable[[Reply], None]:
         """Keep a client connected while its server restarts. Return a function that sends it the reply."""
         from pyredis_cluster.deployment.control.kept_connection import KeptConnection
 
-        assert isinstance(asking, Session)
-        node = next(each for each in self._nodes() if each.is_up and each.server.state is asking.server)
-        kept = KeptConnection(node.server, asking)
+        assert isinstance(client, Session)
+        node = next(
+            candidate
+            for candidate in self._nodes()
+            if candidate.is_up and candidate.server.state is client.server
+        )
+        kept = KeptConnection(node.server, client)
 
         def release(reply: Reply) -> None:
             # A node that was added after the start is gone now. Its client then moves to the first node.
-            running = [each for each in (node, *self._nodes()) if each.is_up]
+            running = [candidate for candidate in (node, *self._nodes()) if candidate.is_up]
             kept.release(running[0].server if running else None, reply)
 
         return release

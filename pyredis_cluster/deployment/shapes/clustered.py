@@ -14,7 +14,7 @@ from pyredis_cluster.deployment.cluster.slot_migration import (
     MigrationSteps,
     find_migration_target,
     find_slot_owner,
-    settle_slot_owner,
+    prepare_migration_source,
 )
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data, has_same_owners
 from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver, is_replica
@@ -32,8 +32,11 @@ from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.errors import MissingError, StateError, UnsupportedError
 
-_ANNOUNCE_S: Final = 1.0
-"""The pause between two announcements at the start. More messages would slow a large cluster down."""
+_ANNOUNCE_INTERVAL_S: Final = 1.0
+"""How long the start waits before nodes announce their replication offsets again.
+
+More frequent messages would slow a large cluster down.
+"""
 
 
 class ClusterDeployment(Deployment[MemberT]):
@@ -47,14 +50,15 @@ class ClusterDeployment(Deployment[MemberT]):
         self._primary_count = primary_count
         self._initial_nodes_conf: Sequence[str] = ()
         self._initial_view: ClusterView = {}
-        self._by_port = {node.port: node for node in nodes}
-        """All nodes that the cluster has had, since a snapshot may bring one back."""
-        self._held_migrations: list[Any] = []
-        """The atomic migrations that `half_migrate` has begun."""
+        self._nodes_by_port = {node.port: node for node in nodes}
+        """All nodes that the cluster has ever had, because a snapshot may bring a removed one back."""
+        self._unfinished_migrations: list[Any] = []
+        """The atomic migrations that `half_migrate` has begun. Finished ones have no `pending_slots`."""
         self.is_half_founded = False
         """Whether new nodes.conf files were written, but not all nodes have started with them."""
 
     async def start(self) -> None:
+        """Start the cluster, and remember its roles and slots, so that a reset can tell if they changed."""
         await super().start()
         self._initial_view = copy.deepcopy((await self.nodes[0].call(read_state)).view)
 
@@ -64,14 +68,14 @@ class ClusterDeployment(Deployment[MemberT]):
         If no node has a nodes.conf yet, first write the texts in `nodes_conf`, or by default those of a new
         cluster.
         """
-        self._held_migrations.clear()
+        self._unfinished_migrations.clear()
         await self._call_each(self.nodes, _prepare)
         is_new = self.is_half_founded = all(await self._call_each(self.nodes, founding.is_new))
         if is_new:
             if not self._initial_nodes_conf:
-                described = await self._call_each(self.nodes, founding.describe_new_node)
+                new_nodes = await self._call_each(self.nodes, founding.describe_new_node)
                 self._initial_nodes_conf = initial_nodes_confs(
-                    described, self._primary_count, self.node_host.random
+                    new_nodes, self._primary_count, self.node_host.random
                 )
             for node, text in zip(self.nodes, nodes_conf or self._initial_nodes_conf, strict=True):
                 await node.call(founding.write_nodes_conf, text)
@@ -91,9 +95,9 @@ class ClusterDeployment(Deployment[MemberT]):
             return all(are_replicas_listed([state]) for state in states)
 
         with contextlib.suppress(TimeoutError):
-            for holds in (replicas_list_themselves, are_replicas_listed):
+            for condition in (replicas_list_themselves, are_replicas_listed):
                 await self._call_each(self.nodes, founding.announce_offset)
-                await self._wait_during_start(holds, self.nodes, _ANNOUNCE_S)
+                await self._wait_during_start(condition, self.nodes, _ANNOUNCE_INTERVAL_S)
             return True
         return False
 
@@ -105,10 +109,13 @@ class ClusterDeployment(Deployment[MemberT]):
         await super()._clear_used_shards(states)
 
     def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
-        return are_serving(states) and all(each.view == self._initial_view for each in states)
+        return are_serving(states) and all(state.view == self._initial_view for state in states)
 
     async def snapshot(self) -> ClusterSnapshot:
-        """Copy all keys, and the roles and slots of the nodes. O(data). Raises RuntimeError."""
+        """Copy all keys, and the roles and slots of the nodes. O(data).
+
+        Raises RuntimeError if a node is down or the cluster is not ready.
+        """
         if not await self._is_up_and_ready():
             raise StateError("there is no snapshot of a cluster that is not whole: wait until it is ready")
         ports = tuple(node.port for node in self.nodes)
@@ -128,8 +135,8 @@ class ClusterDeployment(Deployment[MemberT]):
             self._require_temporary_nodes(
                 "cannot return to other roles or slots, because that would delete their files"
             )
-            if self._by_port.keys() >= set(snapshot.ports):
-                await self._set_nodes([self._by_port[port] for port in snapshot.ports])
+            if self._nodes_by_port.keys() >= set(snapshot.ports):
+                await self._set_nodes([self._nodes_by_port[port] for port in snapshot.ports])
             elif (count := len(snapshot.ports)) != len(self.nodes):  # The snapshot is of another cluster.
                 raise UnsupportedError(f"a cluster of {count} nodes cannot be had on {len(self.nodes)}")
             nodes_conf = snapshot.nodes_conf_at([node.port for node in self.nodes])
@@ -142,100 +149,119 @@ class ClusterDeployment(Deployment[MemberT]):
 
     async def _has_topology_of(self, snapshot: ClusterSnapshot) -> bool:
         """Return whether the cluster is ready, and has the same nodes, roles and slots as `snapshot`."""
-        return (
-            tuple(node.port for node in self.nodes) == snapshot.ports
-            and await self._is_up_and_ready()
-            and all(
-                map(
-                    has_same_owners,
-                    await self._call_each(self.nodes, _render_nodes_conf),
-                    snapshot.nodes_conf,
-                )
-            )
-        )
+        if tuple(node.port for node in self.nodes) != snapshot.ports:
+            return False
+        if not await self._is_up_and_ready():
+            return False
+        current_nodes_conf = await self._call_each(self.nodes, _render_nodes_conf)
+        return all(map(has_same_owners, current_nodes_conf, snapshot.nodes_conf))
 
     async def primaries(self) -> list[MemberT]:
         """Return the running nodes that see themselves as primaries."""
         return [node for node in self.nodes if await node.query(is_replica) is False]
 
     async def add_node(self, primary: MemberT | None = None) -> MemberT:
-        """Add a primary without slots, or a replica of `primary`.
+        """Start a new node, join it to the cluster, and return it.
 
-        A replica may still be syncing on return.
+        It becomes a replica of `primary` if that is given, or else a primary without slots. A replica may
+        still be syncing on return.
         """
         others = self.running
         primary_id = await primary.call(membership.get_node_id) if primary is not None else ""
         if primary is not None and await primary.call(is_replica):
             raise CommandError("ERR I can only replicate a master, not a replica.")
         node = await self._start_new_node()
-        self._by_port[node.port] = node
+        self._nodes_by_port[node.port] = node
         await membership.introduce(node, others)
         if primary_id:
             await node.call(membership.replicate, primary_id)
         return node
 
     async def remove_node(self, node: MemberT) -> None:
-        others = [each for each in self.running if each is not node]
-        known = await others[0].call(_find_known_node, node.port) if others else None
-        if known is None:
+        """Kill a node, and make the other nodes forget it.
+
+        Raises UnsupportedError if it has slots or replicas, or if no other running node knows it.
+        """
+        others = [other for other in self.running if other is not node]
+        node_info = await others[0].call(_look_up_node, node.port) if others else None
+        if node_info is None:
             raise UnsupportedError("no other node runs that knows this one")
-        node_id, is_needed = known
-        if is_needed:
+        node_id, has_slots_or_replicas = node_info
+        if has_slots_or_replicas:
             raise UnsupportedError("a primary with slots or replicas cannot be removed: move these first")
         await self._kill_and_remove(node)
         await membership.forget_node(node_id, others)
 
     async def replace_node(self, node: MemberT, schedule: Schedule) -> tuple[MemberT, int]:
+        """Replace a node with a new one, which takes over its role and its position in `nodes`.
+
+        Returns the new node, and the number of client connections that had to be closed.
+        """
         self._require_temporary_nodes(
             "cannot be added or replaced, because it remembers the ports of the nodes"
         )
         if self.endpoint is None:
             await node.call(membership.require_notifications)
-        successor, closed = await membership.replace_in_cluster(node, self.nodes, self.add_node, schedule)
+        successor, closed_count = await membership.replace_in_cluster(
+            node, self.nodes, self.add_node, schedule
+        )
         self.nodes.remove(successor)
         self.nodes[self.nodes.index(node)] = successor
         await self.move_endpoint()
-        return successor, closed
+        return successor, closed_count
 
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:
+        """Promote `replica` with CLUSTER FAILOVER, and wait up to `limit_s` seconds until it is a primary."""
         if replica is None:
             raise UnsupportedError("in a cluster, a failover needs the replica that is to take over")
         await membership.allow_elections(self.nodes)
         await membership.promote(replica, force=force, limit_s=limit_s)
 
     async def next_owner(self, slot: int) -> MemberT:
-        """Return the default target for moving a slot. Raises MissingError.
+        """Return the primary to which a slot should move if the user names no target.
 
-        That is the primary to which the slot is migrating already, or else the primary after its owner.
+        If the slot is already migrating, that is the target of this migration. Otherwise it is the primary
+        that follows the slot's owner in `nodes`. Raises MissingError if there is no owner or no other
+        primary.
         """
         primaries = await self.primaries()
         owner = await find_slot_owner(slot, primaries)
         if len(primaries) == 1:
             raise MissingError("there is no other primary")
-        held = next((each.target for each in self._held_migrations if slot in each.held_slots), None)
-        following = primaries[(primaries.index(owner) + 1) % len(primaries)]
-        return held or await find_migration_target(slot, owner, primaries) or following
+        for migration in self._unfinished_migrations:
+            if slot in migration.pending_slots:
+                atomic_target: MemberT = migration.target
+                return atomic_target
+        next_primary = primaries[(primaries.index(owner) + 1) % len(primaries)]
+        return await find_migration_target(slot, owner, primaries) or next_primary
 
     async def move_slots(
         self, slots: Iterable[int], to: MemberT, *, atomic: bool, steps: type[Any] = MigrationSteps
     ) -> None:
-        """Move slots with all their keys to `to`: atomically, or key by key using `steps`.
+        """Move slots with all their keys to the primary `to`.
 
-        Raises MissingError.
+        With `atomic`, use atomic slot migration. Otherwise move key by key, using the class `steps`. An
+        atomic migration of these slots that `half_migrate` has left open is finished first. Raises
+        MissingError if a slot has no running owner.
         """
         slots, primaries = list(slots), await self.primaries()
-        for held in [each for each in self._held_migrations if not set(slots).isdisjoint(each.held_slots)]:
-            await held.finish(primaries)
+        overlapping = [
+            unfinished
+            for unfinished in self._unfinished_migrations
+            if set(slots).intersection(unfinished.pending_slots)
+        ]
+        for unfinished in overlapping:
+            await unfinished.finish(primaries)
         if atomic:
             from pyredis_cluster.deployment.cluster.atomic_migration import agree_on_secret, move_atomically
 
             await agree_on_secret(self.nodes)
-            await move_atomically(
-                {slot: await find_slot_owner(slot, primaries) for slot in slots}, to, primaries
-            )
+            owners = {slot: await find_slot_owner(slot, primaries) for slot in slots}
+            await move_atomically(owners, to, primaries)
             return
         for slot in slots:
-            if (source := await settle_slot_owner(slot, to, primaries, steps)) is not to:
+            source = await prepare_migration_source(slot, to, primaries, steps)
+            if source is not to:
                 migration = steps(slot, source, to)
                 await migration.begin()
                 await migration.finish(primaries)
@@ -248,7 +274,7 @@ class ClusterDeployment(Deployment[MemberT]):
         `part` is the fraction of the keys to move, from 0 to 1. Returns the `MigrationSteps` object that can
         finish it.
         """
-        source = await settle_slot_owner(slot, to, await self.primaries(), steps)
+        source = await prepare_migration_source(slot, to, await self.primaries(), steps)
         migration = steps(slot, source, to)
         if atomic:
             from pyredis_cluster.deployment.cluster.atomic_migration import AtomicMigration, agree_on_secret
@@ -258,7 +284,7 @@ class ClusterDeployment(Deployment[MemberT]):
         await migration.begin()
         await migration.move_keys(part)
         if atomic:
-            self._held_migrations.append(migration)
+            self._unfinished_migrations.append(migration)
         return migration
 
 
@@ -270,7 +296,7 @@ def _render_nodes_conf(node: LocalNode) -> str:
     return get_cluster_driver(node).core.config_text()
 
 
-def _find_known_node(node: LocalNode, port: int) -> tuple[str, bool] | None:
+def _look_up_node(node: LocalNode, port: int) -> tuple[str, bool] | None:
     """Look up the node on `port` in the view of `node`.
 
     Returns its id and whether it has slots or replicas, or None if `node` knows no node on that port.

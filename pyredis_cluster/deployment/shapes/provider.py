@@ -1,4 +1,4 @@
-"""Automatic failover without sentinels, as a hosted service does it: a silent primary is replaced."""
+"""Automatic failover without sentinels, as on a managed service: a primary that is down is replaced."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ class ManagedFailover(Generic[MemberT]):
 
     def __init__(self, endpoint: Endpoint[MemberT]) -> None:
         self._endpoint = endpoint
-        self._silent_since_s: float | None = None
-        """Since when the holder of the endpoint has been down or paused."""
-        self._deposed: set[MemberT] = set()
+        self._unavailable_since_s: float | None = None
+        """When the node with the endpoint was first seen down or paused; None while it responds."""
+        self._outdated_servers: set[MemberT] = set()
         """The servers that have missed a promotion, and must follow the new primary when they are back."""
 
     async def elect_primary(self, servers: Sequence[MemberT]) -> MemberT | None:
@@ -30,48 +30,54 @@ class ManagedFailover(Generic[MemberT]):
         earlier promotion are made replicas of the current primary.
         """
         states = {node: await node.query(read_state) for node in servers}
-        awake = {node: state for node, state in states.items() if state and not state.is_paused}
+        responsive = {node: state for node, state in states.items() if state and not state.is_paused}
         holder = self._endpoint.holder
-        if holder in states and holder not in awake:
-            return await self._replace_silent_primary(servers, awake)
-        self._silent_since_s = None
-        primaries = [node for node in awake if awake[node].primary is None and node not in self._deposed]
+        if holder in states and holder not in responsive:
+            return await self._replace_unavailable_primary(servers, responsive)
+        self._unavailable_since_s = None
+        primaries = [
+            node
+            for node in responsive
+            if responsive[node].primary is None and node not in self._outdated_servers
+        ]
         if not primaries:
             return None
-        primary = max(primaries, key=lambda node: (node is holder, awake[node].offset))
-        if holder is None and len(primaries) > 1:  # The last start has ended before an old primary was back.
-            self._deposed = set(servers) - {primary}
-        await self._reconfigure_deposed(awake, primary)
+        # Prefer the node that has the endpoint, and then the one with the most recent data.
+        primary = max(primaries, key=lambda node: (node is holder, responsive[node].offset))
+        if holder is None and len(primaries) > 1:
+            # The previous run of the deployment stopped before a replaced primary could be demoted.
+            self._outdated_servers = set(servers) - {primary}
+        await self._reconfigure_outdated_servers(responsive, primary)
         return primary
 
-    async def _replace_silent_primary(
-        self, servers: Sequence[MemberT], awake: Mapping[MemberT, NodeState]
+    async def _replace_unavailable_primary(
+        self, servers: Sequence[MemberT], responsive: Mapping[MemberT, NodeState]
     ) -> MemberT | None:
         """If the primary has been down or paused for `down_after_s`, promote another server and return it.
 
-        The server in `awake` (running and not paused) with the highest replication offset is chosen. Returns
-        None if it is too early, or if there is no such server.
+        The server in `responsive` (running and not paused) with the highest replication offset is chosen.
+        Returns None if it is too early, or if there is no such server.
         """
         now_s = self._endpoint.now_s()
-        if self._silent_since_s is None:
-            self._silent_since_s = now_s
-        if not awake or now_s - self._silent_since_s < self._endpoint.down_after_s:
+        if self._unavailable_since_s is None:
+            self._unavailable_since_s = now_s
+        if not responsive or now_s - self._unavailable_since_s < self._endpoint.down_after_s:
             return None
-        new = max(awake, key=lambda node: awake[node].offset)
-        await new.call(set_replicaof, "NO", "ONE")
-        self._silent_since_s, self._deposed = None, set(servers) - {new}
-        await self._reconfigure_deposed(awake, new)
-        return new
+        new_primary = max(responsive, key=lambda node: responsive[node].offset)
+        await new_primary.call(set_replicaof, "NO", "ONE")
+        self._unavailable_since_s, self._outdated_servers = None, set(servers) - {new_primary}
+        await self._reconfigure_outdated_servers(responsive, new_primary)
+        return new_primary
 
-    async def _reconfigure_deposed(self, awake: Iterable[MemberT], primary: MemberT) -> None:
-        """Point the servers that do not know of the last promotion yet at `primary`, with REPLICAOF.
+    async def _reconfigure_outdated_servers(self, responsive: Iterable[MemberT], primary: MemberT) -> None:
+        """Make the servers that missed the last promotion replicas of `primary`, with REPLICAOF.
 
-        Only servers in `awake` (running and not paused) are changed.
+        Only servers in `responsive` (running and not paused) are changed.
         """
-        for node in [each for each in awake if each in self._deposed]:
-            with contextlib.suppress(hiredis.ReplyError):  # It still loads its data.
+        for node in [server for server in responsive if server in self._outdated_servers]:
+            with contextlib.suppress(hiredis.ReplyError):  # The server is still loading its data.
                 await node.call(set_replicaof, primary.host, primary.port)
-                self._deposed.remove(node)
+                self._outdated_servers.remove(node)
 
 
 def set_replicaof(node: LocalNode, host: str, port: int | str) -> None:

@@ -22,7 +22,8 @@ class ReplicatedDeployment(Deployment[MemberT]):
     ) -> None:
         super().__init__(node_host, [*servers, *sentinels])
         self._sentinels = list(sentinels)
-        self._provider: ManagedFailover[MemberT] | None = None
+        self._managed_failover: ManagedFailover[MemberT] | None = None
+        """Replaces a failed primary if there is an endpoint but no sentinels; otherwise None."""
 
     @property
     def servers(self) -> list[MemberT]:
@@ -39,36 +40,39 @@ class ReplicatedDeployment(Deployment[MemberT]):
         # A replica that cannot connect to its primary tries again only after a second, and a sentinel that
         # finds a disconnected replica looks again even later. So each group waits for the one before it.
         servers = self.servers
-        self._provider = ManagedFailover(self.endpoint) if self.endpoint and not self.sentinels else None
+        self._managed_failover = (
+            ManagedFailover(self.endpoint) if self.endpoint and not self.sentinels else None
+        )
         are_replicas = await self._call_each(servers, _prepare)
         replicas = [node for node, is_a_replica in zip(servers, are_replicas, strict=True) if is_a_replica]
         primaries = [node for node in servers if node not in replicas]
         await self._call_each(primaries, LocalNode.start)
         await self._call_each(replicas, LocalNode.start)
         await self._wait_during_start(are_serving, servers)
-        if self._provider is not None:
+        if self._managed_failover is not None:
             # This demotes a primary that was replaced while it was down. The wait below covers its sync.
             await self.move_endpoint()
         await self._call_each(self.sentinels, LocalNode.start)
-        async with self._hurry_sentinels():
+        async with self._fast_sentinel_polling():
             await self._wait_during_start(are_serving, self.nodes)
 
     @contextlib.asynccontextmanager
-    async def _hurry_sentinels(self) -> AsyncIterator[None]:
+    async def _fast_sentinel_polling(self) -> AsyncIterator[None]:
         """Make the sentinels poll more often while the block runs."""
-        await self._set_sentinels_hurry(True)
+        await self._set_fast_sentinel_polling(True)
         try:
             yield
         finally:
-            await self._set_sentinels_hurry(False)
+            await self._set_fast_sentinel_polling(False)
 
-    async def _set_sentinels_hurry(self, on: bool) -> None:
+    async def _set_fast_sentinel_polling(self, on: bool) -> None:
         await self._call_each([node for node in self.sentinels if node.is_up], LocalNode.hurry, on)
 
     async def is_ready(self) -> bool:
+        """Return whether the nodes are ready. If there are sentinels, at least one must be responsive."""
         states = await collect_states(self.nodes)
-        is_watched = any(each.watched is not None and not each.is_paused for each in states)
-        return (is_watched or not self.sentinels) and is_ready(states)
+        has_responsive_sentinel = any(state.watched is not None and not state.is_paused for state in states)
+        return (has_responsive_sentinel or not self.sentinels) and is_ready(states)
 
     async def _wait_ready(self, limit_s: float) -> None:
         await self._wait_until(self.is_ready, limit_s, "the sentinels agree, and the replicas are in sync")
@@ -82,104 +86,113 @@ class ReplicatedDeployment(Deployment[MemberT]):
 
         async def check() -> bool:
             states = await collect_states(self.servers)
-            has_awake_primary = any(state.primary is None and not state.is_paused for state in states)
-            await self._set_sentinels_hurry(has_awake_primary)
+            has_responsive_primary = any(state.primary is None and not state.is_paused for state in states)
+            await self._set_fast_sentinel_polling(has_responsive_primary)
             return await holds()
 
-        async with self._hurry_sentinels():
+        async with self._fast_sentinel_polling():
             await until(check, limit_s, what)
 
     def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
         return states[0].primary is None and is_ready(states)
 
     async def primary(self) -> MemberT:
-        """Return the running primary.
+        """Return the running primary. Raises MissingError if there is none.
 
-        If there are two, prefer the one that the sentinels or the endpoint name. Raises MissingError.
+        If several servers see themselves as primaries, prefer the one that most sentinels name, and then the
+        one that has the endpoint.
         """
         primaries = [node for node in self.servers if await node.query(is_replica) is False]
         if not primaries:
             raise MissingError("no primary is running")
-        awake = [each for each in await collect_states(self.sentinels) if not each.is_paused]
-        ports = [each.port for state in awake for each in state.watched or ()]
+        sentinel_states = [state for state in await collect_states(self.sentinels) if not state.is_paused]
+        named_ports = [watched.port for state in sentinel_states for watched in state.watched or ()]
         holder = self.endpoint and self.endpoint.holder
-        return max(primaries, key=lambda node: (ports.count(node.port), node is holder))
+        return max(primaries, key=lambda node: (named_ports.count(node.port), node is holder))
 
     async def _choose_endpoint_holder(self) -> MemberT | None:
-        if self._provider is not None:
-            return await self._provider.elect_primary(self.servers)
+        """Return the primary, to which the endpoint should point, or None if none is available.
+
+        Without sentinels, this also promotes a replica if the primary has been unavailable for too long.
+        """
+        if self._managed_failover is not None:
+            return await self._managed_failover.elect_primary(self.servers)
         with contextlib.suppress(MissingError):
             return await self.primary()
         return None
 
     async def add_node(self, primary: MemberT | None = None) -> MemberT:
-        """Start another replica of the primary. It may still be copying the data afterwards."""
-        present = await self.primary()
-        if primary not in (None, present):
+        """Start another replica of the primary, and return it. It may still be syncing on return."""
+        current_primary = await self.primary()
+        if primary not in (None, current_primary):
             raise UnsupportedError(
-                f"a new server can only follow the primary, which is on port {present.port}"
+                f"a new server can only follow the primary, which is on port {current_primary.port}"
             )
         node = await self._start_new_node()
-        await node.call(set_replicaof, present.host, present.port)
+        await node.call(set_replicaof, current_primary.host, current_primary.port)
         return node
 
     async def remove_node(self, node: MemberT) -> None:
+        """Kill a replica or a sentinel, and make the sentinels forget it. The primary cannot be removed."""
         primary = await self.primary()
         if node is primary:
             raise UnsupportedError("the primary cannot be removed: fail over first")
         await self._kill_and_remove(node)
 
-        async def has_noticed() -> bool:
+        async def primary_has_dropped_replica() -> bool:
             return (await primary.call(read_state)).replica_count < len(self.servers)
 
         # Sentinels never forget a node by themselves, and would learn of a replica again from the primary.
-        await until(has_noticed, STEP_LIMIT_S, "the primary has lost the replica")
-        awake = await self._find_awake_sentinels()
-        await self._call_each(awake, LocalNode.run, "SENTINEL", "RESET", "*")
+        await until(primary_has_dropped_replica, STEP_LIMIT_S, "the primary has lost the replica")
+        sentinels = await self._find_responsive_sentinels()
+        await self._call_each(sentinels, LocalNode.run, "SENTINEL", "RESET", "*")
 
-    async def _find_awake_sentinels(self) -> list[MemberT]:
+    async def _find_responsive_sentinels(self) -> list[MemberT]:
         """Return the sentinels that are running and not paused."""
-        ports = {each.port for each in await collect_states(self.sentinels) if not each.is_paused}
+        ports = {state.port for state in await collect_states(self.sentinels) if not state.is_paused}
         return [node for node in self.sentinels if node.port in ports]
 
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:
-        """Fail over by SENTINEL FAILOVER, or else by FAILOVER, and wait until all servers follow.
+        """Promote a replica, and wait until all servers follow the new primary.
 
-        Raises MissingError, and `hiredis.ReplyError` if a node refuses.
+        This uses SENTINEL FAILOVER, or FAILOVER if there are no sentinels. `replica` and `force` are only for
+        clusters, and raise UnsupportedError. Raises MissingError if a needed node is not running, and
+        `hiredis.ReplyError` if a node refuses.
         """
         if replica is not None or force:
             raise UnsupportedError("outside a cluster, a failover takes neither a replica nor force")
-        old = await self.primary()
+        old_primary = await self.primary()
         if not self.sentinels:
-            await self._fail_over_without_sentinels(old, limit_s)
-        elif awake := await self._find_awake_sentinels():
-            watched = (await awake[0].call(read_state)).watched or []
-            await awake[0].call(LocalNode.run, "SENTINEL", "FAILOVER", watched[0].name if watched else b"")
+            await self._fail_over_without_sentinels(old_primary, limit_s)
+        elif sentinels := await self._find_responsive_sentinels():
+            watched = (await sentinels[0].call(read_state)).watched or []
+            master_name = watched[0].name if watched else b""
+            await sentinels[0].call(LocalNode.run, "SENTINEL", "FAILOVER", master_name)
         else:
             raise MissingError("no sentinel runs")
 
         async def is_done() -> bool:
-            return await self.is_ready() and await self.primary() is not old
+            return await self.is_ready() and await self.primary() is not old_primary
 
         await self._wait_until(is_done, limit_s, "another server is the primary")
         await self.move_endpoint()
 
-    async def _fail_over_without_sentinels(self, old: MemberT, limit_s: float) -> None:
+    async def _fail_over_without_sentinels(self, old_primary: MemberT, limit_s: float) -> None:
         """Promote the first running replica with FAILOVER, and make all other servers follow it."""
-        others = [node for node in self.running if node is not old]
+        others = [node for node in self.running if node is not old_primary]
         if not others:
             raise MissingError("no replica runs")
-        new = others[0]
-        await old.call(LocalNode.run, "FAILOVER", "TO", new.host, new.port)
+        new_primary = others[0]
+        await old_primary.call(LocalNode.run, "FAILOVER", "TO", new_primary.host, new_primary.port)
 
         async def has_taken_over() -> bool:
-            return not await new.call(is_replica) and (await old.call(read_state)).is_serving
+            return not await new_primary.call(is_replica) and (await old_primary.call(read_state)).is_serving
 
         await until(has_taken_over, limit_s, "the replica is the primary")
-        await new.call(set_replicaof, "NO", "ONE")
-        await self._call_each([old, *others[1:]], set_replicaof, new.host, new.port)
+        await new_primary.call(set_replicaof, "NO", "ONE")
+        await self._call_each([old_primary, *others[1:]], set_replicaof, new_primary.host, new_primary.port)
 
 
 def _prepare(node: LocalNode) -> bool:
-    """Prepare a server. Returns whether it will start as a replica."""
+    """Create a node's server object without starting it, and return whether it will start as a replica."""
     return bool(node.prepare().config.value("replicaof"))

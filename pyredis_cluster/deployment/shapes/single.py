@@ -44,13 +44,14 @@ class Deployment(Generic[MemberT]):
 
     This base class manages a single server; subclasses add replicas or a cluster.
 
-    A method that waits raises TimeoutError, and one that needs a node which is down raises RuntimeError.
+    Methods that wait raise TimeoutError if that takes too long. Methods that need a running node raise
+    RuntimeError if it is down.
     """
 
     def __init__(self, node_host: NodeHost[MemberT], nodes: Sequence[MemberT]) -> None:
         self.node_host = node_host
         self.nodes = list(nodes)
-        """All nodes, also those that are down."""
+        """All nodes, including those that are down."""
         self.endpoint: Endpoint[MemberT] | None = None
         """The address that follows the primary, if any. Set it before the start."""
         self.distributor: DataDistributor | None = None
@@ -60,7 +61,7 @@ class Deployment(Generic[MemberT]):
         """The functions that `end` calls."""
         self._initial_nodes = list(nodes)
         self._operations: dict[asyncio.Task[Any], bool] = {}
-        """The tasks in `run_unless_reset`, and whether a reset has cancelled them."""
+        """Maps each task that is in `run_unless_reset` to whether a reset has cancelled it."""
 
     def end(self) -> None:
         """Mark the deployment as ended, and run the `on_end` callbacks.
@@ -93,10 +94,11 @@ class Deployment(Generic[MemberT]):
         await self._call_each(self.running, remember_initial_state)
 
     async def _load_initial_data(self) -> None:
+        """Load the initial data, if there is any, into all nodes except sentinels."""
         if self.distributor is None:
             return
-        servers = [each for each in await collect_states(self.nodes) if each.watched is None]
-        await self.distributor.load(group_into_shards(self.nodes, servers), self._wait_for_replicas)
+        server_states = [state for state in await collect_states(self.nodes) if state.watched is None]
+        await self.distributor.load(group_into_shards(self.nodes, server_states), self._wait_for_replicas)
         if not self.distributor.may_be_reset:
             self.distributor = None  # This frees its copy of the data.
 
@@ -129,25 +131,30 @@ class Deployment(Generic[MemberT]):
         """
         assert self.endpoint is not None
         holder = self.endpoint.holder
-        for node in sorted(self.nodes, key=lambda each: each is not holder):
+        holder_first = sorted(self.nodes, key=lambda node: node is not holder)
+        for node in holder_first:
             state = await node.query(read_state)
             if state is not None and not state.is_paused and (node is holder or state.is_serving):
                 return node
         return None
 
     async def _launch(self) -> None:
+        """Start the servers of all nodes. Subclasses also wait until the nodes have found each other."""
         await self._call_each(self.nodes, LocalNode.start)
 
     async def _wait_during_start(
-        self, holds: Callable[[Sequence[NodeState]], bool], nodes: Sequence[MemberT], limit_s: float = 0
+        self, condition: Callable[[Sequence[NodeState]], bool], nodes: Sequence[MemberT], limit_s: float = 0
     ) -> None:
-        """Wait until the nodes' states satisfy `holds`. Raises StartError if a node exits meanwhile."""
+        """Wait until the states of `nodes` satisfy `condition`. Raises StartError if a node exits meanwhile.
+
+        A `limit_s` of 0 means the default time limit for a start.
+        """
 
         async def check() -> bool:
-            if ended := [node for node in nodes if not node.is_up]:
-                raise StartError(f"Node {ended[0].host}:{ended[0].port} has ended.")
+            if stopped := [node for node in nodes if not node.is_up]:
+                raise StartError(f"Node {stopped[0].host}:{stopped[0].port} has ended.")
             states = await collect_states(nodes)
-            return len(states) == len(nodes) and holds(exclude_removed_nodes(states))
+            return len(states) == len(nodes) and condition(exclude_removed_nodes(states))
 
         await until(check, limit_s or self.node_host.start_limit_s, "the nodes have started")
 
@@ -156,7 +163,7 @@ class Deployment(Generic[MemberT]):
         return is_ready(await collect_states(self.nodes))
 
     async def wait_ready(self, limit_s: float) -> None:
-        """Wait until the nodes are ready. The TimeoutError says why they are not."""
+        """Wait until the nodes are ready. After `limit_s` seconds, raise a TimeoutError that says why not."""
         try:
             await self._wait_ready(limit_s)
         except TimeoutError as error:
@@ -172,12 +179,12 @@ class Deployment(Generic[MemberT]):
     async def _wait_for_replicas(self) -> None:
         """Wait until all replicas have applied the writes of their primaries."""
 
-        async def holds() -> bool:
+        async def have_caught_up() -> bool:
             answers = [await node.query(read_replication_progress) for node in self.nodes]
             return are_caught_up([progress for progress in answers if progress is not None])
 
         if len(self.nodes) > 1:
-            await until(holds, STEP_LIMIT_S, "the replicas have caught up")
+            await until(have_caught_up, STEP_LIMIT_S, "the replicas have caught up")
 
     async def heal(self) -> int:
         """End all faults, partitions and pauses. Returns the number of faults."""
@@ -186,7 +193,7 @@ class Deployment(Generic[MemberT]):
     async def partition(
         self, some: Collection[MemberT], others: Collection[MemberT], *, one_way: bool
     ) -> None:
-        """Hold back all data between two groups of nodes, or only from `some` to `others`."""
+        """Block all traffic between two groups of nodes; with `one_way`, only from `some` to `others`."""
         await cut(some, others, one_way=one_way)
 
     async def run_unless_reset(self, operation: Awaitable[object]) -> object:
@@ -197,7 +204,9 @@ class Deployment(Generic[MemberT]):
         try:
             return await operation
         except asyncio.CancelledError:
-            if self._operations[task] and not task.uncancel():
+            was_cancelled_by_reset = self._operations[task]
+            # If another cancellation is pending besides that of the reset, pass it on.
+            if was_cancelled_by_reset and not task.uncancel():
                 raise StateError("the nodes were reset before the operation had finished") from None
             raise
         finally:
@@ -209,9 +218,10 @@ class Deployment(Generic[MemberT]):
         await until(lambda: not any(self._operations.values()), STEP_LIMIT_S, "FAULT has ended")
 
     async def reset(self) -> None:
-        """Return to the state after the start. Raises StartError.
+        """Return all nodes to the state that they had just after the start. Raises StartError.
 
-        Clients stay connected if `clear` succeeds. Otherwise all nodes are started again without files.
+        If `clear` can do that while the nodes run, clients stay connected. Otherwise all nodes are killed,
+        their files are deleted, and they are started again.
         """
         self._require_temporary_nodes("are not reset, because that would delete the data that it keeps")
         if not await self.clear():
@@ -223,6 +233,7 @@ class Deployment(Generic[MemberT]):
             self.node_host.timeline.begin()
 
     async def _rewind_clock_and_launch(self) -> None:
+        """Undo any change that a test has made to the servers' time, and then start the servers."""
         if self.node_host.movable is not None:
             self.node_host.movable.set_back()
         await self._launch()
@@ -239,7 +250,7 @@ class Deployment(Generic[MemberT]):
         if self.nodes != self._initial_nodes or (movable is not None and movable.was_moved):
             return False
         states = await collect_states(self.nodes)
-        if len(states) < len(self.nodes) or any(each.needs_restart for each in states):
+        if len(states) < len(self.nodes) or any(state.needs_restart for state in states):
             return False
         if not self._have_initial_roles(states):
             return False
@@ -248,17 +259,23 @@ class Deployment(Generic[MemberT]):
         return True
 
     async def _clear_used_shards(self, states: Sequence[NodeState]) -> None:
-        """Clear each shard that has a used node. A replica's data can only be cleared through its primary."""
-        used = []
+        """Clear all nodes of each shard in which any node has been used.
+
+        Whole shards are cleared, because a replica's data can only be reset through its primary.
+        """
+        used_shards = []
         for shard in group_into_shards(self.nodes, states):
             if any([await node.call(needs_clearing) for node in shard.nodes]):
-                used.append(shard)
+                used_shards.append(shard)
         if self.distributor is not None:
-            for shard in used:
+            for shard in used_shards:
                 await self.distributor.gather_changes(shard)
-        await self._call_each([shard.primary for shard in used], clear_to_initial_data)
-        await self._wait_for_replicas()  # first, so that the replicas' statistics do not count the FLUSHALL
-        await self._call_each([node for shard in used for node in shard.replicas], clear_to_initial_data)
+        await self._call_each([shard.primary for shard in used_shards], clear_to_initial_data)
+        # Wait before clearing the replicas, so that their new statistics do not count the FLUSHALL.
+        await self._wait_for_replicas()
+        await self._call_each(
+            [node for shard in used_shards for node in shard.replicas], clear_to_initial_data
+        )
 
     def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
         """Return whether the nodes are primaries and replicas just as they were at the start."""
@@ -292,7 +309,7 @@ class Deployment(Generic[MemberT]):
         await self._wait_for_replicas()
 
     async def replace_node(self, node: MemberT, schedule: Schedule) -> tuple[MemberT, int]:
-        """Replace a node as a hosted service does during maintenance.
+        """Replace a node as a managed service does during maintenance.
 
         Returns the new node, and the number of client connections that had to be closed.
         """
@@ -319,12 +336,12 @@ class Deployment(Generic[MemberT]):
         return node
 
     async def remove_node(self, node: MemberT) -> None:
-        """Kill a node that holds no data of its own, and let the others forget it."""
+        """Kill a node that holds no data of its own, such as a replica, and make the others forget it."""
         raise UnsupportedError("the only server cannot be removed")
 
     async def _kill_and_remove(self, node: MemberT) -> None:
         self._require_temporary_nodes("cannot be removed, because it remembers the ports of the nodes")
-        await self._set_nodes([each for each in self.nodes if each is not node])
+        await self._set_nodes([other for other in self.nodes if other is not node])
 
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:
         """Promote a replica to primary, and wait until the failover is complete."""
