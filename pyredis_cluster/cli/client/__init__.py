@@ -1,1 +1,1 @@
-"""`pyredis-cli`: a client with the everyday options of redis-cli, and its output."""
+"""`pyredis-cli`: a client that accepts the common options of redis-cli, and prints the same output."""

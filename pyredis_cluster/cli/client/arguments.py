@@ -34,8 +34,9 @@ from pyredis_cluster.version import __version__
 if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
 
-_HOST, _PORT = "127.0.0.1", 6379
-_WARNING: Final = (
+_DEFAULT_HOST = "127.0.0.1"
+_DEFAULT_PORT = 6379
+_PASSWORD_WARNING: Final = (
     "Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe."
 )
 _EXAMPLES: Final = """\b
@@ -61,21 +62,23 @@ def run_client(words: Sequence[str], program: str) -> int:
     except click.ClickException as error:
         error.show()
         return error.exit_code
-    except click.exceptions.Exit as done:  # --help or --version with --cluster
-        return done.exit_code
+    except click.exceptions.Exit as early_exit:  # --help or --version with --cluster
+        return early_exit.exit_code
     except click.Abort:
         raise KeyboardInterrupt from None
 
 
 @click.command(cls=LastOptionWins, context_settings={"allow_interspersed_args": False}, epilog=_EXAMPLES)
-@click.option("-h", "host", default=_HOST, show_default=True, metavar="HOST", help="The server's host.")
+@click.option(
+    "-h", "host", default=_DEFAULT_HOST, show_default=True, metavar="HOST", help="The server's host."
+)
 @click.option(
     "-p",
     "port",
     type=click.IntRange(1, HIGHEST_PORT),
-    default=_PORT,
+    default=_DEFAULT_PORT,
     metavar="PORT",
-    help=f"The server's port; {_PORT} by default.",
+    help=f"The server's port; {_DEFAULT_PORT} by default.",
 )
 @click.option("-s", "path", metavar="PATH", help="Connect to a Unix socket instead of a host and port.")
 @click.option(
@@ -234,14 +237,18 @@ def client(*, tls: TlsOptions | None, **options: Any) -> int:
 
 
 def _read_password(options: dict[str, Any]) -> str | None:
-    """Return the password of -a or -u, with a warning, or else that of the environment."""
+    """Return the password from -a or -u, or else from the environment variable REDISCLI_AUTH.
+
+    For a password on the command line, print a warning, which --no-auth-warning turns off.
+    """
     password: str | None = options["password"]
     if password is not None and not options["is_quiet"]:
-        complain(_WARNING)
+        complain(_PASSWORD_WARNING)
     return os.environ.get(PASSWORD_VARIABLE) if password is None else password
 
 
 def _make_output(options: dict[str, Any]) -> Output:
+    """Return the output settings. Their defaults depend on whether standard output is a terminal."""
     is_terminal = sys.stdout.isatty()
     return Output(
         options["format"] or ("formatted" if is_terminal else "raw"),

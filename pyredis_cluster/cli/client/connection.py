@@ -38,7 +38,11 @@ class ServerAddress:
 
 @dataclass(frozen=True, slots=True)
 class ConnectOptions:
-    """How a TCP connection is made: the time limit for each address, and the family that is tried first."""
+    """Options for making a TCP connection.
+
+    `limit_s` is the timeout for each address of the host, or None for no timeout. Addresses of `family` (IPv4
+    or IPv6) are tried first.
+    """
 
     limit_s: float | None = CONNECT_LIMIT_S
     family: socket.AddressFamily | None = None
@@ -70,12 +74,17 @@ class Connection:
         self._socket.close()
 
     def send(self, data: bytes) -> None:
-        """Send all of `data`. Replies are received meanwhile, in case the server waits for that."""
-        rest = memoryview(data)
-        while rest:
+        """Send all of `data`.
+
+        If sending blocks, buffer the replies that arrive, since the server may be waiting for them to be
+        read.
+        """
+        unsent = memoryview(data)
+        while unsent:
             try:
                 self._socket.settimeout(_POLL_S)
-                rest = rest[self._socket.send(rest[:_CHUNK_BYTES]) :]
+                sent_bytes = self._socket.send(unsent[:_CHUNK_BYTES])
+                unsent = unsent[sent_bytes:]
             except TimeoutError:
                 while self._receive(_POLL_S):
                     pass
@@ -108,7 +117,7 @@ class Connection:
         return data
 
     def read_some(self, most: int) -> bytes:
-        """Read at least one byte, and at most `most`."""
+        """Wait for data, and return between 1 and `most` bytes of it."""
         while not self._received:
             self._receive(_POLL_S)
         return self.read(min(most, len(self._received)))
@@ -131,15 +140,18 @@ class Connection:
 def _connect_preferred_family_first(
     endpoint: ServerAddress, connect_options: ConnectOptions
 ) -> socket.socket:
-    """Try each address of the host, those of the preferred family first. Raises OSError."""
-    found = socket.getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
-    *hosts, last = [
-        str(each[4][0]) for each in sorted(found, key=lambda each: each[0] != connect_options.family)
-    ]
+    """Connect to the first address of the host that accepts, trying the preferred family first.
+
+    Raises the OSError of the last address if all fail.
+    """
+    # Each entry is (family, type, protocol, canonical name, socket address).
+    entries = socket.getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
+    preferred_first = sorted(entries, key=lambda entry: entry[0] != connect_options.family)
+    *hosts, last_host = [str(socket_address[0]) for *_, socket_address in preferred_first]
     for host in hosts:
         with contextlib.suppress(OSError):
             return socket.create_connection((host, endpoint.port), connect_options.limit_s)
-    return socket.create_connection((last, endpoint.port), connect_options.limit_s)
+    return socket.create_connection((last_host, endpoint.port), connect_options.limit_s)
 
 
 def _open_socket(endpoint: ServerAddress, connect_options: ConnectOptions) -> socket.socket:

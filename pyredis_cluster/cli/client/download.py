@@ -15,7 +15,10 @@ from pyredis_cluster.protocol.command_stream import encode_request
 
 
 def download(session: Session, path: str, *, only_functions: bool) -> None:
-    """Write the server's snapshot to a file, or to standard output if `path` is `-`. Raises RefusedError."""
+    """Write the server's snapshot to a file, or to standard output if `path` is `-`.
+
+    With `only_functions`, the snapshot has the function libraries and no keys. Raises RefusedError.
+    """
     _send_replconf(session, "capa", "eof")
     _send_replconf(session, "rdb-only", "1")
     if only_functions and not _send_replconf(session, "rdb-filter-only", "functions"):
@@ -29,7 +32,7 @@ def download(session: Session, path: str, *, only_functions: bool) -> None:
 
 
 def _send_replconf(session: Session, option: str, value: str) -> bool:
-    """Send REPLCONF. Returns whether the server has accepted it; older ones lack some options."""
+    """Send `REPLCONF option value`, and return whether it was accepted. Old servers lack some options."""
     complain(f"sending REPLCONF {option} {value}")
     try:
         reply = session.ask(b"REPLCONF", option.encode(), value.encode())
@@ -55,17 +58,18 @@ def _request_transfer(session: Session) -> Transfer:
 
 
 def _save(session: Session, transfer: Transfer, path: str) -> int:
-    failure = f"Error opening '{path}'"
+    """Receive the snapshot into the file `path`, and return its size. Raises RefusedError."""
+    error_prefix = f"Error opening '{path}'"
     try:
         with open_atomically(path) as file:
-            failure = "Error writing data to file"
+            error_prefix = "Error writing data to file"
             return _receive(session, transfer, file.write)
     except OSError as error:
-        raise RefusedError(f"{failure}: {error.strerror}") from None
+        raise RefusedError(f"{error_prefix}: {error.strerror}") from None
 
 
 def _receive(session: Session, transfer: Transfer, store: Callable[[bytes], object]) -> int:
-    """Pass the snapshot to `store`, and return its size."""
+    """Receive the snapshot, pass each chunk to `store`, and close the connection. Return the size."""
     size = 0
     try:
         with _show_progress("Receiving", transfer.size) as show_size:
@@ -81,7 +85,11 @@ def _receive(session: Session, transfer: Transfer, store: Callable[[bytes], obje
 
 @contextlib.contextmanager
 def _show_progress(label: str, total: int | None) -> Iterator[Callable[[int], None]]:
-    """Show a bar on standard error, if that is a terminal. Yields a function that sets the bytes done."""
+    """Show a progress bar on standard error, if that is a terminal.
+
+    Yields a function to call with the number of bytes received so far. `total` is None if the size is
+    unknown.
+    """
     if not sys.stderr.isatty():
         yield lambda _: None
         return

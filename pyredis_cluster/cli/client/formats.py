@@ -1,4 +1,4 @@
-"""Turns replies into the texts that redis-cli prints. No text has a line end after it."""
+"""Turns replies into the texts that redis-cli prints. The caller adds the final line end."""
 
 from __future__ import annotations
 
@@ -9,18 +9,18 @@ from typing import Final
 from pyredis_cluster.cli.client.replies import AGGREGATES, Kind, Reply
 from pyredis_cluster.protocol.words import quote_word
 
-_LABELS: Final = {
+_TYPE_LABELS: Final = {
     Kind.ERROR: b"(error) ",
     Kind.INTEGER: b"(integer) ",
     Kind.DOUBLE: b"(double) ",
     Kind.BIG_NUMBER: b"(big number) ",
     Kind.NULL: b"(nil)",
 }
-_EMPTY: Final = {Kind.ARRAY: b"array", Kind.SET: b"set", Kind.MAP: b"hash", Kind.PUSH: b"push"}
-_MARKS: Final = {Kind.ARRAY: b")", Kind.SET: b"~", Kind.MAP: b"#", Kind.PUSH: b")"}
-_STRINGS: Final = frozenset({Kind.STATUS, Kind.BULK, Kind.VERBATIM})
+_EMPTY_TYPE_NAMES: Final = {Kind.ARRAY: b"array", Kind.SET: b"set", Kind.MAP: b"hash", Kind.PUSH: b"push"}
+_MARKS_AFTER_NUMBER: Final = {Kind.ARRAY: b")", Kind.SET: b"~", Kind.MAP: b"#", Kind.PUSH: b")"}
+_STRING_KINDS: Final = frozenset({Kind.STATUS, Kind.BULK, Kind.VERBATIM})
 
-_REPORTS: Final = frozenset(
+_PLAIN_TEXT_COMMANDS: Final = frozenset(
     {
         *(b"info", b"lolwut", b"client info", b"client list", b"cluster info", b"cluster nodes"),
         *(b"debug client-eviction", b"debug htstats", b"debug htstats-key"),
@@ -31,31 +31,40 @@ _REPORTS: Final = frozenset(
 
 def is_report(request: Sequence[bytes]) -> bool:
     """Return whether the reply to `request` is plain text, like that of INFO, and is printed unformatted."""
-    return request[0].lower() in _REPORTS or b" ".join(request[:2]).lower() in _REPORTS
+    return (
+        request[0].lower() in _PLAIN_TEXT_COMMANDS or b" ".join(request[:2]).lower() in _PLAIN_TEXT_COMMANDS
+    )
 
 
 def format_for_terminal(reply: Reply, indent: bytes = b"") -> bytes:
-    """Format a reply with types, quotes and numbered elements. Later lines begin with `indent`."""
+    """Format a reply as redis-cli does on a terminal: with types, quotes and numbered elements.
+
+    Every line after the first begins with `indent`.
+    """
     kind = reply.kind
     if kind is Kind.BULK:
         return quote_word(reply.text)
     if kind is Kind.BOOLEAN:
         return b"(%b)" % _format_boolean(reply)
     if kind not in AGGREGATES:
-        return _LABELS.get(kind, b"") + reply.text
+        return _TYPE_LABELS.get(kind, b"") + reply.text
     if not reply.items:
-        return b"(empty %b)" % _EMPTY[kind]
-    width = len(str(len(reply.pairs if kind is Kind.MAP else reply.items)))
-    inner = indent + b" " * (width + 2)
+        return b"(empty %b)" % _EMPTY_TYPE_NAMES[kind]
+    number_width = len(str(len(reply.pairs if kind is Kind.MAP else reply.items)))
+    inner_indent = indent + b" " * (number_width + 2)
     if kind is Kind.MAP:
-        entries = [_format_map_entry(key, value, inner) for key, value in reply.pairs]
+        entries = [_format_map_entry(key, value, inner_indent) for key, value in reply.pairs]
     else:
-        entries = [format_for_terminal(item, inner) for item in reply.items]
-    numbered = [b"%*d%b %b" % (width, n, _MARKS[kind], entry) for n, entry in enumerate(entries, 1)]
+        entries = [format_for_terminal(item, inner_indent) for item in reply.items]
+    numbered = [
+        b"%*d%b %b" % (number_width, number, _MARKS_AFTER_NUMBER[kind], entry)
+        for number, entry in enumerate(entries, 1)
+    ]
     return (b"\n" + indent).join(numbered)
 
 
 def _format_map_entry(key: Reply, value: Reply, indent: bytes) -> bytes:
+    """Format `key => value`. A value of several lines begins on a new line."""
     gap = b"\n" + indent if _takes_several_lines(value) else b""
     return b"%b => %b%b" % (format_for_terminal(key, indent), gap, format_for_terminal(value, indent))
 
@@ -93,7 +102,7 @@ def format_csv(reply: Reply) -> bytes:
         return b",".join(map(format_csv, reply.items))
     if kind is Kind.ERROR:
         return b"ERROR," + quote_word(reply.text)
-    if kind in _STRINGS:
+    if kind in _STRING_KINDS:
         return quote_word(reply.text)
     if kind is Kind.BOOLEAN:
         return _format_boolean(reply)
@@ -101,7 +110,7 @@ def format_csv(reply: Reply) -> bytes:
 
 
 def format_json(reply: Reply) -> bytes:
-    """Format a reply as JSON. Errors become `error:"…"`, and strings keep their bytes."""
+    """Format a reply as JSON. An error becomes `error:"…"`. Non-ASCII bytes in strings are not escaped."""
     kind = reply.kind
     if kind is Kind.MAP:
         return b"{%b}" % b",".join([_json_key(key) + b":" + format_json(value) for key, value in reply.pairs])
@@ -109,7 +118,7 @@ def format_json(reply: Reply) -> bytes:
         return b"[%b]" % b",".join(map(format_json, reply.items))
     if kind is Kind.ERROR:
         return b"error:" + _json_string(reply.text)
-    if kind in _STRINGS:
+    if kind in _STRING_KINDS:
         return _json_string(reply.text)
     if kind is Kind.BOOLEAN:
         return _format_boolean(reply)
@@ -117,10 +126,12 @@ def format_json(reply: Reply) -> bytes:
 
 
 def _json_key(key: Reply) -> bytes:
-    return format_json(key) if key.kind in _STRINGS else _json_string(format_json(key))
+    """Format the key of a map. JSON allows only strings as keys, so any other value is put in quotes."""
+    return format_json(key) if key.kind in _STRING_KINDS else _json_string(format_json(key))
 
 
 def _json_string(text: bytes) -> bytes:
+    """Quote `text` as a JSON string. Going through Latin-1 leaves all non-ASCII bytes unchanged."""
     return json.dumps(text.decode("latin-1"), ensure_ascii=False).encode("latin-1")
 
 

@@ -1,4 +1,4 @@
-"""The lines that were typed at the prompt, in a file that only the user can read, and without passwords."""
+"""Saves the lines typed at the prompt in a file that only the user can read. Passwords are left out."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from prompt_toolkit.history import History
 from pyredis_cluster.cli.client.output import decode_text, encode_text
 
 PATH_VARIABLE: Final = "PYREDIS_CLI_HISTFILE"
-_MOST_LINES: Final = 1000
+_MAX_LINES: Final = 1000
 
 _SECRET: Final = re.compile(
     r"""\s*(?:[-+]?\d+\s+)?  # a number of repetitions
@@ -27,14 +27,14 @@ _SECRET: Final = re.compile(
 
 
 def has_secret(line: str) -> bool:
-    """Whether a line may contain a password, even if it is no valid command."""
+    """Whether a line may contain a password, as AUTH or ACL SETUSER does. It need not be a valid command."""
     return _SECRET.match(re.sub("[\"']", "", line)) is not None
 
 
 class PrivateHistory(History):
-    """The history in `~/.pyredis_cli_history`, or in the file that the environment names.
+    """The prompt's history, saved in `~/.pyredis_cli_history` or in the file named by PYREDIS_CLI_HISTFILE.
 
-    If that file cannot be used, the history lasts as long as the program.
+    If that file cannot be used, the history is only kept in memory.
     """
 
     def __init__(self) -> None:
@@ -44,12 +44,12 @@ class PrivateHistory(History):
     def load_history_strings(self) -> Iterable[str]:
         """Return the last lines of the file, the newest first."""
         try:
-            return map(decode_text, reversed(self._path.read_bytes().splitlines()[-_MOST_LINES:]))
+            return map(decode_text, reversed(self._path.read_bytes().splitlines()[-_MAX_LINES:]))
         except OSError:
             return ()
 
     def append_string(self, string: str) -> None:
-        """Remember a line, unless it has a password."""
+        """Add each line of `string` to the history, skipping lines that may contain a password."""
         for line in string.splitlines():
             if not has_secret(line):
                 super().append_string(line)

@@ -17,7 +17,7 @@ from pyredis_cluster.cli.client.scanning import Scan
 from pyredis_cluster.cli.client.session import RefusedError, Session
 from pyredis_cluster.protocol.words import quote_word
 
-_MEASURES: Final = {
+_SIZE_COMMANDS: Final = {
     "string": ("STRLEN", "bytes"),
     "list": ("LLEN", "items"),
     "set": ("SCARD", "members"),
@@ -26,9 +26,9 @@ _MEASURES: Final = {
     "stream": ("XLEN", "entries"),
 }
 """For each type, the command that tells the size of a key, and the unit. Module types have neither."""
-_HOT_KEYS: Final = 16
+_MAX_HOT_KEYS: Final = 16
 _SCANS_PER_PAUSE: Final = 100
-_KEYS_PER_NOTE: Final = 1_000_000
+_KEYS_PER_PROGRESS_LINE: Final = 1_000_000
 _INTRODUCTION: Final = """
 # Scanning the entire keyspace to find {} as well as
 # average sizes per key type.  You can use -i 0.1 to sleep 0.1 sec
@@ -37,7 +37,11 @@ _INTRODUCTION: Final = """
 
 
 class _KeyScan:
-    """A scan that counts its keys and prints its progress. Methods raise RefusedError."""
+    """A SCAN over all keys of a server, which counts the keys and prints its progress.
+
+    Creating it prints the report's introduction, which names `subject`, such as "hot keys". The methods raise
+    RefusedError.
+    """
 
     def __init__(self, session: Session, scan: Scan, subject: str) -> None:
         self._session = session
@@ -55,7 +59,7 @@ class _KeyScan:
         say(_INTRODUCTION.format(subject))
 
     def batches(self) -> Iterator[list[bytes]]:
-        """Yield the keys of each reply to SCAN."""
+        """Yield the keys of each reply to SCAN. After every 100 replies, pause for the interval of -i."""
         try:
             for number, keys in enumerate(self._scan.batches(self._session), 1):
                 yield [key.text for key in keys]
@@ -79,30 +83,34 @@ class _KeyScan:
         except NoConnectionError as error:
             name = decode_text(requests[len(replies)][0])
             reason = str(error).removeprefix("Error: ")
-            code = 3 if reason == CLOSED else 1  # the numbers of hiredis
+            code = 3 if reason == CLOSED else 1  # REDIS_ERR_EOF and REDIS_ERR_IO of hiredis
             raise RefusedError(f"Error getting {subject} for key '{name}' ({code}: {reason})") from None
         return replies
 
     def count_key(self) -> None:
-        """Count a key as sampled."""
+        """Count one more key as examined, and print a progress line after each million."""
         self.sampled += 1
-        if self.sampled % _KEYS_PER_NOTE == 0:
-            self.note(f"Sampled {self.sampled} keys so far")
+        if self.sampled % _KEYS_PER_PROGRESS_LINE == 0:
+            self.print_progress(f"Sampled {self.sampled} keys so far")
 
-    def note(self, text: str) -> None:
+    def print_progress(self, text: str) -> None:
         """Print `text`, prefixed with the percentage of keys scanned so far."""
         say(f"[{self._percent:05.2f}%] {text}")
 
     def begin_summary(self) -> None:
         """Print the heading of the summary, and the number of keys."""
         say("\n-------- summary -------\n")
-        show = say if self._is_complete else self.note
+        # After Ctrl-C, also show how far the scan got.
+        show = say if self._is_complete else self.print_progress
         show(f"Sampled {self.sampled} keys in the keyspace!")
 
 
 @dataclass(slots=True)
-class _Tally:
-    """The totals for one key type: the number of keys, their combined size, and the biggest key."""
+class _TypeTotals:
+    """The totals for one key type: the number of keys, their combined size, and the biggest key.
+
+    `name` is the type, and `command` returns the size of such a key; it is None if no command does.
+    """
 
     name: str
     command: str | None
@@ -122,42 +130,42 @@ class BigKeys:
     def __init__(self, *, by_memory: bool = False, samples: int = 0) -> None:
         self._by_memory = by_memory
         self._options = [b"SAMPLES", b"%d" % samples] if samples else []
-        self._tallies = {name: self._new_tally(name) for name in _MEASURES}
-        self._name_bytes = 0
+        self._totals_by_type = {name: self._new_totals(name) for name in _SIZE_COMMANDS}
+        self._total_key_length = 0
 
     def report(self, session: Session, scan: Scan) -> None:
         """Scan the keys and print the report. Raises RefusedError."""
         key_scan = _KeyScan(session, scan, "biggest keys")
         try:
             for keys in key_scan.batches():
-                tallies = self._fetch_tallies(key_scan, keys)
-                sizes = self._fetch_sizes(key_scan, tallies)
-                for key, tally in tallies.items():
-                    self._add(key_scan, tally, key, sizes.get(key, 0))
+                totals_by_key = self._fetch_types(key_scan, keys)
+                sizes = self._fetch_sizes(key_scan, totals_by_key)
+                for key, totals in totals_by_key.items():
+                    self._count_key(key_scan, totals, key, sizes.get(key, 0))
         except KeyboardInterrupt:
             pass
         self._summarize(key_scan)
 
-    def _new_tally(self, name: str) -> _Tally:
+    def _new_totals(self, type_name: str) -> _TypeTotals:
         if self._by_memory:
-            return _Tally(name, "MEMORY USAGE", "bytes")
-        return _Tally(name, *_MEASURES.get(name, (None, "?")))
+            return _TypeTotals(type_name, "MEMORY USAGE", "bytes")
+        return _TypeTotals(type_name, *_SIZE_COMMANDS.get(type_name, (None, "?")))
 
-    def _fetch_tallies(self, key_scan: _KeyScan, keys: list[bytes]) -> dict[bytes, _Tally]:
-        """Fetch the type of each key. Return the tally of that type for each key that still exists."""
-        tallies = {}
+    def _fetch_types(self, key_scan: _KeyScan, keys: list[bytes]) -> dict[bytes, _TypeTotals]:
+        """Send TYPE for each key. Map each key that still exists to the totals of its type."""
+        totals_by_key = {}
         replies = key_scan.ask("type", [(_as_c_string(key), [b"TYPE", key]) for key in keys])
         for key, reply in zip(keys, replies, strict=True):
-            name = decode_text(reply.text)
+            type_name = decode_text(reply.text)
             if reply.is_error:
-                raise RefusedError(f"TYPE returned an error: {name}")
-            if name != "none":
-                tallies[key] = self._tallies.setdefault(name, self._new_tally(name))
-        return tallies
+                raise RefusedError(f"TYPE returned an error: {type_name}")
+            if type_name != "none":
+                totals_by_key[key] = self._totals_by_type.setdefault(type_name, self._new_totals(type_name))
+        return totals_by_key
 
-    def _fetch_sizes(self, key_scan: _KeyScan, tallies: dict[bytes, _Tally]) -> dict[bytes, int]:
-        """Fetch the size of each key that can be measured."""
-        commands = {key: tally.command for key, tally in tallies.items() if tally.command}
+    def _fetch_sizes(self, key_scan: _KeyScan, totals_by_key: dict[bytes, _TypeTotals]) -> dict[bytes, int]:
+        """Fetch the size of each key. Keys are left out if their type has no size command, or if it fails."""
+        commands = {key: totals.command for key, totals in totals_by_key.items() if totals.command}
         requests = [
             (_as_c_string(key), [*command.encode().split(), key, *self._options])
             for key, command in commands.items()
@@ -171,45 +179,49 @@ class BigKeys:
                 complain(f"Warning:  {commands[key]} on '{name}' failed (may have changed type)")
         return sizes
 
-    def _add(self, key_scan: _KeyScan, tally: _Tally, key: bytes, size: int) -> None:
-        """Count a key in the tally of its type, and print it if it is the biggest so far."""
-        tally.keys += 1
-        tally.total_size += size
-        self._name_bytes += len(key)
+    def _count_key(self, key_scan: _KeyScan, totals: _TypeTotals, key: bytes, size: int) -> None:
+        """Add a key to the totals of its type, and print it if it is the biggest so far."""
+        totals.keys += 1
+        totals.total_size += size
+        self._total_key_length += len(key)
         key_scan.count_key()
-        if size > tally.biggest_size:
-            tally.biggest_size, tally.biggest_key = size, decode_text(quote_word(key))
-            key_scan.note(
-                f"Biggest {tally.name:<6} found so far '{tally.biggest_key}' with {size} {tally.unit}"
+        if size > totals.biggest_size:
+            totals.biggest_size = size
+            totals.biggest_key = decode_text(quote_word(key))
+            key_scan.print_progress(
+                f"Biggest {totals.name:<6} found so far '{totals.biggest_key}' with {size} {totals.unit}"
             )
 
     def _summarize(self, key_scan: _KeyScan) -> None:
+        """Print the summary: the biggest key of each type, then each type's key count and average size."""
         key_scan.begin_summary()
-        average = _ratio(self._name_bytes, key_scan.sampled)
-        say(f"Total key length in bytes is {self._name_bytes} (avg len {average:.2f})\n")
-        for each in self._tallies.values():
-            if each.biggest_key:
-                say(f"Biggest {each.name:>6} found '{each.biggest_key}' has {each.biggest_size} {each.unit}")
+        average = _ratio(self._total_key_length, key_scan.sampled)
+        say(f"Total key length in bytes is {self._total_key_length} (avg len {average:.2f})\n")
+        for totals in self._totals_by_type.values():
+            if totals.biggest_key:
+                size = f"{totals.biggest_size} {totals.unit}"
+                say(f"Biggest {totals.name:>6} found '{totals.biggest_key}' has {size}")
         say("")
-        for each in self._tallies.values():
-            percent = 100 * _ratio(each.keys, key_scan.sampled)
+        for totals in self._totals_by_type.values():
+            percent = 100 * _ratio(totals.keys, key_scan.sampled)
             say(
-                f"{each.keys} {each.name}s with {each.total_size} {each.unit} "
-                f"({percent:05.2f}% of keys, avg size {_ratio(each.total_size, each.keys):.2f})"
+                f"{totals.keys} {totals.name}s with {totals.total_size} {totals.unit} "
+                f"({percent:05.2f}% of keys, avg size {_ratio(totals.total_size, totals.keys):.2f})"
             )
 
 
 def report_hot_keys(session: Session, scan: Scan) -> None:
     """Print the keys with the highest LFU counters. Raises RefusedError."""
     key_scan = _KeyScan(session, scan, "hot keys")
-    hottest: list[tuple[int, str]] = []
+    hottest: list[tuple[int, str]] = []  # (counter, key name), the highest counter first
     try:
         for keys in key_scan.batches():
             for counter, name in _fetch_lfu_counters(key_scan, keys):
                 key_scan.count_key()
-                if counter > (hottest[-1][0] if len(hottest) == _HOT_KEYS else 0):
-                    hottest = sorted([*hottest, (counter, name)], key=lambda each: -each[0])[:_HOT_KEYS]
-                    key_scan.note(f"Hot key '{name}' found so far with counter {counter}")
+                counter_to_beat = hottest[-1][0] if len(hottest) == _MAX_HOT_KEYS else 0
+                if counter > counter_to_beat:
+                    hottest = sorted([*hottest, (counter, name)], key=lambda pair: -pair[0])[:_MAX_HOT_KEYS]
+                    key_scan.print_progress(f"Hot key '{name}' found so far with counter {counter}")
     except KeyboardInterrupt:
         pass
     key_scan.begin_summary()

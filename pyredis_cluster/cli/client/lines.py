@@ -24,7 +24,7 @@ _POLL_S: Final = 0.05
 
 
 class Interpreter:
-    """Runs lines: commands for the server, and `help`, `connect`, `clear` and `quit`."""
+    """Runs input lines. It handles `help`, `connect`, `clear` and `quit` itself, and sends other commands."""
 
     def __init__(self, session: Session) -> None:
         self.session = session
@@ -43,7 +43,11 @@ class Interpreter:
 
     @property
     def manual(self) -> Manual:
-        """The server's documentation of its commands, or else our own. It is fetched at the first use."""
+        """The documentation of all commands, fetched from the server with COMMAND DOCS at the first use.
+
+        If the server cannot be asked or has none, this is the documentation of pyredis-cluster's own
+        commands.
+        """
         if self._manual is None and self.session.is_idle:
             with self._catch_lost_connection():
                 docs = self.session.ask(b"COMMAND", b"DOCS")
@@ -74,7 +78,7 @@ class Interpreter:
                     click.clear()
                 case [b"connect", host, port]:
                     self._connect(host, port)
-                case [times, _, *_] if _NUMBER.fullmatch(times):
+                case [times, _, *_] if _NUMBER.fullmatch(times):  # such as `5 PING`
                     self._run_command(words[1:], int(times))
                 case _:
                     self._run_command(words, 1)
@@ -91,9 +95,9 @@ class Interpreter:
         if times <= 0:
             say("Invalid redis-cli repeat command option value.")
             return
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         self.session.run(request, times)
-        duration_s = time.monotonic() - began_s
+        duration_s = time.monotonic() - start_s
         if duration_s >= _SLOW_S and self.session.output.format == "formatted":
             say(f"({duration_s:.2f}s)")
 
@@ -108,22 +112,22 @@ class Interpreter:
 
     @contextlib.contextmanager
     def _show_messages_meanwhile(self) -> Iterator[None]:
-        """Print the messages of subscriptions while the with-block waits for a line."""
+        """If the session is subscribed, print incoming messages from a thread during the with-block."""
         if not self.session.is_subscribed:
             yield
             return
-        is_over = threading.Event()
+        should_stop = threading.Event()
 
-        def show() -> None:
+        def show_messages() -> None:
             with self._catch_lost_connection():
-                while not is_over.is_set():
+                while not should_stop.is_set():
                     if self.session.connection.has_reply(_POLL_S):
                         self.session.show_message()
 
-        thread = threading.Thread(target=show, daemon=True)
+        thread = threading.Thread(target=show_messages, daemon=True)
         thread.start()
         try:
             yield
         finally:
-            is_over.set()
+            should_stop.set()
             thread.join()

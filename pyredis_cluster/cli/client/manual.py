@@ -23,13 +23,15 @@ class Argument:
     """One argument in a command's syntax: a value, a keyword (`token`), both, or a group of `parts`."""
 
     name: str = ""
-    """Empty for a token alone and for a group."""
+    """The name of the value, such as `seconds`. Empty for a bare keyword and for a group."""
     token: str = ""
     parts: tuple[Argument, ...] = ()
     is_choice: bool = False
+    """Whether the `parts` are alternatives, as in `NX|XX`."""
     is_optional: bool = False
     is_multiple: bool = False
     repeats_token: bool = False
+    """Whether the keyword is repeated with each value, as in `GET pattern [GET pattern ...]`."""
 
     def __str__(self) -> str:
         value = ("|" if self.is_choice else " ").join(map(str, self.parts)) or self.name
@@ -40,13 +42,14 @@ class Argument:
 
     @property
     def tokens(self) -> list[str]:
-        """All fixed words within this argument."""
-        return [*filter(None, [self.token]), *[token for part in self.parts for token in part.tokens]]
+        """All keywords in this argument and in its parts, such as `NX` and `XX`."""
+        own_tokens = [self.token] if self.token else []
+        return own_tokens + [token for part in self.parts for token in part.tokens]
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """A command or subcommand. Its name is in upper case."""
+    """The documentation of one command or subcommand. `name` is in upper case, such as `CONFIG GET`."""
 
     name: str
     summary: str
@@ -68,40 +71,38 @@ class Manual:
         }
 
     def help(self, topic: Sequence[str]) -> str:
-        """Return the text that `help` prints for these words: a command, `@` and a group, or none."""
+        """Return the text for `help TOPIC`. The topic is a command, `@GROUP`, or empty for general help."""
         if not topic:
             groups = sorted({entry.group for entry in self._entries.values()})
             return _GENERAL_HELP.format(groups=", ".join(groups))
         wanted = " ".join(topic).upper()
-        found = [
+        descriptions = [
             f"\n{entry}\n"
             for entry in self._entries.values()
             if f"{entry.name} ".startswith(f"{wanted} ") or wanted == f"@{entry.group.upper()}"
         ]
-        return "".join(found) or f"There is no such command or group: {' '.join(topic)}"
+        return "".join(descriptions) or f"There is no such command or group: {' '.join(topic)}"
 
     def hint(self, words: Sequence[str]) -> str:
         """Return the syntax of the arguments that may follow `words`, or "" for an unknown command."""
-        entry, given = self._find(words)
+        entry, given = self._find_command(words)
         return " ".join(map(str, _remaining_arguments(entry.arguments, given))) if entry else ""
 
     def next_words(self, words: Sequence[str]) -> list[str]:
-        """Return the commands, subcommands or tokens that may follow these words."""
+        """Return the commands, subcommands or keywords that may follow `words`, for tab completion."""
         if words and words[0].lower() == "help":
             return self.next_words(words[1:]) if len(words) < 3 else []
-        before = "".join([f"{word.upper()} " for word in words])
-        names = {name[len(before) :].split()[0] for name in self._entries if name.startswith(before)}
-        entry, given = self._find(words)
+        prefix = "".join([f"{word.upper()} " for word in words])
+        names = {name[len(prefix) :].split()[0] for name in self._entries if name.startswith(prefix)}
+        entry, given = self._find_command(words)
         if names or entry is None:
             return sorted(names)
-        return list(
-            dict.fromkeys(
-                token for each in _remaining_arguments(entry.arguments, given) for token in each.tokens
-            )
-        )
+        remaining = _remaining_arguments(entry.arguments, given)
+        tokens = [token for argument in remaining for token in argument.tokens]
+        return list(dict.fromkeys(tokens))  # without duplicates, in the order of the syntax
 
-    def _find(self, words: Sequence[str]) -> tuple[Entry | None, list[str]]:
-        """Return the command that these words begin with, and the other words in upper case."""
+    def _find_command(self, words: Sequence[str]) -> tuple[Entry | None, list[str]]:
+        """Return the command that `words` begin with (None if unknown), and its arguments in upper case."""
         upper = [word.upper() for word in words]
         length = 2 if len(upper) > 1 and " ".join(upper[:2]) in self._entries else 1
         return self._entries.get(" ".join(upper[:length])), upper[length:]
@@ -119,37 +120,41 @@ def build_own_manual() -> Manual:
 
 
 def _remaining_arguments(arguments: Sequence[Argument], given: list[str]) -> list[Argument]:
-    """Return the arguments that the `given` words have not filled yet.
+    """Return the arguments of a command's syntax that the user can still type after the `given` words.
 
-    Leading values are matched by position and options by their tokens, which is right for most commands.
+    Leading values are matched by position, and options by their keywords, which is right for most commands.
     """
     rest = list(arguments)
     while rest and given and not rest[0].tokens:
         first = rest.pop(0)
         if first.is_multiple and not first.is_optional and not first.parts:
+            # A list such as `key [key ...]` has its first value now, so further values are optional.
             return [replace(first, is_optional=True), *_unused_arguments(rest, given)]
         if first.parts or first.is_multiple:
             return [first, *_unused_arguments(rest, given)]
         given = given[1:]
-    return [*(_values_after_token(given[-1], rest) if given else ()), *_unused_arguments(rest, given)]
+    values_of_last_keyword = _values_after_token(given[-1], rest) if given else ()
+    return [*values_of_last_keyword, *_unused_arguments(rest, given)]
 
 
 def _unused_arguments(arguments: Sequence[Argument], given: Sequence[str]) -> list[Argument]:
     """Return the arguments whose keywords are not among the `given` words yet, or may be repeated."""
-    return [each for each in arguments if each.repeats_token or not set(each.tokens) & set(given)]
+    return [
+        argument for argument in arguments if argument.repeats_token or not set(argument.tokens) & set(given)
+    ]
 
 
 def _values_after_token(token: str, arguments: Sequence[Argument]) -> Iterator[Argument]:
     """Yield the arguments that must follow `token`, such as the seconds after EX."""
-    for each in arguments:
-        if each.token == token and (each.name or each.parts):
-            yield replace(each, token="", is_optional=False, is_multiple=False)
+    for argument in arguments:
+        if argument.token == token and (argument.name or argument.parts):
+            yield replace(argument, token="", is_optional=False, is_multiple=False)
         else:
-            yield from _values_after_token(token, each.parts)
+            yield from _values_after_token(token, argument.parts)
 
 
 class _Fields:
-    """A map of COMMAND DOCS. Missing fields are empty."""
+    """Reads the fields of one map in the reply to COMMAND DOCS by name. A missing field is "" or null."""
 
     def __init__(self, reply: Reply) -> None:
         self._fields = {decode_text(key.text): value for key, value in reply.pairs}
@@ -162,6 +167,7 @@ class _Fields:
 
 
 def _parse_entries(docs: Reply) -> Iterator[Entry]:
+    """Yield an `Entry` for each command and subcommand in a reply to COMMAND DOCS."""
     for name, reply in docs.pairs:
         fields = _Fields(reply)
         yield Entry(
@@ -176,10 +182,11 @@ def _parse_entries(docs: Reply) -> Iterator[Entry]:
 
 def _parse_argument(reply: Reply) -> Argument:
     fields = _Fields(reply)
-    kind, flags = fields.text("type"), {flag.text for flag in fields.reply("flags").items}
+    kind = fields.text("type")
+    flags = {flag.text for flag in fields.reply("flags").items}
     has_name = kind not in ("pure-token", "oneof", "block")
     return Argument(
-        name=fields.text("display_text") or fields.text("name") if has_name else "",
+        name=(fields.text("display_text") or fields.text("name")) if has_name else "",
         token=fields.text("token"),
         parts=tuple(map(_parse_argument, fields.reply("arguments").items)),
         is_choice=kind == "oneof",

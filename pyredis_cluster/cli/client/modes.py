@@ -18,27 +18,27 @@ from pyredis_cluster.protocol.command_stream import encode_request
 
 NO_TAG: Final = "Using -X option but stdin tag not match."
 _CHUNK_BYTES: Final = 64 << 10
-_GLANCE_S: Final = 0.001
+_REPLY_CHECK_S: Final = 0.001
 
 
 def run_command(session: Session, request: Sequence[bytes], times: int) -> None:
-    """Run a command. If it subscribes, print the messages until Ctrl-C."""
+    """Send a command `times` times, and print the replies. If it subscribes, print messages until Ctrl-C."""
     session.run(request, times)
     while session.is_subscribed:
         session.show_message()
 
 
 def eval_request(path: str, words: Sequence[bytes]) -> list[bytes]:
-    """Return the EVAL for the script in a file. `words` are the keys, a comma, and the arguments.
+    """Build the EVAL request for `--eval`, with the script in the file `path`.
 
-    Raises RefusedError if the file cannot be read.
+    `words` are the keys, a comma, and the arguments. Raises RefusedError if the file cannot be read.
     """
     try:
         script = Path(path).read_bytes()
     except OSError as error:
         raise RefusedError(f"Can't open file '{path}': {error.strerror}") from None
-    keys = words.index(b",") if b"," in words else len(words)
-    return [b"EVAL", script, b"%d" % keys, *words[:keys], *words[keys + 1 :]]
+    key_count = words.index(b",") if b"," in words else len(words)
+    return [b"EVAL", script, b"%d" % key_count, *words[:key_count], *words[key_count + 1 :]]
 
 
 def list_keys(session: Session, scan: Scan) -> None:
@@ -58,7 +58,7 @@ def pipe(session: Session, source: io.BufferedIOBase, limit_s: float) -> bool:
     connection = session.connection
     replies = errors = 0
 
-    def count(reply: Reply) -> None:
+    def count_reply(reply: Reply) -> None:
         nonlocal replies, errors
         replies += 1
         if reply.is_error:
@@ -67,20 +67,21 @@ def pipe(session: Session, source: io.BufferedIOBase, limit_s: float) -> bool:
 
     while chunk := source.read1(_CHUNK_BYTES):
         connection.send(chunk)
-        while connection.has_reply(_GLANCE_S):
-            count(connection.reply())
-    # The requests were not counted, so an ECHO marks their end. The line end completes an inline request.
-    last = Reply(Kind.BULK, secrets.token_hex(10).encode())
-    connection.send(b"\r\n" + encode_request(b"ECHO", last.text))
+        while connection.has_reply(_REPLY_CHECK_S):
+            count_reply(connection.reply())
+    # The number of requests is unknown, so send an ECHO whose reply marks the end of the replies. The line
+    # end before it completes a last inline request that has none.
+    end_marker = Reply(Kind.BULK, secrets.token_hex(10).encode())
+    connection.send(b"\r\n" + encode_request(b"ECHO", end_marker.text))
     say("All data transferred. Waiting for the last reply...")
     while True:
         if limit_s and not connection.has_reply(limit_s):
             complain(f"No replies for {limit_s:g} seconds: exiting.")
             errors += 1
             break
-        if (reply := connection.reply()) == last:
+        if (reply := connection.reply()) == end_marker:
             say("Last reply received from server.")
             break
-        count(reply)
+        count_reply(reply)
     say(f"errors: {errors}, replies: {replies}")
     return not errors

@@ -16,6 +16,7 @@ LACKING: Final = """
     --name --quoted-input --quoted-json --quoted-pattern --latency-dist --intrinsic-latency --lru-test
     --replica --slave --keystats --keystats-samples --cursor --top --ldb --ldb-sync-mode --mono
 """
+"""The options of redis-cli that this client does not support."""
 _MODES: Final = {
     "rdb": "--rdb",
     "functions_rdb": "--functions-rdb",
@@ -27,13 +28,14 @@ _MODES: Final = {
     "latency": "--latency",
     "latency_history": "--latency",
 }
-"""The mode that each option selects. A mode excludes all other work."""
-_OTHER_WORK: Final = {"scans": "--scan", "pipes": "--pipe", "script": "--eval", "tag": "-X"}
-_EXCLUSIVE: Final = (
+"""The mode that each option selects. A mode is a report or a download that runs instead of a command."""
+_INCOMPATIBLE_WITH_MODES: Final = {"scans": "--scan", "pipes": "--pipe", "script": "--eval", "tag": "-X"}
+_MUTUALLY_EXCLUSIVE: Final = (
     ("reads_last_word", "tag", "-x and -X"),
     ("resp2", "resp3", "-2 and -3"),
     ("prefers_ipv4", "prefers_ipv6", "-4 and -6"),
 )
+"""The parameter names of two options that cannot be combined, and how the error message names them."""
 
 
 class LastOptionWins(click.Command):
@@ -53,18 +55,21 @@ class LastOptionWins(click.Command):
                 f"This program lacks redis-cli's option {error.option_name}.", ctx
             ) from None
         rest = super().parse_args(ctx, args)
-        options, urls = ctx.params, iter(ctx.params.pop("urls"))
+        options = ctx.params
+        urls = iter(options.pop("urls"))
         parsed = dict(options)
+        names_in_order = [parameter.name or "" for parameter in order]
         options["format"] = None
-        options["mode"] = _choose_mode([each.name or "" for each in order])
-        for name in (each.name or "" for each in order):
+        options["mode"] = _choose_mode(names_in_order)
+        # Apply the options again in the order of the command line, so that later ones override earlier ones.
+        for name in names_in_order:
             if name == "urls":
                 options |= _parse_url_options(next(urls))
             elif name in FORMATS:
                 options["format"] = FORMATS[name]
             elif name in given:
                 options[name] = parsed[name]
-        for first, second, names in _EXCLUSIVE:
+        for first, second, names in _MUTUALLY_EXCLUSIVE:
             if options[first] and options[second]:
                 complain(f"Options {names} are mutually exclusive.")
                 ctx.exit(1)
@@ -72,18 +77,23 @@ class LastOptionWins(click.Command):
 
 
 def _choose_mode(names: list[str]) -> str | None:
-    """Return the mode that the options with these names select, if any. Raises click.UsageError."""
+    """Return the mode, such as `--stat`, that the options with these parameter names select, or None.
+
+    Raises click.UsageError for two different modes, or for a mode with an option such as `--scan`.
+    """
     modes = sorted({_MODES[name] for name in names if name in _MODES})
     if not modes:
         return None
-    mode, *others = modes + [_OTHER_WORK[name] for name in names if name in _OTHER_WORK]
-    if others:
-        raise click.UsageError(f"{mode} cannot be combined with {others[0]}.")
+    mode, *conflicts = modes + [
+        _INCOMPATIBLE_WITH_MODES[name] for name in names if name in _INCOMPATIBLE_WITH_MODES
+    ]
+    if conflicts:
+        raise click.UsageError(f"{mode} cannot be combined with {conflicts[0]}.")
     return mode
 
 
 def _parse_url_options(text: str) -> dict[str, Any]:
-    """Return the options that a URL stands for. Raises click.BadParameter."""
+    """Return the options that a `-u` URL sets, such as `host` and `port`. Raises click.BadParameter."""
     try:
         url = split_url(text)
         if url.port == 0:

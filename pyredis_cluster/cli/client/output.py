@@ -23,19 +23,20 @@ class Output:
     shows_pushes: bool = False
 
     def show(self, reply: Reply, *, is_report: bool = False) -> None:
-        """Print a reply. A report, such as that of INFO, is printed as it is."""
+        """Print a reply in the chosen format. With `is_report`, print it as plain text, as for INFO."""
         if is_report:
             write(formats.format_raw(reply, self.delimiter))
         elif self.format == "raw":
             write(formats.format_raw(reply, self.delimiter) + self.end)
+        elif self.format == "csv":
+            write(formats.format_csv(reply) + b"\n")
+        elif self.format == "json":
+            write(formats.format_json(reply) + b"\n")
         else:
-            format_reply = {"csv": formats.format_csv, "json": formats.format_json}.get(
-                self.format, formats.format_for_terminal
-            )
-            write(format_reply(reply) + b"\n")
+            write(formats.format_for_terminal(reply) + b"\n")
 
     def show_push(self, push: Reply) -> None:
-        """Print a message that no request has asked for, if such messages are shown."""
+        """Print a RESP3 push message, such as a key invalidation, if `shows_pushes` is set."""
         if not self.shows_pushes:
             return
         if self.format == "formatted" and (text := formats.format_invalidation(push)):
@@ -45,7 +46,10 @@ class Output:
 
 
 def write(data: bytes, stream: TextIO | None = None) -> None:
-    """Write to `stream` at once; by default to standard output."""
+    """Write `data` to `stream` (by default standard output), and flush it.
+
+    On a terminal, control characters are escaped. A pipe or file gets the bytes unchanged.
+    """
     stream = stream or sys.stdout
     if stream.isatty():
         stream.write(printable(decode_text(data)))
@@ -65,10 +69,10 @@ def complain(text: str) -> None:
 
 
 def decode_text(data: bytes) -> str:
-    """Decode UTF-8. `encode_text` restores invalid bytes."""
+    """Decode UTF-8. Invalid bytes become surrogate characters, which `encode_text` turns back into them."""
     return data.decode("utf-8", "surrogateescape")
 
 
 def encode_text(text: str) -> bytes:
-    """Encode as UTF-8."""
+    """Encode as UTF-8, restoring any invalid bytes that `decode_text` has kept."""
     return text.encode("utf-8", "surrogateescape")

@@ -1,7 +1,7 @@
-"""Replies as a server sent them.
+"""Parses replies, and keeps their exact RESP types and texts.
 
-Client libraries make the same Python value of a status and a bulk string, or of an array and a set, and turn
-the digits of a double into a float. redis-cli shows these differences, so they are kept here.
+Client libraries turn a status and a bulk string, or an array and a set, into the same Python value, and the
+digits of a double into a float. redis-cli shows these differences, so they are kept here.
 
 Source: https://redis.io/docs/latest/develop/reference/protocol-spec/
 """
@@ -16,7 +16,7 @@ from pyredis_cluster.protocol.reply_reader import BadReplyError
 from pyredis_cluster.protocol.words import quote_word
 
 _MAX_DEPTH: Final = 200
-_FORMAT_LENGTH: Final = len(b"txt:")
+_VERBATIM_PREFIX_LENGTH: Final = len(b"txt:")
 
 
 class Kind(Enum):
@@ -43,7 +43,10 @@ _KINDS: Final = {kind.value: kind for kind in Kind} | {_BULK_ERROR: Kind.ERROR, 
 
 
 class Reply(NamedTuple):
-    """A reply. An aggregate has `items`, for a map keys and values in turn. Other replies have `text`."""
+    """A parsed reply. An array, set, map or push has `items`, and any other reply has `text`.
+
+    The `items` of a map are its keys and values, alternating.
+    """
 
     kind: Kind
     text: bytes = b""
@@ -61,32 +64,38 @@ class Reply(NamedTuple):
 
 
 class Source(Protocol):
-    """Received bytes, such as an `io.BytesIO`."""
+    """A stream of received bytes from which replies are read, such as a `Connection` or an `io.BytesIO`."""
 
     def readline(self) -> bytes:
-        """Return the next line with its end."""
+        """Return the next line, including its line end."""
 
     def read(self, count: int, /) -> bytes:
         """Return the next `count` bytes."""
 
 
 def read_reply(source: Source, depth: int = 0) -> Reply:
-    """Read one reply. Attributes before it are dropped. Raises BadReplyError."""
+    """Read and parse one reply. RESP3 attributes before it are skipped. Raises BadReplyError.
+
+    `depth` is the nesting level in recursive calls.
+    """
     line = source.readline()
-    first, text = line[:1], line[1:-2]
-    kind = _KINDS.get(first)
+    type_byte, text = line[:1], line[1:-2]
+    kind = _KINDS.get(type_byte)
     if kind is None:
-        raise BadReplyError(f"Protocol error, got {quote_word(first).decode()} as reply type byte")
-    if kind not in AGGREGATES and kind not in (Kind.BULK, Kind.VERBATIM) and first != _BULK_ERROR:
+        raise BadReplyError(f"Protocol error, got {quote_word(type_byte).decode()} as reply type byte")
+    is_sized_string = kind in (Kind.BULK, Kind.VERBATIM) or type_byte == _BULK_ERROR
+    if kind not in AGGREGATES and not is_sized_string:
         return Reply(kind, text)
     size = integer_or_none(text)
     if size is None or size < -1:
         raise BadReplyError("Protocol error, bad length")
     if size == -1:
         return Reply(Kind.NULL)
-    if kind not in AGGREGATES:
-        return Reply(kind, source.read(size + 2)[_FORMAT_LENGTH if kind is Kind.VERBATIM else 0 : -2])
+    if is_sized_string:
+        start = _VERBATIM_PREFIX_LENGTH if kind is Kind.VERBATIM else 0
+        return Reply(kind, source.read(size + 2)[start:-2])
     if depth == _MAX_DEPTH:
         raise BadReplyError(f"The reply is nested more than {_MAX_DEPTH} levels deep")
-    items = tuple([read_reply(source, depth + 1) for _ in range(2 * size if kind is Kind.MAP else size)])
-    return read_reply(source, depth + 1) if first == _ATTRIBUTES else Reply(kind, items=items)
+    item_count = 2 * size if kind is Kind.MAP else size
+    items = tuple([read_reply(source, depth + 1) for _ in range(item_count)])
+    return read_reply(source, depth + 1) if type_byte == _ATTRIBUTES else Reply(kind, items=items)

@@ -12,8 +12,8 @@ from pyredis_cluster.cli.client.replies import Reply
 
 ASKING: Final = (b"ASKING",)
 _REDIRECTION: Final = re.compile(r"(MOVED|ASK) ([0-9]{1,5}) (\S*):([0-9]{1,5})")
-_MOST_REDIRECTIONS: Final = 16
-"""Nodes that disagree about a slot may send a client back and forth."""
+_MAX_REDIRECTIONS: Final = 16
+"""A limit is needed, because nodes that disagree about a slot may send a client back and forth."""
 
 
 class Redirection(NamedTuple):
@@ -25,7 +25,7 @@ class Redirection(NamedTuple):
 
 
 def login_request(user: str | None, password: str | None) -> list[bytes]:
-    """Return the AUTH request, or an empty list if `password` is None. An empty password is sent."""
+    """Return the AUTH request, or an empty list if `password` is None. "" counts as a password."""
     if password is None:
         return []
     if user:
@@ -45,16 +45,17 @@ def follow_redirections(
     redirection: it must switch to the target node and return True, or return False to stop.
     """
     reply = ask(request)
-    for _ in range(_MOST_REDIRECTIONS):
-        found = _REDIRECTION.fullmatch(decode_text(reply.text)) if reply.is_error else None
-        if found is None:
+    for _ in range(_MAX_REDIRECTIONS):
+        match = _REDIRECTION.fullmatch(decode_text(reply.text)) if reply.is_error else None
+        if match is None:
             break
+        kind, slot, target_host, target_port = match.groups()
         # The host is empty if the node does not know the address at which clients reach the other one.
-        target = ServerAddress(found[3] or host, int(found[4]))
-        if not accepts(Redirection(found[1], int(found[2]), target)):
+        target = ServerAddress(target_host or host, int(target_port))
+        if not accepts(Redirection(kind, int(slot), target)):
             break
         host = target.host
-        if found[1] == "ASK":
+        if kind == "ASK":
             ask(ASKING)
         reply = ask(request)
     return reply

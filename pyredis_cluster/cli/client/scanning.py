@@ -12,13 +12,16 @@ from pyredis_cluster.cli.client.session import RefusedError, Session
 
 @dataclass(frozen=True, slots=True)
 class Scan:
-    """The options of SCAN."""
+    """A scan of all keys of one server. `pattern` and `count` are the MATCH and COUNT options of SCAN."""
 
     pattern: bytes | None
     count: int
 
     def batches(self, session: Session) -> Iterator[tuple[Reply, ...]]:
-        """Scan all keys, and yield those of each reply. Raises RefusedError and NoConnectionError."""
+        """Send SCAN until the cursor is 0, and yield the keys of each reply.
+
+        Raises RefusedError and NoConnectionError.
+        """
         match = [] if self.pattern is None else [b"MATCH", self.pattern]
         cursor = b"0"
         while True:

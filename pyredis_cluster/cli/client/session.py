@@ -20,16 +20,19 @@ if TYPE_CHECKING:
 
 _SUBSCRIBING: Final = frozenset({b"subscribe", b"psubscribe", b"ssubscribe"})
 _UNSUBSCRIBING: Final = frozenset({b"unsubscribe", b"punsubscribe", b"sunsubscribe"})
-_EVENTS: Final = _SUBSCRIBING | _UNSUBSCRIBING | {b"message", b"pmessage", b"smessage"}
+_PUBSUB_EVENTS: Final = _SUBSCRIBING | _UNSUBSCRIBING | {b"message", b"pmessage", b"smessage"}
 
 
 class RefusedError(Exception):
-    """The server has replied with an error that ends the program. The message is the line to print."""
+    """An error that stops the program with exit code 1, such as an error reply or an unreadable file.
+
+    The message is the line to print.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The options that hold for every connection and request."""
+    """The command-line options that apply to every connection and request."""
 
     user: str | None = None
     password: str | None = None
@@ -42,7 +45,10 @@ class Settings:
 
 
 class Session:
-    """The connection to one server at a time. It is made when it is needed, and again after it was lost."""
+    """The client's connection to one server at a time, with its database, MULTI and subscription state.
+
+    It connects at the first use, and again after `close` or a redirection.
+    """
 
     def __init__(self, endpoint: ServerAddress, database: int, settings: Settings, output: Output) -> None:
         self.endpoint = endpoint
@@ -57,11 +63,11 @@ class Session:
         self._wanted_database = database
         self._database = 0
         self._database_before_multi: int | None = None
-        """None outside of a transaction."""
+        """The database that was selected when MULTI was sent. None outside a transaction."""
 
     @property
     def prompt(self) -> str:
-        """The prompt: the address, the database unless it is 0, and the mode of the connection."""
+        """The prompt text, such as `127.0.0.1:6379[2](TX)> `: address, database (if not 0) and state."""
         if self._connection is None:
             return "not connected> "
         host, port, path = self.endpoint.host, self.endpoint.port, self.endpoint.path
@@ -86,7 +92,7 @@ class Session:
 
     @property
     def connection(self) -> Connection:
-        """The connection, which is made if there is none. Raises NoConnectionError."""
+        """The current connection. If there is none, this connects and signs in. Raises NoConnectionError."""
         if self._connection is None:
             self._connection = Connection(self.endpoint, self.settings.tls, self.settings.connect_options)
             self._is_signed_in = self._sign_in()
@@ -99,9 +105,9 @@ class Session:
         return self.connection
 
     def reconnect(self) -> bool:
-        """Make a new connection. Returns False, and says why, if the server refuses AUTH, SELECT or HELLO.
+        """Make a new connection, and return whether AUTH, SELECT and HELLO succeeded.
 
-        Raises NoConnectionError.
+        If one of them fails, its error is printed. Raises NoConnectionError.
         """
         self.connect()
         return self._is_signed_in
@@ -111,7 +117,7 @@ class Session:
         if self._connection is not None:
             self._connection.close()
         self._connection = None
-        self._forget_modes()
+        self._reset_tracked_state()
 
     def ask(self, *request: bytes) -> Reply:
         """Send a request and return its reply without printing it. Raises NoConnectionError."""
@@ -126,9 +132,10 @@ class Session:
             yield reply
 
     def run(self, request: Sequence[bytes], times: int = 1) -> None:
-        """Send a request `times` times, or forever if that is negative, and print the replies.
+        """Send a request `times` times, or forever if `times` is negative, and print the replies.
 
-        After MONITOR, only an exception ends the call. Raises NoConnectionError and RefusedError.
+        After MONITOR, this prints the server's messages until an exception such as KeyboardInterrupt. Raises
+        NoConnectionError and RefusedError.
         """
         repetitions = count() if times < 0 else range(times)
         for _ in repetitions:
@@ -148,16 +155,16 @@ class Session:
         self.output.show(self.connection.reply())
 
     def _sign_in(self) -> bool:
-        """Send AUTH, SELECT and HELLO as far as they are needed. Returns False at the first refusal."""
+        """Send AUTH, SELECT and HELLO, each only if it is needed. Stop and return False if one fails."""
         login = login_request(self.settings.user, self.settings.password)
         if login and not self._try_request("AUTH", *login):
             return False
-        if not self._select():
+        if not self._select_wanted_database():
             return False
         return not self.settings.uses_resp3 or self._try_request("HELLO 3", b"HELLO", b"3")
 
-    def _select(self) -> bool:
-        """Send SELECT if the connection is not on the wanted database. Return whether it is now."""
+    def _select_wanted_database(self) -> bool:
+        """Send SELECT if another database is selected. Return whether the wanted one is selected now."""
         wanted = self._wanted_database
         if wanted == self._database or self._try_request(f"SELECT {wanted}", b"SELECT", b"%d" % wanted):
             self._database = wanted
@@ -176,7 +183,7 @@ class Session:
         Return None if the request was SHUTDOWN, and the server has closed the connection.
         """
         if request[0].lower() != b"shutdown":
-            return follow_redirections(request, self.endpoint.host, self._exchange, self._redirect)
+            return follow_redirections(request, self.endpoint.host, self._send_and_read, self._redirect)
         self.connection.send(encode_request(*request))
         try:
             return self._read_reply(request)
@@ -184,7 +191,8 @@ class Session:
             self.close()
             return None
 
-    def _exchange(self, request: Sequence[bytes]) -> Reply:
+    def _send_and_read(self, request: Sequence[bytes]) -> Reply:
+        """Send one request and return its reply. If ASKING fails, also print its error."""
         self.connection.send(encode_request(*request))
         reply = self._read_reply(request)
         if request is ASKING and reply.is_error:
@@ -202,45 +210,52 @@ class Session:
         return True
 
     def _read_reply(self, request: Sequence[bytes]) -> Reply:
-        """Read the last reply to the request. Print the messages and confirmations that precede it."""
+        """Read and return the reply to `request`. Print any Pub/Sub or push messages that arrive before it.
+
+        SUBSCRIBE and similar commands get one confirmation for each channel. The last one is returned as the
+        reply, and the earlier ones are printed.
+        """
         name = request[0].lower()
-        confirmations = max(len(request) - 1, 1) if name in _SUBSCRIBING | _UNSUBSCRIBING else 0
+        confirmations_left = max(len(request) - 1, 1) if name in _SUBSCRIBING | _UNSUBSCRIBING else 0
         while True:
             reply = self.connection.reply()
-            if not (confirmations or self.is_subscribed):
+            if not (confirmations_left or self.is_subscribed):
                 if reply.kind is not Kind.PUSH:
                     return reply
                 self.output.show_push(reply)
                 continue
             event = reply.items[0].text if len(reply.items) > 2 else b""
-            if event == name and confirmations:
+            if event == name and confirmations_left:
                 self.is_subscribed |= name in _SUBSCRIBING
-                confirmations -= 1
-                if not confirmations:
+                confirmations_left -= 1
+                if not confirmations_left:
                     return reply
-            elif event not in _EVENTS and reply.kind is not Kind.PUSH:
+            elif event not in _PUBSUB_EVENTS and reply.kind is not Kind.PUSH:
                 return reply
             self.output.show(reply)
 
     def _track_state(self, request: Sequence[bytes], reply: Reply) -> None:
-        """Track the database and the transaction state after a request."""
-        name, before = request[0].lower(), self._database_before_multi
-        if before is not None and (name == b"exec" or (name == b"discard" and not reply.is_error)):
-            if reply.kind is not Kind.ARRAY:  # no queued SELECT has run
-                self._database = self._wanted_database = before
+        """Update the selected database and the MULTI state, which the prompt shows, after a request."""
+        name = request[0].lower()
+        ends_transaction = name == b"exec" or (name == b"discard" and not reply.is_error)
+        if ends_transaction and self._database_before_multi is not None:
+            if reply.kind is not Kind.ARRAY:  # The transaction did not run, so neither did a queued SELECT.
+                self._database = self._wanted_database = self._database_before_multi
             self._database_before_multi = None
         elif reply.is_error:
             return
         elif name == b"select" and request[1].isdigit():
             self._database = self._wanted_database = int(request[1])
-        elif name == b"auth":
-            self._select()
+        elif name == b"auth":  # SELECT may have been refused before the login.
+            self._select_wanted_database()
         elif name == b"multi":
             self._database_before_multi = self._database
         elif name == b"reset":
             self._wanted_database = 0
-            self._forget_modes()
+            self._reset_tracked_state()
 
-    def _forget_modes(self) -> None:
+    def _reset_tracked_state(self) -> None:
         """Reset the tracked state to that of a new connection: database 0, no MULTI, no subscription."""
-        self._database, self._database_before_multi, self.is_subscribed = 0, None, False
+        self._database = 0
+        self._database_before_multi = None
+        self.is_subscribed = False

@@ -21,9 +21,12 @@ class Task:
     """The parsed `pyredis-cli` options that select the work to do, such as a command or `--scan`."""
 
     words: tuple[str, ...]
+    """The Redis command and its arguments, or the keys and arguments for `--eval`."""
     times: int
     reads_last_word: bool
+    """-x: standard input is the last argument of the command."""
     tag: str | None
+    """-X: the placeholder among the arguments that is replaced with standard input."""
     fails_at_errors: bool
     script: str | None
     scans: bool
@@ -45,16 +48,16 @@ class Task:
 
 
 def run_task(task: Task, session: Session) -> bool:
-    """Run the task of the command line. Return whether it succeeded.
+    """Do the work that the command line selects: a report, a scan, a command, or the interactive prompt.
 
-    Raises NoConnectionError and RefusedError.
+    Returns whether it succeeded. Raises NoConnectionError and RefusedError.
     """
-    source = cast(io.BufferedIOBase, sys.stdin.buffer)
+    stdin = cast(io.BufferedIOBase, sys.stdin.buffer)
     words = list(map(os.fsencode, task.words))
     if (task.mode or task.pipes or task.scans) and not session.reconnect():
         return False
     if task.pipes:
-        return modes.pipe(session, source, task.pipe_timeout)
+        return modes.pipe(session, stdin, task.pipe_timeout)
     if task.mode:
         _run_mode(task, session)
     elif task.scans:
@@ -62,29 +65,31 @@ def run_task(task: Task, session: Session) -> bool:
     elif words[:1] and words[0].lower() == b"help":
         Interpreter(session).show_help(words[1:])
     elif words or task.script:
-        _run_command(task, session, words, source)
+        _run_command(task, session, words, stdin)
     elif sys.stdin.isatty() and sys.stdout.isatty():
         from pyredis_cluster.cli.client.prompt import Prompt
 
         Prompt(Interpreter(session)).run()
     else:
-        Interpreter(session).run(lambda: source.readline() or None)
+        Interpreter(session).run(lambda: stdin.readline() or None)
     return True
 
 
-def _run_command(task: Task, session: Session, words: list[bytes], source: io.BufferedIOBase) -> None:
+def _run_command(task: Task, session: Session, words: list[bytes], stdin: io.BufferedIOBase) -> None:
     """Run the command or script of the command line, with standard input for -x or -X."""
     if task.reads_last_word:
-        words.append(source.read())
+        words.append(stdin.read())
     elif task.tag is not None:
         if task.tag not in task.words:
             raise RefusedError(modes.NO_TAG)
-        words[task.words.index(task.tag)] = source.read()
+        words[task.words.index(task.tag)] = stdin.read()
     session.ends_at_errors = task.fails_at_errors
-    modes.run_command(session, modes.eval_request(task.script, words) if task.script else words, task.times)
+    request = modes.eval_request(task.script, words) if task.script else words
+    modes.run_command(session, request, task.times)
 
 
 def _run_mode(task: Task, session: Session) -> None:
+    """Run the report or download that `task.mode` names, such as `--bigkeys` or `--rdb`."""
     match task.mode:
         case "--bigkeys":
             BigKeys().report(session, task.scan)

@@ -29,7 +29,7 @@ _LATENCY_LINES: Final[dict[Format, str]] = {
 }
 _PING_PAUSE_S: Final = 0.01
 _RECONNECT_PAUSE_S: Final = 1
-_HISTORY_S: Final = 15
+_DEFAULT_HISTORY_INTERVAL_S: Final = 15
 
 if sys.platform == "win32":  # Its console may not understand escape sequences.
     _CLEAR_LATENCY = _CLEAR_NOTICE = "\r" + " " * 70 + "\r"
@@ -38,7 +38,10 @@ else:
 
 
 def show_statistics(session: Session) -> None:
-    """Print a row of figures from INFO at each interval, until Ctrl-C. Raises like `_poll`."""
+    """Run `--stat`: print a row of figures from INFO at each interval, until Ctrl-C.
+
+    Raises NoConnectionError and RefusedError.
+    """
     requests_before = 0
     for row, (reply, _) in enumerate(_poll(session, b"INFO", session.settings.interval_s or 1)):
         info = decode_text(reply.text)
@@ -47,26 +50,26 @@ def show_statistics(session: Session) -> None:
         if row % _ROWS_PER_HEADING == 0:
             say(_HEADING)
         requests = _read_info_field(info, "total_commands_processed")
-        say(_format_row(info, f"{requests} (+{requests - requests_before if requests_before else 0})"))
+        new_requests = requests - requests_before if requests_before else 0
+        say(_format_row(info, f"{requests} (+{new_requests})"))
         requests_before = requests
 
 
 def _format_row(info: str, requests: str) -> str:
+    """Format one row of `--stat` from the reply to INFO. `requests` is the text for the requests column."""
     keys = sum(map(int, re.findall(r"(?m)^db[0-9]+:keys=([0-9]+)", info)))
     memory = _format_size(_read_info_field(info, "used_memory"))
-    clients, blocked = _read_info_field(info, "connected_clients"), _read_info_field(info, "blocked_clients")
+    clients = _read_info_field(info, "connected_clients")
+    blocked = _read_info_field(info, "blocked_clients")
     connections = _read_info_field(info, "total_connections_received")
     activity = "+".join([label for name, label in _ACTIVITIES.items() if _read_info_field(info, name)])
     return f"{keys:<11}{memory:<8} {clients:<8}{blocked:<8}{requests:<19} {connections:<12}{activity}"
 
 
 def _read_info_field(info: str, name: str) -> int:
-    """Return a number in the reply to INFO.
-
-    It is 0 if the server does not report it, as a sentinel may not.
-    """
-    found = re.search(rf"(?m)^{name}:([0-9]+)", info)
-    return int(found[1]) if found else 0
+    """Return the integer field `name` of an INFO reply, or 0 if it is missing, as it may be on a sentinel."""
+    match = re.search(rf"(?m)^{name}:([0-9]+)", info)
+    return int(match[1]) if match else 0
 
 
 def _format_size(size: int) -> str:
@@ -92,29 +95,30 @@ class _Latencies:
         self.total_ms += latency_ms
         self.samples += 1
 
-    def line(self, style: Format) -> str:
+    def format_line(self, style: Format) -> str:
         average_ms = self.total_ms / self.samples
         return _LATENCY_LINES[style].format(self.min_ms, self.max_ms, average_ms, self.samples)
 
 
 def show_latency(session: Session, *, keeps_history: bool) -> None:
-    """Print how long PING takes. Raises like `_poll`.
+    """Run `--latency`: send PING continuously, and print the minimum, maximum and average round-trip time.
 
-    The format for terminals updates one line until Ctrl-C. The others print one line after the interval, and
-    return. With `keeps_history`, every sample is printed, and the figures start afresh after each interval.
+    In the terminal format, one line is updated until Ctrl-C. The other formats print one line after the
+    interval, and return. With `keeps_history`, they print a line for every PING instead, and in all formats
+    the figures are reset after each interval. Raises NoConnectionError and RefusedError.
     """
     style = session.output.format
-    interval_s = session.settings.interval_s or (_HISTORY_S if keeps_history else 1)
+    interval_s = session.settings.interval_s or (_DEFAULT_HISTORY_INTERVAL_S if keeps_history else 1)
     latencies = _Latencies(_now_ms())
     for _, latency_ms in _poll(session, b"PING", _PING_PAUSE_S):
         latencies.add(latency_ms)
         elapsed_s = (_now_ms() - latencies.start_ms) / 1000
         if style == "formatted":
-            _draw(_CLEAR_LATENCY + latencies.line(style))
+            _write_unescaped(_CLEAR_LATENCY + latencies.format_line(style))
         elif keeps_history:
-            say(latencies.line(style))
+            say(latencies.format_line(style))
         elif elapsed_s > interval_s:
-            say(latencies.line(style))
+            say(latencies.format_line(style))
             return
         if keeps_history and elapsed_s > interval_s:
             say(f" -- {elapsed_s:.2f} seconds range")
@@ -122,9 +126,10 @@ def show_latency(session: Session, *, keeps_history: bool) -> None:
 
 
 def _poll(session: Session, command: bytes, pause_s: float) -> Iterator[tuple[Reply, int]]:
-    """Send a command again and again. Yields each reply with the milliseconds it took, outages included.
+    """Send a command forever, and yield each reply with the milliseconds that it took.
 
-    Raises NoConnectionError if the first request gets no reply, and RefusedError if a later login fails.
+    If the connection is lost, reconnect; that time counts, too. Raises NoConnectionError if the first request
+    gets no reply, and RefusedError if a later login fails.
     """
     for number in count():
         start_ms = _now_ms()
@@ -143,7 +148,7 @@ def _ask_after_reconnecting(session: Session, command: bytes) -> Reply:
     attempt = 0
     while True:
         attempt += 1
-        _draw(f"{_CLEAR_NOTICE}Reconnecting... {attempt}\r")
+        _write_unescaped(f"{_CLEAR_NOTICE}Reconnecting... {attempt}\r")
         time.sleep(_RECONNECT_PAUSE_S)
         try:
             if not session.reconnect():
@@ -151,11 +156,11 @@ def _ask_after_reconnecting(session: Session, command: bytes) -> Reply:
             reply = session.ask(command)
         except NoConnectionError:
             continue
-        _draw(_CLEAR_NOTICE)
+        _write_unescaped(_CLEAR_NOTICE)
         return reply
 
 
-def _draw(text: str) -> None:
+def _write_unescaped(text: str) -> None:
     """Write `text` to stdout without escaping control characters. Never pass it text from the server."""
     sys.stdout.write(text)
     sys.stdout.flush()

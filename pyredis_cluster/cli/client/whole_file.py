@@ -19,8 +19,8 @@ from pyredis_cluster.server.storage.files import force_to_disk, rename
 def open_atomically(path: str) -> Iterator[BinaryIO]:
     """Yield a temporary file that replaces `path` if the block succeeds, and is deleted otherwise.
 
-    An existing file keeps its permissions, and a symbolic link its target. Devices and pipes cannot be
-    replaced, so they are written directly. Raises OSError.
+    An existing file keeps its permissions. For a symbolic link, the file that it points to is replaced.
+    Devices and pipes cannot be replaced, so they are written directly. Raises OSError.
     """
     exists = os.path.exists(path)
     if not os.path.basename(path) or (exists and not os.path.isfile(path)):
@@ -30,26 +30,26 @@ def open_atomically(path: str) -> Iterator[BinaryIO]:
     if exists and not os.access(path, os.W_OK):
         raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), path)
     target = os.path.realpath(path)
-    partial = os.path.join(os.path.dirname(target), f"temp-{secrets.token_hex(8)}.part")
+    temporary_path = os.path.join(os.path.dirname(target), f"temp-{secrets.token_hex(8)}.part")
     with _raise_on_sigterm():
         try:
-            with open(partial, "xb") as file:
+            with open(temporary_path, "xb") as file:
                 if exists:
-                    shutil.copymode(target, partial)
+                    shutil.copymode(target, temporary_path)
                 yield file
                 file.flush()
                 force_to_disk(file.fileno())
-            rename(partial, target)
+            rename(temporary_path, target)
         finally:
             with contextlib.suppress(FileNotFoundError):
-                os.remove(partial)
+                os.remove(temporary_path)
 
 
 @contextlib.contextmanager
 def _raise_on_sigterm() -> Iterator[None]:
     """Have SIGTERM raise SystemExit during the with-block, so that `finally` clauses run."""
-    before = signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    previous_handler = signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     try:
         yield
     finally:
-        signal.signal(signal.SIGTERM, before)
+        signal.signal(signal.SIGTERM, previous_handler)
