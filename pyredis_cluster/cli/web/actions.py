@@ -50,18 +50,26 @@ class Actions:
         self._watched = watched
         self._survey = survey
         self._client = client
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def describe(self, fields: Mapping[str, object]) -> tuple[str, list[str]]:
-        """Return the title and the commands of an action, without running it. Raises RefusalError."""
+        """Return the title and the commands of an action, without running it.
+
+        `fields` is the page's JSON request, such as `{"action": "kill", "node": "127.0.0.1:7000"}`. Raises
+        RefusalError.
+        """
         return self._title_and_commands(await self._plan(fields), fields)
 
     async def run(self, fields: Mapping[str, object], announce: Callable[[str, list[str]], object]) -> None:
-        """Pass the action's title and commands to `announce`, and run it. Raises RefusalError."""
-        async with self._turn:
+        """Run the action that the page requests in `fields`, after any earlier action has finished.
+
+        `announce` is first called with the action's title and commands. Raises RefusalError if the action is
+        not possible, or if a node replies with an error.
+        """
+        async with self._lock:
             plan = await self._plan(fields)
             announce(*self._title_and_commands(plan, fields))
-            steps = await self._add(fields) if fields["action"] == "add" else plan.steps
+            steps = await self._add_node(fields) if fields["action"] == "add" else plan.steps
             for step in steps:
                 words = [word if isinstance(word, bytes) else os.fsencode(str(word)) for word in step.words]
                 reply = await self._client.call(step.address, words)
@@ -73,12 +81,13 @@ class Actions:
         self._client.close()
 
     def _parse_request(self, fields: Mapping[str, object]) -> ActionRequest:
-        own = [f"{each.host}:{each.port}" for each in self._watched.members()]
-        return ActionRequest(fields, self._survey(), own, self._watched.master_name)
+        local_addresses = [f"{member.host}:{member.port}" for member in self._watched.members()]
+        return ActionRequest(fields, self._survey(), local_addresses, self._watched.master_name)
 
     async def _plan(self, fields: Mapping[str, object]) -> Plan:
         """Return the commands for the requested action. Raise RefusalError if it is not allowed."""
-        name, action = str(fields.get("action")), self._parse_request(fields)
+        name = str(fields.get("action"))
+        action = self._parse_request(fields)
         if name not in allowed_actions(self._watched) or name not in (*_PLANS, "step", "add"):
             raise RefusalError(f"This page has no action {name}. {self._watched.note}".rstrip())
         if name == "step":
@@ -89,27 +98,37 @@ class Actions:
             role = (
                 f"a replica of {action.primary('node').address}" if "node" in fields else "an empty primary"
             )
-            return Plan(f"Add {role}", [])
+            return Plan(f"Add {role}", [])  # The steps are known only after `_add_node` has started the node.
         return _PLANS[name](action)
 
     def _title_and_commands(self, plan: Plan, fields: Mapping[str, object]) -> tuple[str, list[str]]:
-        is_add = fields["action"] == "add"
-        return plan.title, self._commands_to_add(fields) if is_add else list(map(str, plan.steps))
+        """Return the title and the shell commands that the page shows for an action."""
+        if fields["action"] == "add":
+            return plan.title, self._commands_to_add(fields)
+        return plan.title, list(map(str, plan.steps))
 
     def _commands_to_add(self, fields: Mapping[str, object]) -> list[str]:
         """Return the shell commands with which a user could add a node by hand, for display on the page.
 
         They are not run: the page starts its new node in this process instead.
         """
-        action, last = self._parse_request(fields), max(self._watched.members(), key=lambda each: each.port)
-        port, known = last.port + 1, action.fault().address
-        add = f"pyredis-cluster cluster add-node {last.host}:{port} {known}"
+        action = self._parse_request(fields)
+        last_node = max(self._watched.members(), key=lambda member: member.port)
+        port = last_node.port + 1
+        running_address = action.fault().address  # `fault` chooses a running server.
+        add_command = f"pyredis-cluster cluster add-node {last_node.host}:{port} {running_address}"
         if "node" in fields:
-            add += f" --cluster-slave --cluster-master-id {action.node().node_id}"
-        return [f"pyredis-cluster --port {port} --cluster-enabled yes --cluster-config-file {port}.conf", add]
+            add_command += f" --cluster-slave --cluster-master-id {action.node().node_id}"
+        return [
+            f"pyredis-cluster --port {port} --cluster-enabled yes --cluster-config-file {port}.conf",
+            add_command,
+        ]
 
-    async def _add(self, fields: Mapping[str, object]) -> list[Step]:
-        """Start a node and introduce it to the others. Returns the step that makes it a replica, if any."""
+    async def _add_node(self, fields: Mapping[str, object]) -> list[Step]:
+        """Start a new node, wait until it has joined the cluster, and return the steps that remain.
+
+        If the request names a primary, one step remains: CLUSTER REPLICATE. Otherwise the list is empty.
+        """
         assert self._watched.add_node is not None
         primary_id = self._parse_request(fields).node().node_id if "node" in fields else ""
         try:

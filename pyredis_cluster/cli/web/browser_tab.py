@@ -20,47 +20,56 @@ from pyredis_cluster.cli.web.watched_nodes import RefusalError
 Request = Mapping[str, object]
 
 _CONSOLE_LIMIT_S: Final = 5.0
-_MOST_REQUESTS: Final = 32
+_MAX_CONCURRENT_REQUESTS: Final = 32
 
 
 class BrowserTab:
-    """The server side of one open browser tab. Calling `hurry` triggers the next frame without delay."""
+    """The server side of one open browser tab: it sends the tab frames, and answers the tab's requests.
 
-    def __init__(self, state: PageState, channel: Channel, hurry: Callable[[], None]) -> None:
+    A frame is a JSON snapshot of the cluster. `request_frame` is called when the next one should be built
+    without delay.
+    """
+
+    def __init__(self, state: PageState, channel: Channel, request_frame: Callable[[], None]) -> None:
         self._state = state
         self._channel = channel
-        self._hurry = hurry
-        self._console = state.client(_CONSOLE_LIMIT_S)
-        self._selected = ""
-        self._told: dict[int, str] = {}
-        self._frame = ""
-        self._has_frame = asyncio.Event()
+        self._request_frame = request_frame
+        self._console_client = state.client(_CONSOLE_LIMIT_S)
+        self._selected_address = ""
+        self._sent_entries: dict[int, str] = {}
+        """The text of each timeline entry that the tab already has, by the entry's number."""
+        self._frame_json = ""
+        self._has_unsent_frame = asyncio.Event()
         self._handlers: dict[str, Callable[[Request], Awaitable[object]]] = {
-            "select": self._select,
-            "locate": self._locate,
-            "describe": self._describe,
-            "act": self._act,
-            "console": self._run_line,
+            "select": self._select_node,
+            "locate": self._locate_key,
+            "describe": self._describe_action,
+            "act": self._run_action,
+            "console": self._run_console_line,
             "traffic": self._switch_traffic,
             "speed": self._set_speed,
         }
 
     def draw(self) -> None:
-        """Build the next frame (the JSON that the tab displays), unless the last one is still unsent."""
-        if self._has_frame.is_set():
+        """Build the next frame, the JSON that the tab displays, and queue it for sending.
+
+        Does nothing while the previous frame is still unsent. Of the timeline, only new and changed entries
+        are included.
+        """
+        if self._has_unsent_frame.is_set():
             return
         entries = self._state.timeline.entries
-        news = [
-            {"number": each.number, "time": each.time_s, "text": each.text, "tone": each.tone}
-            | {"commands": each.commands}
-            for each in entries
-            if self._told.get(each.number) != each.text
+        new_entries = [
+            {"number": entry.number, "time": entry.time_s, "text": entry.text, "tone": entry.tone}
+            | {"commands": entry.commands}
+            for entry in entries
+            if self._sent_entries.get(entry.number) != entry.text
         ]
-        self._told = {each.number: each.text for each in entries}
+        self._sent_entries = {entry.number: entry.text for entry in entries}
         watched = self._state.watched
-        more = {"story": news, "allowed": allowed_actions(watched), "note": watched.note}
-        self._frame = json.dumps({"frame": self._state.frame(self._selected) | more})
-        self._has_frame.set()
+        extra_fields = {"story": new_entries, "allowed": allowed_actions(watched), "note": watched.note}
+        self._frame_json = json.dumps({"frame": self._state.frame(self._selected_address) | extra_fields})
+        self._has_unsent_frame.set()
 
     async def attend(self) -> None:
         """Send frames to the tab and answer its requests, until this task is cancelled."""
@@ -68,19 +77,20 @@ class BrowserTab:
         try:
             while True:
                 message = await self._channel.received.get()
-                if len(tasks) > _MOST_REQUESTS:
+                if len(tasks) > _MAX_CONCURRENT_REQUESTS:
                     await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-                tasks.add(task := asyncio.create_task(self._answer(message)))
+                task = asyncio.create_task(self._answer(message))
+                tasks.add(task)
                 task.add_done_callback(tasks.discard)
         finally:
             for task in tasks:
                 task.cancel()
-            self._console.close()
+            self._console_client.close()
 
     async def _send_frames(self) -> None:
-        while await self._has_frame.wait():
-            await self._channel.send(self._frame)
-            self._has_frame.clear()
+        while await self._has_unsent_frame.wait():
+            await self._channel.send(self._frame_json)
+            self._has_unsent_frame.clear()
 
     async def _answer(self, message: bytes) -> None:
         """Pass a request to the handler of its kind, and send the result or the refusal to the page."""
@@ -98,20 +108,22 @@ class BrowserTab:
         except RefusalError as error:
             answer["refusal"] = str(error)
         if kind != "describe":
-            self._hurry()
+            self._request_frame()
         await self._channel.send(json.dumps(answer))
 
-    async def _select(self, request: Request) -> None:
-        self._selected = str(request.get("node"))
+    async def _select_node(self, request: Request) -> None:
+        """Show the cluster as the requested node sees it, from the next frame on."""
+        self._selected_address = str(request.get("node"))
 
-    async def _locate(self, request: Request) -> object:
+    async def _locate_key(self, request: Request) -> object:
         return locate_key(str(request.get("key")).encode("utf-8", "replace"))
 
-    async def _describe(self, request: Request) -> Json:
+    async def _describe_action(self, request: Request) -> Json:
         title, commands = await self._state.actions.describe(request)
         return {"title": title, "commands": commands}
 
-    async def _act(self, request: Request) -> None:
+    async def _run_action(self, request: Request) -> None:
+        """Run the requested action, and add it to the timeline. Raises RefusalError."""
         state = self._state
         if request.get("action") == "add" and state.pace is not None and not state.pace.speed:
             raise RefusalError("Nodes meet only while their clock runs.")
@@ -121,23 +133,25 @@ class BrowserTab:
             if request["action"] == "reset":
                 state.begin_again()
 
-        # An action goes on if its page is closed: half of it would leave the nodes in an odd state.
+        # Finish the action even if the tab is closed, since half of it would leave the nodes inconsistent.
         await asyncio.shield(state.actions.run(request, announce))
 
-    async def _run_line(self, request: Request) -> object:
+    async def _run_console_line(self, request: Request) -> object:
+        """Send a line from the page's console to the requested node, and return the result."""
         address = str(request.get("node"))
         if self._state.survey.at(address) is None:
             raise RefusalError(f"There is no node at {address}.")
-        return await run_line(self._console, address, str(request.get("line")))
+        return await run_line(self._console_client, address, str(request.get("line")))
 
     async def _switch_traffic(self, request: Request) -> None:
         self._state.traffic.switch(on=request.get("on") is True)
 
     async def _set_speed(self, request: Request) -> None:
-        speed, pace = request.get("speed"), self._state.pace
-        if not isinstance(speed, int | float) or speed not in SPEEDS or pace is None:
+        speed = request.get("speed")
+        clock_speed = self._state.pace
+        if not isinstance(speed, int | float) or speed not in SPEEDS or clock_speed is None:
             raise RefusalError(f"The speed of the clock is one of {', '.join(map(str, SPEEDS))}.")
-        pace.set(speed)
+        clock_speed.set(speed)
 
 
 def _parse_request(message: bytes) -> Request:

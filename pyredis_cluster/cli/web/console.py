@@ -1,4 +1,4 @@
-"""The console of the page: runs a typed command, and tells the hash tag, the slot and the redirections."""
+"""The page's console: runs a typed command, and reports its reply, redirections, hash tags and slots."""
 
 from __future__ import annotations
 
@@ -13,14 +13,16 @@ from pyredis_cluster.cli.web.watched_nodes import RefusalError
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
 
-_MOST_CHARACTERS: Final = 20_000
-_MOST_KEYS: Final = 8
-_ENDLESS: Final = frozenset((b"monitor", b"subscribe", b"psubscribe", b"ssubscribe", b"sync", b"psync"))
-_WITH_PASSWORDS: Final = frozenset((b"config", b"acl", b"sentinel", b"exec"))
+_MAX_REPLY_CHARACTERS: Final = 20_000
+_MAX_KEYS_SHOWN: Final = 8
+_STREAMING_COMMANDS: Final = frozenset(
+    (b"monitor", b"subscribe", b"psubscribe", b"ssubscribe", b"sync", b"psync")
+)
+_COMMANDS_REVEALING_PASSWORDS: Final = frozenset((b"config", b"acl", b"sentinel", b"exec"))
 _SECRET_NAME: Final = re.compile(rb"requirepass|(master|primary)auth|passwords|[\w-]+-pass", re.IGNORECASE)
 _PASSWORD_HASH: Final = re.compile(rb"#[0-9a-f]{64}")
 _HIDDEN: Final = b"(hidden)"
-_TAGGED: Final = re.compile(rb"([^{]*\{)([^}]+)(\}.*)", re.DOTALL)
+_KEY_WITH_HASH_TAG: Final = re.compile(rb"([^{]*\{)([^}]+)(\}.*)", re.DOTALL)
 
 
 class Key(TypedDict):
@@ -40,8 +42,8 @@ class Outcome(TypedDict):
 
 
 def locate_key(key: bytes) -> Key:
-    """Return the hash tag and the slot of a key."""
-    match = _TAGGED.fullmatch(key)
+    """Return the slot of a key, and the key split around the part that is hashed."""
+    match = _KEY_WITH_HASH_TAG.fullmatch(key)
     parts = match.groups() if match else (b"", key, b"")
     return Key(parts=[part.decode("utf-8", "backslashreplace") for part in parts], slot=key_slot(key))
 
@@ -54,26 +56,29 @@ async def run_line(client: NodeClient, address: str, line: str) -> Outcome:
         raise RefusalError("A quote is not closed.") from None
     if not request:
         raise RefusalError("Type a command, such as SET greeting hello.")
-    if request[0].lower() in _ENDLESS:
+    if request[0].lower() in _STREAMING_COMMANDS:
         raise RefusalError(f"{request[0].decode().upper()} never ends: use pyredis-cli in a terminal for it.")
     hops, reply = await client.follow(address, request)
     queued = client.queued.get(hops[-1].address, [])
     if request[0].lower() == b"exec" and len(queued) == len(reply.items):
+        # Censor each reply of the transaction according to the command that it answers.
         reply = reply._replace(items=tuple(map(_censor_reply, queued, reply.items)))
     else:
         reply = _censor_reply(request, reply)
-    text = (
-        reply.text if is_report(request) and reply.text and not reply.is_error else format_for_terminal(reply)
-    )
+    is_plain_text = is_report(request) and reply.text and not reply.is_error
+    text = reply.text if is_plain_text else format_for_terminal(reply)
     shown = text.decode("utf-8", "backslashreplace").replace("\r\n", "\n").rstrip("\n")
-    if len(shown) > _MOST_CHARACTERS:
-        shown = f"{shown[:_MOST_CHARACTERS]}\n… and {len(shown) - _MOST_CHARACTERS} more characters"
-    keys = [locate_key(key) for key in _find_keys(request)[:_MOST_KEYS]]
+    if len(shown) > _MAX_REPLY_CHARACTERS:
+        shown = f"{shown[:_MAX_REPLY_CHARACTERS]}\n… and {len(shown) - _MAX_REPLY_CHARACTERS} more characters"
+    keys = [locate_key(key) for key in _find_keys(request)[:_MAX_KEYS_SHOWN]]
     return Outcome(keys=keys, hops=hops, text=shown, isError=reply.is_error)
 
 
 def _find_keys(request: list[bytes]) -> Sequence[bytes]:
-    """Return the keys of a request. The node is not asked, since it may be down, or within MULTI."""
+    """Return the keys of a request, according to our own command table.
+
+    The node is not asked with COMMAND GETKEYS, since it may be down, or the connection may be within MULTI.
+    """
     # Imported here, because `status --web` needs no part of the server.
     from pyredis_cluster.commands.registry import COMMANDS
     from pyredis_cluster.execution.acl.key_access import key_accesses
@@ -83,7 +88,7 @@ def _find_keys(request: list[bytes]) -> Sequence[bytes]:
         command = command.subcommands.get(request[1].lower())
     if command is None or len(request) < abs(command.arity):
         return []
-    return [request[place] for place, _ in key_accesses(command, request)]
+    return [request[index] for index, _ in key_accesses(command, request)]
 
 
 def _censor_reply(request: Sequence[bytes], reply: Reply) -> Reply:
@@ -94,16 +99,20 @@ def _censor_reply(request: Sequence[bytes], reply: Reply) -> Reply:
     from pyredis_cluster.commands.registry import COMMANDS
 
     name = request[0].lower()
-    is_data = name not in _WITH_PASSWORDS and (name in COMMANDS or b"." in name)
-    return reply if is_data else hide_passwords(reply)
+    is_known = name in COMMANDS or b"." in name  # The commands of modules have a dot, as in JSON.GET.
+    if is_known and name not in _COMMANDS_REVEALING_PASSWORDS:
+        return reply
+    return hide_passwords(reply)
 
 
 def hide_passwords(reply: Reply) -> Reply:
     """Hide all passwords and password hashes in a reply, such as that of CONFIG GET or ACL LIST."""
-    items = [
-        Reply(Kind.STATUS, _HIDDEN)
-        if at % 2 and _SECRET_NAME.fullmatch(reply.items[at - 1].text) and (item.text or item.items)
-        else hide_passwords(item)
-        for at, item in enumerate(reply.items)
-    ]
+    items = []
+    for index, item in enumerate(reply.items):
+        # Names and values alternate, so an item at an odd index is the value for the name before it.
+        is_secret = index % 2 == 1 and _SECRET_NAME.fullmatch(reply.items[index - 1].text) is not None
+        if is_secret and (item.text or item.items):
+            items.append(Reply(Kind.STATUS, _HIDDEN))
+        else:
+            items.append(hide_passwords(item))
     return Reply(reply.kind, _PASSWORD_HASH.sub(b"#" + _HIDDEN, reply.text), tuple(items))

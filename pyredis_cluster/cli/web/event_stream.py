@@ -13,24 +13,24 @@ from typing import Final
 
 from pyredis_cluster.cli.web.exchange import Exchange, HttpError
 
-_MOST_WAITING: Final = 32
+_MAX_QUEUED_MESSAGES: Final = 32
 
 
 class Channel:
-    """The messages to and from one tab. Those from the tab wait in `received`."""
+    """The two-way link with one browser tab. `send` sends it an event, and `received` queues its requests."""
 
     def __init__(self, tab: str, exchange: Exchange) -> None:
         self._tab = tab
         self._exchange = exchange
-        self.received: asyncio.Queue[bytes] = asyncio.Queue(_MOST_WAITING)
+        self.received: asyncio.Queue[bytes] = asyncio.Queue(_MAX_QUEUED_MESSAGES)
 
     async def send(self, line: str) -> None:
-        """Send a line as an event that is named after the tab. Waits while the browser is behind."""
+        """Send `line` to the tab as a server-sent event. Waits if the browser reads too slowly."""
         await self._exchange.write(f"event: {self._tab}\ndata: {line}\n\n".encode())
 
 
 Attend = Callable[[Channel], Coroutine[None, None, None]]
-"""Serves a tab. It is cancelled when the tab is closed."""
+"""A coroutine function that serves one tab through its channel. It is cancelled when the tab is closed."""
 
 
 class EventStream:
@@ -38,12 +38,12 @@ class EventStream:
 
     def __init__(self, exchange: Exchange, attend: Attend) -> None:
         self._exchange = exchange
-        self._attend = attend
+        self._serve_tab = attend
         self._channels: dict[str, Channel] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     async def run(self) -> None:
-        """Start the response, and close all tabs when the browser leaves."""
+        """Start the response, and wait until the browser disconnects. Then stop serving all its tabs."""
         self._exchange.start_response(HTTPStatus.OK, "text/event-stream", {})
         try:
             # Firefox reports a stream as open only when its body begins.
@@ -58,10 +58,10 @@ class EventStream:
         if tab in self._channels:
             raise HttpError(HTTPStatus.CONFLICT, "This tab is open already.")
         self._channels[tab] = Channel(tab, self._exchange)
-        self._tasks[tab] = asyncio.create_task(self._attend(self._channels[tab]))
+        self._tasks[tab] = asyncio.create_task(self._serve_tab(self._channels[tab]))
 
     def deliver(self, tab: str, message: bytes) -> None:
-        """Put a tab's message into its channel. Raises HttpError if the tab is not open, or that is full."""
+        """Queue a message from a tab. Raises HttpError if the tab is not open, or if its queue is full."""
         self._require_open(tab)
         try:
             self._channels[tab].received.put_nowait(message)

@@ -11,10 +11,10 @@ from typing import Final
 
 import h11
 
-_MOST_BODY_BYTES: Final = 64 << 10
+_MAX_BODY_BYTES: Final = 64 << 10
 _READ_BYTES: Final = 16 << 10
 _REQUEST_LIMIT_S: Final = 10.0
-"""The time for a request to arrive. Browsers open connections that they never use."""
+"""The time limit for a request to arrive. Browsers open some connections that they never use."""
 _HEADERS: Final = {
     "Content-Security-Policy": (
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self';"
@@ -29,7 +29,7 @@ _HEADERS: Final = {
 
 
 class HttpError(Exception):
-    """A request is refused with this status. The message is the body of the response."""
+    """Raised to refuse a request with the HTTP `status`. The message becomes the body of the response."""
 
     def __init__(self, status: HTTPStatus, message: str) -> None:
         super().__init__(message)
@@ -60,7 +60,11 @@ class Exchange:
         self.port: int = writer.get_extra_info("sockname")[1]
 
     async def read_request(self) -> Request:
-        """Wait for the request. Raises HttpError, and OSError if the client leaves or takes too long."""
+        """Read the whole request.
+
+        Raises HttpError if it is invalid or too large, and OSError if the client disconnects or takes too
+        long.
+        """
         async with asyncio.timeout(_REQUEST_LIMIT_S):
             head = await self._read_event()
             if not isinstance(head, h11.Request):
@@ -71,7 +75,8 @@ class Exchange:
         for raw_name, raw_value in head.headers:
             name, value = raw_name.decode(), raw_value.decode("latin-1")
             headers[name] = f"{headers[name]}, {value}" if name in headers else value
-        return Request(head.method.decode(), head.target.decode("latin-1").partition("?")[0], headers, body)
+        path = head.target.decode("latin-1").partition("?")[0]
+        return Request(head.method.decode(), path, headers, body)
 
     async def respond(
         self, status: HTTPStatus, body: bytes = b"", content_type: str = "text/plain", **headers: str
@@ -87,13 +92,13 @@ class Exchange:
         self._send(h11.Response(status_code=status.value, reason=status.phrase, headers=list(fields.items())))
 
     async def write(self, data: bytes) -> None:
-        """Send a part of the body, and wait while the client is behind."""
+        """Send a part of the body. Waits if the client reads too slowly."""
         self._send(h11.Data(data=data))
         with contextlib.suppress(OSError):
             await self._writer.drain()
 
     async def wait_closed(self) -> None:
-        """Return when the client has left."""
+        """Wait until the client disconnects, and discard anything that it sends."""
         with contextlib.suppress(OSError):
             while await self._reader.read(_READ_BYTES):
                 pass
@@ -102,12 +107,13 @@ class Exchange:
         body = bytearray()
         while isinstance(event := await self._read_event(), h11.Data):
             body += event.data
-            if len(body) > _MOST_BODY_BYTES:
-                message = f"A request may have at most {_MOST_BODY_BYTES >> 10} KiB."
+            if len(body) > _MAX_BODY_BYTES:
+                message = f"A request may have at most {_MAX_BODY_BYTES >> 10} KiB."
                 raise HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, message)
         return bytes(body)
 
     async def _read_event(self) -> object:
+        """Return h11's next event, such as the request head or a piece of the body, reading as needed."""
         try:
             while (event := self._http.next_event()) is h11.NEED_DATA:
                 self._http.receive_data(await self._reader.read(_READ_BYTES))
@@ -122,9 +128,10 @@ class Exchange:
 
 @contextlib.asynccontextmanager
 async def serve_http(host: str, answer: Callable[[Request, Exchange], Awaitable[None]]) -> AsyncIterator[int]:
-    """Serve on a free port during the block, and yield that port. Raises OSError.
+    """Run an HTTP server on a free port of `host` during the with-block, and yield that port.
 
-    `answer` responds to a request, or raises HttpError.
+    `answer` is called for each request. It sends the response, or raises HttpError. Raises OSError if the
+    server cannot listen.
     """
     writers: dict[asyncio.Task[None], asyncio.StreamWriter] = {}
 

@@ -13,11 +13,17 @@ if TYPE_CHECKING:
 SPEEDS: Final = (0, 0.1, 0.25, 1, 4)
 _TICK_S: Final = 0.04
 _LONGEST_TICK_S: Final = 0.25
-"""If the nodes cannot keep up, their clock runs slower than asked, so that clients are still served."""
+"""The most real time that one step accounts for.
+
+If the nodes cannot keep up, their clock therefore runs slower than asked, and clients are still served.
+"""
 
 
 class ClockSpeed:
-    """Keeps the clock frozen while `speed` is not 1, and advances it in small steps."""
+    """Controls how fast the nodes' clock runs.
+
+    At any `speed` other than 1, the clock is frozen, and a task advances it in small steps.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -35,7 +41,7 @@ class ClockSpeed:
         last_s = time.monotonic()
         while True:
             now_s = time.monotonic()
-            # The clock refuses while FAULT CLOCK ADVANCE moves it. The next tick tries again.
+            # The clock raises RuntimeError while FAULT CLOCK ADVANCE moves it. The next tick tries again.
             with contextlib.suppress(RuntimeError):
                 if self.speed == 1:
                     self._clock.unfreeze()

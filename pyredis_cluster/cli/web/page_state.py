@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 
 _WRITE_LIMIT_S: Final = 0.5
 _ACTION_LIMIT_S: Final = 120.0
-_ONE_LOSS_S: Final = 5.0
-"""Lost writes that are found within this many seconds share a sentence."""
+_LOSS_GROUPING_S: Final = 5.0
+"""Lost writes that are found within this many seconds share one entry of the timeline."""
 
 
 class PageState:
@@ -31,14 +31,15 @@ class PageState:
 
     def __init__(self, watched: WatchedNodes) -> None:
         self.watched = watched
-        self._source = StateCollector(watched)
+        self._collector = StateCollector(watched)
         self._taps = MessageTaps()
-        self._framer = FrameBuilder()
-        self._flights: list[NodeMessage] = []
-        self._loss: tuple[Entry, int] | None = None
+        self._frame_builder = FrameBuilder()
+        self._node_messages: list[NodeMessage] = []
+        self._latest_loss: tuple[Entry, int] | None = None
+        """The latest timeline entry about lost writes, and the number of writes that it reports."""
         self.survey = Survey([])
         self.timeline = TextTimeline()
-        self.actions = Actions(watched, self._source.survey, self.client(_ACTION_LIMIT_S))
+        self.actions = Actions(watched, self._collector.survey, self.client(_ACTION_LIMIT_S))
         self.traffic = Traffic(self.client(_WRITE_LIMIT_S), lambda: self.survey, self._record_loss)
         self.pace = ClockSpeed(watched.clock) if watched.clock is not None else None
         if watched.timeline is not None:
@@ -56,24 +57,32 @@ class PageState:
         Messages between nodes are only collected if `is_watched`, which means that a tab is open.
         """
         members = self.watched.members()
-        self.survey = survey = self._source.survey()
-        reporting = [f"{each.host}:{each.port}" for each in members]
-        reporting += map(str, self.watched.startup_addresses) if self.watched.timeline is not None else ()
+        self.survey = survey = self._collector.survey()
+        # These nodes report their own events, so the timeline need not infer them from changes of state.
+        reporting = [f"{member.host}:{member.port}" for member in members]
+        if self.watched.timeline is not None:
+            reporting += map(str, self.watched.startup_addresses)
         self.timeline.follow(survey, time.time(), reporting)
         self._taps.attach(members, on=is_watched)
-        addresses = {node.node_id: node.address for node in survey.nodes}
-        self._flights = [each._replace(sender=addresses.get(each.sender, "")) for each in self._taps.take()]
+        address_by_id = {node.node_id: node.address for node in survey.nodes}
+        self._node_messages = [
+            message._replace(sender=address_by_id.get(message.sender, "")) for message in self._taps.take()
+        ]
 
     def frame(self, selected: str) -> Json:
-        """Return everything that a page draws, except for the timeline."""
+        """Return the JSON for everything that a tab draws, except for the timeline.
+
+        `selected` is the address of the node whose view of the cluster is shown, if there is such a node.
+        """
         counts = {name: self.traffic.counts[name] for name in ("acknowledged", "failed", "lost")}
-        return self._framer.frame(self.survey, selected, self.timeline.moves.running) | {
-            "flights": self._flights,
+        return self._frame_builder.frame(self.survey, selected, self.timeline.moves.running) | {
+            "flights": self._node_messages,
             "traffic": {"isOn": self.traffic.is_on, **counts},
             "speed": self.pace.speed if self.pace is not None else 1,
         }
 
     def _on_event(self, event: Event) -> None:
+        """Add a node's event to the page's timeline. Errors are left out."""
         if event.is_error:
             return
         self.timeline.note(event.node, event.kind, event.fields, time.time())
@@ -81,7 +90,10 @@ class PageState:
             self.begin_again()
 
     def begin_again(self) -> None:
-        """Prepare for a reset: forget the traffic and the timeline, and let the clock run normally."""
+        """Prepare for a reset of the nodes: stop and clear the test traffic, and set the clock speed to 1.
+
+        The timeline keeps its entries, but does not report the differences that the reset causes.
+        """
         self.traffic.forget()
         self.timeline.begin_again()
         if self.pace is not None:
@@ -90,15 +102,15 @@ class PageState:
     def _record_loss(self, count: int) -> None:
         """Add lost writes to the timeline. Losses in quick succession share one entry."""
         now_s = time.time()
-        if self._loss is None or now_s - self._loss[0].time_s > _ONE_LOSS_S:
-            self._loss = self.timeline.add(now_s, "", "bad"), 0
-        entry, total = self._loss
+        if self._latest_loss is None or now_s - self._latest_loss[0].time_s > _LOSS_GROUPING_S:
+            self._latest_loss = self.timeline.add(now_s, "", "bad"), 0
+        entry, total = self._latest_loss
         total += count
-        self._loss = entry, total
+        self._latest_loss = entry, total
         entry.text = f"The client finds {counted(total, 'acknowledged write')} lost."
 
     async def close(self) -> None:
         """Stop everything, and close all connections."""
         self.begin_again()
         self.actions.close()
-        await self._source.close()
+        await self._collector.close()

@@ -17,9 +17,9 @@ _WORDS_SHOWN: Final = 12
 
 
 class Step(NamedTuple):
-    """One command of an action, for the node at `address`.
+    """One command of an action, for the node at `address`. `str()` gives it as a `pyredis-cli` command line.
 
-    `secret` is a password to mask when it is shown.
+    `secret` is a password among the `words`, which that command line hides.
     """
 
     address: str
@@ -32,11 +32,14 @@ class Step(NamedTuple):
             "PASSWORD" if word == self.secret else _quote_for_shell(word)
             for word in self.words[:_WORDS_SHOWN]
         ]
-        words += ["…"] if len(self.words) > _WORDS_SHOWN else []
-        return " ".join(["pyredis-cli", *(["-h", host] if host != "127.0.0.1" else []), "-p", port, *words])
+        if len(self.words) > _WORDS_SHOWN:
+            words.append("…")
+        host_option = ["-h", host] if host != "127.0.0.1" else []
+        return " ".join(["pyredis-cli", *host_option, "-p", port, *words])
 
 
 def _quote_for_shell(word: str | int | bytes) -> str:
+    """Quote a word for a shell. Bytes that are not printable text get Bash's `$'...'` form, with escapes."""
     text = word.decode("utf-8", "replace") if isinstance(word, bytes) else str(word)
     if isinstance(word, bytes) and (not text.isprintable() or "\ufffd" in text):
         return "$'" + quote_word(word).decode()[1:-1].replace("'", "\\'") + "'"
@@ -44,7 +47,7 @@ def _quote_for_shell(word: str | int | bytes) -> str:
 
 
 class Plan(NamedTuple):
-    """An action: what it does in a sentence, and its commands."""
+    """How to carry out an action of the page: a `title` that describes it, and the commands to send."""
 
     title: str
     steps: Sequence[Step]
@@ -57,16 +60,16 @@ class ActionRequest:
     """
 
     def __init__(
-        self, fields: Mapping[str, object], survey: Survey, own: Sequence[str], master_name: str
+        self, fields: Mapping[str, object], survey: Survey, local_addresses: Sequence[str], master_name: str
     ) -> None:
-        """`own` are the addresses of the nodes that FAULT can reach."""
+        """`local_addresses` are those of the nodes in this process, which the FAULT command can control."""
         self.fields = fields
         self.survey = survey
         self.master_name = master_name
-        self._own = own
+        self._local_addresses = local_addresses
 
     def node(self, field: str = "node") -> Facts:
-        """Return the node whose address is in a field."""
+        """Return the node whose address is in the request's field `field`."""
         return self._find_node(self.fields.get(field))
 
     def nodes(self) -> list[Facts]:
@@ -83,22 +86,22 @@ class ActionRequest:
         return node
 
     def slot(self, field: str) -> int:
-        """Return the slot whose number is in a field."""
+        """Return the slot number in the request's field `field`."""
         slot = self.fields.get(field)
         if type(slot) is not int or not 0 <= slot < SLOT_COUNT:
             raise RefusalError(f"A slot is a number from 0 to {SLOT_COUNT - 1}.")
         return slot
 
     def primary(self, field: str) -> Facts:
-        """Return the running primary whose address is in a field."""
+        """Return the node whose address is in the request's field `field`. It must be a running primary."""
         node = self.node(field)
         if not node.is_up or node.role != "primary":
             raise RefusalError(f"{node.address} is not a running primary.")
         return node
 
     def port(self, node: Facts) -> str:
-        """Return the port by which FAULT names a node."""
-        if node.address not in self._own:
+        """Return the port of `node`, by which FAULT commands identify it. It must run in this process."""
+        if node.address not in self._local_addresses:
             raise RefusalError(f"{node.address} runs in another process: stop or pause it there.")
         return node.address.rpartition(":")[2]
 
@@ -108,20 +111,21 @@ class ActionRequest:
         Sentinels are skipped, because they lack that command.
         """
         for node in self.survey.running:
-            if node.address in self._own and node is not other_than and node.role != "sentinel":
+            if node.address in self._local_addresses and node is not other_than and node.role != "sentinel":
                 return Step(node.address, ("FAULT", *words))
         raise RefusalError("One server must keep running, so that it can restart the others.")
 
 
 def control_node(action: ActionRequest) -> Plan:
     """Plan to kill, start, pause or resume a node."""
-    node, verb = action.node(), str(action.fields["action"])
+    node = action.node()
+    verb = str(action.fields["action"])
     step = action.fault("NODE", action.port(node), verb.upper(), other_than=node)
     return Plan(f"{verb.capitalize()} {node.address}", [step])
 
 
 def partition(action: ActionRequest) -> Plan:
-    """Plan to separate some nodes from all others."""
+    """Plan a network partition that separates the chosen nodes from all others."""
     nodes = action.nodes()
     if all(node in nodes for node in action.survey.nodes if node.beliefs):
         raise RefusalError("Leave at least one node on the other side.")
@@ -140,7 +144,7 @@ def reset(action: ActionRequest) -> Plan:
 
 
 def fail_over(action: ActionRequest) -> Plan:
-    """Plan to promote a replica of a cluster, or to have a sentinel promote one."""
+    """Plan a failover: CLUSTER FAILOVER if the chosen node is a replica, SENTINEL FAILOVER for a sentinel."""
     node = action.node()
     if node.role == "sentinel":
         step = Step(node.address, ("SENTINEL", "FAILOVER", action.master_name))
@@ -152,11 +156,13 @@ def fail_over(action: ActionRequest) -> Plan:
 
 def move(action: ActionRequest) -> Plan:
     """Plan to move a range of slots to a primary."""
-    first, last, target = action.slot("first"), action.slot("last"), action.primary("to")
+    first = action.slot("first")
+    last = action.slot("last")
+    target = action.primary("to")
     if first > last:
         raise RefusalError("The first slot must not be above the last.")
     slots = bits_of([(first, last)])
-    if target.itself is not None and not slots & ~target.itself.slots:
+    if target.itself is not None and not slots & ~target.itself.slots:  # The target owns all of them.
         raise RefusalError(f"{target.address} has {slots_text(slots)} already.")
     step = action.fault("MIGRATE", "SLOT", first, last, "TO", action.port(target))
     return Plan(f"Move {slots_text(slots)} to {target.address}", [step])
@@ -164,18 +170,19 @@ def move(action: ActionRequest) -> Plan:
 
 def remove(action: ActionRequest) -> Plan:
     """Plan to stop a cluster node, and to have all others forget it."""
-    survey, name = action.survey, action.fields.get("node")
-    known: Sequence[Belief] = list(survey.viewer.beliefs.values()) if survey.viewer is not None else []
-    belief = next((each for each in known if survey.name(each) == name), None)
+    survey = action.survey
+    name = action.fields.get("node")
+    members: Sequence[Belief] = list(survey.viewer.beliefs.values()) if survey.viewer is not None else []
+    belief = next((member for member in members if survey.name(member) == name), None)
     if belief is None:
         raise RefusalError(f"The cluster knows no node {name}.")
     if belief.slots:
         raise RefusalError(f"{name} still has slots: move them to another primary first.")
-    if any(each.primary_id == belief.node_id for each in known):
+    if any(member.primary_id == belief.node_id for member in members):
         raise RefusalError(f"{name} still has replicas: remove them first.")
     node = survey.facts_of(belief)
     is_alive = node is not None and bool(node.beliefs)
     steps = [action.fault("NODE", action.port(node), "KILL", other_than=node)] if node and is_alive else []
-    others = [each for each in survey.running if each is not node and belief.node_id in each.beliefs]
-    steps += [Step(each.address, ("CLUSTER", "FORGET", belief.node_id)) for each in others]
+    others = [other for other in survey.running if other is not node and belief.node_id in other.beliefs]
+    steps += [Step(other.address, ("CLUSTER", "FORGET", belief.node_id)) for other in others]
     return Plan(f"Remove {name}", steps)

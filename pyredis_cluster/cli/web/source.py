@@ -15,7 +15,7 @@ from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 from pyredis_cluster.diagnosis.survey import Facts, Survey
 
 _LIMIT_S: Final = 1.5
-_AT_ONCE: Final = 32
+_MAX_POLLING_THREADS: Final = 32
 
 
 class StateCollector:
@@ -23,32 +23,26 @@ class StateCollector:
 
     def __init__(self, watched: WatchedNodes) -> None:
         self._watched = watched
-        self._observer = Observer(self._dial, Address("", 0, 0))
-        self._threads = ThreadPoolExecutor(_AT_ONCE, "poll")
-        self._polls: dict[str, asyncio.Task[None]] = {}
-        self._polled: dict[str, Facts] = {}
+        self._observer = Observer(self._connect, Address("", 0, 0))
+        self._threads = ThreadPoolExecutor(_MAX_POLLING_THREADS, "poll")
+        self._poll_tasks: dict[str, asyncio.Task[None]] = {}
+        self._polled_facts: dict[str, Facts] = {}
 
     def survey(self) -> Survey:
         """Return the current state of the nodes in this process, and the last polled state of the others.
 
         This also starts polling newly discovered nodes, and stops polling those that have left.
         """
-        own = self._local_facts()
-        nodes = [*own.values(), *self._polled.values()]
-        asked = [node for node in nodes if node.beliefs]
-        known = {node.address for node in nodes}
-        if asked:
-            # A node may have been reached at another address than the one that it announces.
-            addresses = {node.node_id: node.address for node in asked}
-            others = [each for node in asked for each in node.beliefs.values() if each is not node.itself]
-            named = {addresses.get(each.node_id, each.address) for each in others if each.doubt != "lost"}
-            # A cluster node that all others have forgotten has left.
-            known = named if asked[0].is_cluster else named | known
-        self._poll_only((known | set(map(str, self._watched.startup_addresses))) - own.keys())
-        nodes = [node for node in nodes if node.beliefs or node.address in known]
+        local_facts = self._local_facts()
+        nodes = [*local_facts.values(), *self._polled_facts.values()]
+        member_addresses = _find_member_addresses(nodes)
+        startup_addresses = set(map(str, self._watched.startup_addresses))
+        self._poll_only((member_addresses | startup_addresses) - local_facts.keys())
+        nodes = [node for node in nodes if node.beliefs or node.address in member_addresses]
         return Survey(nodes)
 
     def _local_facts(self) -> dict[str, Facts]:
+        """Return the current state of each node in this process, by address."""
         members = self._watched.members()
         if not members:
             return {}
@@ -59,26 +53,29 @@ class StateCollector:
 
     def _poll_only(self, addresses: set[str]) -> None:
         """Poll exactly these addresses: start the missing polls, and cancel the others."""
-        for name in self._polls.keys() - addresses:
-            self._polls.pop(name).cancel()
-            self._polled.pop(name, None)
-        for name in sorted(addresses - self._polls.keys()):
+        for name in self._poll_tasks.keys() - addresses:
+            self._poll_tasks.pop(name).cancel()
+            self._polled_facts.pop(name, None)
+        for name in sorted(addresses - self._poll_tasks.keys()):
             if (address := parse_address(name)) and address.host and address.port:
-                self._polls[name] = asyncio.create_task(self._poll(address))
+                self._poll_tasks[name] = asyncio.create_task(self._poll(address))
 
     async def _poll(self, address: Address) -> None:
         loop = asyncio.get_running_loop()
         while True:
-            self._polled[str(address)] = await loop.run_in_executor(self._threads, self._ask, address)
+            self._polled_facts[str(address)] = await loop.run_in_executor(
+                self._threads, self._fetch_facts, address
+            )
             await asyncio.sleep(self._watched.poll_s)
 
-    def _ask(self, address: Address) -> Facts:
+    def _fetch_facts(self, address: Address) -> Facts:
+        """Ask a node for its state, blocking until it answers. If that fails, report it as unreachable."""
         try:
             return facts_from(str(address), self._observer.ask(address))
         except AdminError as error:
             return Facts(str(address), state="unreachable", failure=error.cause)
 
-    def _dial(self, address: Address) -> Link:
+    def _connect(self, address: Address) -> Link:
         """Connect to a node. Retry without the password if the node has none."""
         credentials = self._watched.credentials(str(address))
         try:
@@ -90,7 +87,24 @@ class StateCollector:
             return NodeLink(address, Credentials(tls=credentials.tls), _LIMIT_S)
 
     async def close(self) -> None:
-        """End all polls, and close their connections."""
+        """Stop all polling, and close its connections."""
         self._poll_only(set())
         await asyncio.to_thread(self._threads.shutdown, cancel_futures=True)
         self._observer.close()
+
+
+def _find_member_addresses(nodes: list[Facts]) -> set[str]:
+    """Return the addresses of the nodes that belong to the cluster or sentinel group, according to `nodes`.
+
+    A cluster node belongs to the cluster as long as another node lists it. Outside a cluster, or if no node
+    has answered, all of `nodes` count as well.
+    """
+    all_addresses = {node.address for node in nodes}
+    answering = [node for node in nodes if node.beliefs]
+    if not answering:
+        return all_addresses
+    # A node may have been reached at another address than the one that it announces.
+    address_by_id = {node.node_id: node.address for node in answering}
+    peers = [peer for node in answering for peer in node.beliefs.values() if peer is not node.itself]
+    listed = {address_by_id.get(peer.node_id, peer.address) for peer in peers if peer.doubt != "lost"}
+    return listed if answering[0].is_cluster else listed | all_addresses

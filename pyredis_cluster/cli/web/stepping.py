@@ -14,20 +14,27 @@ from pyredis_cluster.cli.web.watched_nodes import RefusalError
 from pyredis_cluster.diagnosis.survey import Facts, OpenSlot
 from pyredis_cluster.diagnosis.wording import counted
 
-_MOST_KEYS: Final = 1000
-_TIMEOUT_MS: Final = 5000
+_MAX_KEYS_PER_STEP: Final = 1000
+_MIGRATE_TIMEOUT_MS: Final = 5000
 
 
 async def plan_next_step(action: ActionRequest, client: NodeClient, login: Credentials) -> Plan:
-    """Plan the next step of moving the slot `first` to the primary `to`. Raises RefusalError."""
-    slot, target = action.slot("first"), action.primary("to")
+    """Plan the next step of moving one slot to another primary.
+
+    The request's fields `first` and `to` give the slot and the target. The steps are, in order: SETSLOT
+    IMPORTING, SETSLOT MIGRATING, MIGRATE until no key is left, and SETSLOT NODE. `login` is for the target,
+    and is passed to MIGRATE. Raises RefusalError.
+    """
+    slot = action.slot("first")
+    target = action.primary("to")
     owners = [node for node in action.survey.running if node.itself and node.itself.slots >> slot & 1]
     source = next((node for node in owners if node is not target), None)
     if source is None:
         raise RefusalError(
             f"{target.address} has slot {slot} already." if owners else f"No running node owns slot {slot}."
         )
-    importing, migrating = _find_open_slot(target, slot), _find_open_slot(source, slot)
+    importing = _find_open_slot(target, slot)
+    migrating = _find_open_slot(source, slot)
     if migrating is not None and migrating.other_id != target.node_id:
         raise RefusalError(f"Slot {slot} is moving to {action.survey.name_of(migrating.other_id)} already.")
     if importing is None:
@@ -36,19 +43,23 @@ async def plan_next_step(action: ActionRequest, client: NodeClient, login: Crede
     if migrating is None:
         words = ("CLUSTER", "SETSLOT", slot, "MIGRATING", target.node_id)
         return Plan(f"Tell {source.address} to migrate slot {slot}", [Step(source.address, words)])
-    request = [b"CLUSTER", b"GETKEYSINSLOT", b"%d" % slot, b"%d" % _MOST_KEYS]
+    request = [b"CLUSTER", b"GETKEYSINSLOT", b"%d" % slot, b"%d" % _MAX_KEYS_PER_STEP]
     keys = sorted([key.text for key in (await client.call(source.address, request)).items])
     if not keys:
         words = ("CLUSTER", "SETSLOT", slot, "NODE", target.node_id)
         steps = [Step(node.address, words) for node in (target, source)]
         return Plan(f"Make {target.address} the owner of slot {slot}", steps)
-    # Stop half-way once, where clients get ASK for some keys and not for others.
-    keys = keys if importing.keys else keys[: (len(keys) + 1) // 2]
+    if not importing.keys:
+        # Move only half of the keys at first, so that the user can see ASK for some keys and not for others.
+        keys = keys[: (len(keys) + 1) // 2]
     host, _, port = target.address.rpartition(":")
-    migrate: list[str | int | bytes] = ["MIGRATE", host, port, "", 0, _TIMEOUT_MS, *login.migrate_words()]
+    # The single key is "" because KEYS follows, and the database is 0.
+    migrate: list[str | int | bytes] = ["MIGRATE", host, port, "", 0, _MIGRATE_TIMEOUT_MS]
+    migrate += login.migrate_words()
     title = f"Move {counted(len(keys), 'key')} of slot {slot} to {target.address}"
     return Plan(title, [Step(source.address, [*migrate, "KEYS", *keys], login.password)])
 
 
 def _find_open_slot(node: Facts, slot: int) -> OpenSlot | None:
-    return next((each for each in node.open_slots if each.slot == slot), None)
+    """Return the node's record of importing or migrating `slot`, or None if it does neither."""
+    return next((open_slot for open_slot in node.open_slots if open_slot.slot == slot), None)

@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.server.sentinel.driver import SentinelDriver
 
-_MOST_GOSSIP: Final = 24
-_MOST_OTHERS: Final = 120
+_MAX_GOSSIP_MESSAGES: Final = 24
+_MAX_OTHER_MESSAGES: Final = 120
 _GOSSIP: Final = "gossip"
 _KINDS: Final[dict[int, str]] = {
     MessageType.FAIL: "fail",
@@ -25,7 +25,10 @@ _KINDS: Final[dict[int, str]] = {
 
 
 class NodeMessage(NamedTuple):
-    """A message between two nodes, for the page to animate. `sender` is a node id or an address."""
+    """A message between two nodes, for the page to animate.
+
+    `sender` is a node id or an address. `kind` is `gossip`, `fail`, `request` (for a vote) or `vote`.
+    """
 
     sender: str
     receiver: str
@@ -39,13 +42,19 @@ class MessageTaps:
     """
 
     def __init__(self) -> None:
-        self._gossip: deque[NodeMessage] = deque(maxlen=_MOST_GOSSIP)
-        self._others: deque[NodeMessage] = deque(maxlen=_MOST_OTHERS)
+        self._gossip: deque[NodeMessage] = deque(maxlen=_MAX_GOSSIP_MESSAGES)
+        self._others: deque[NodeMessage] = deque(maxlen=_MAX_OTHER_MESSAGES)
 
     def attach(self, members: Iterable[LocalNode], *, on: bool) -> None:
-        """Start or stop listening to these nodes. Call this regularly, since a restart removes the tap."""
-        for member in filter(lambda each: each.is_up, members):
-            address, server = f"{member.host}:{member.port}", member.server
+        """Start or stop recording the messages of these nodes, by setting or removing their `tap` callbacks.
+
+        Call this regularly, since a node loses its callback when it restarts.
+        """
+        for member in members:
+            if not member.is_up:
+                continue
+            address = f"{member.host}:{member.port}"
+            server = member.server
             if server.cluster is not None:
                 server.cluster.bus.tap = partial(self._on_bus_message, address) if on else None
             elif server.sentinel is not None:
@@ -55,13 +64,14 @@ class MessageTaps:
 
     def take(self) -> list[NodeMessage]:
         """Return the messages since the last call, and clear them."""
-        flights = [*self._gossip, *self._others]
+        messages = [*self._gossip, *self._others]
         self._gossip.clear()
         self._others.clear()
-        return flights
+        return messages
 
-    def _add(self, flight: NodeMessage) -> None:
-        (self._gossip if flight.kind == _GOSSIP else self._others).append(flight)
+    def _add(self, message: NodeMessage) -> None:
+        buffer = self._gossip if message.kind == _GOSSIP else self._others
+        buffer.append(message)
 
     def _on_bus_message(self, receiver: str, header: Header) -> None:
         self._add(NodeMessage(header.sender, receiver, _KINDS.get(header.type, _GOSSIP)))
@@ -69,10 +79,11 @@ class MessageTaps:
     def _on_sentinel_command(
         self, sender: str, sentinel: SentinelDriver, link_id: int, argv: tuple[bytes, ...]
     ) -> None:
+        """Record a command that the sentinel at `sender` sends to another node over the link `link_id`."""
         if link_id in sentinel.core.state.connections:
-            to = sentinel.core.state.connections[link_id][1].instance.address
-            # SENTINEL is-master-down-by-addr asks for an opinion, or with a run id for a vote.
-            is_request = argv[0].lower() == b"sentinel" and argv[-1] != b"*"
-            self._add(
-                NodeMessage(sender, f"{to.ip.decode()}:{to.port}", "request" if is_request else _GOSSIP)
-            )
+            _, connection = sentinel.core.state.connections[link_id]
+            receiver = connection.instance.address
+            # SENTINEL is-master-down-by-addr asks for a vote if it ends with a run id instead of `*`.
+            is_vote_request = argv[0].lower() == b"sentinel" and argv[-1] != b"*"
+            kind = "request" if is_vote_request else _GOSSIP
+            self._add(NodeMessage(sender, f"{receiver.ip.decode()}:{receiver.port}", kind))

@@ -22,9 +22,10 @@ _PAUSE_S: Final = 0.04
 
 
 class Traffic:
-    """Counts `acknowledged`, `failed` and `lost` writes in `counts`.
+    """The page's test client. While it is on, it keeps incrementing counters to detect lost writes.
 
-    `survey` returns the latest survey, and `on_loss` is called with the number of writes found to be lost.
+    `counts` has the numbers of `acknowledged`, `failed` and `lost` writes. `survey` returns the latest state
+    of the nodes, and `on_loss` is called with the number of writes found to be lost.
     """
 
     def __init__(
@@ -34,8 +35,8 @@ class Traffic:
         self._survey = survey
         self._on_loss = on_loss
         self._task: asyncio.Task[None] | None = None
-        self._acknowledged: dict[bytes, int] = {}
-        self._routes: dict[bytes, str] = {}
+        self._acknowledged_values: dict[bytes, int] = {}
+        self._address_by_key: dict[bytes, str] = {}
         self.counts: Counter[str] = Counter()
 
     @property
@@ -44,7 +45,7 @@ class Traffic:
         return self._task is not None
 
     def switch(self, *, on: bool) -> None:
-        """Start or stop writing. The counts stay."""
+        """Start or stop writing, without clearing the counts."""
         if on and self._task is None:
             self._task = asyncio.create_task(self._run())
         elif not on and self._task is not None:
@@ -55,8 +56,8 @@ class Traffic:
     def forget(self) -> None:
         """Stop writing and clear the counts, so that a deliberate reset does not count as lost writes."""
         self.switch(on=False)
-        self._acknowledged.clear()
-        self._routes.clear()
+        self._acknowledged_values.clear()
+        self._address_by_key.clear()
         self.counts.clear()
 
     async def _run(self) -> None:
@@ -66,17 +67,18 @@ class Traffic:
 
     async def _write(self, key: bytes) -> None:
         """Increment one counter, and count the write as acknowledged or failed. Detect lost writes."""
-        # Like a real client, keep to a node until it fails or redirects. That is how writes get lost.
-        address = self._routes.pop(key, None) or self._find_primary(key)
+        # Like a real client, use the same node until it fails or redirects. That is how writes get lost.
+        address = self._address_by_key.pop(key, None) or self._find_primary(key)
         hops, reply = await self._client.follow(address, [b"INCR", key])
         if reply.kind is not Kind.INTEGER:
             self.counts["failed"] += 1
             return
-        self._routes[key] = next(hop.address for hop in hops if hop.redirection != "MOVED")
+        # MOVED changes the node for this key permanently. ASK applies to one request only.
+        self._address_by_key[key] = next(hop.address for hop in hops if hop.redirection != "MOVED")
         self.counts["acknowledged"] += 1
         value = int(reply.text)
-        lost = self._acknowledged.get(key, 0) + 1 - value
-        self._acknowledged[key] = value
+        lost = self._acknowledged_values.get(key, 0) + 1 - value
+        self._acknowledged_values[key] = value
         if lost > 0:
             self.counts["lost"] += lost
             self._on_loss(lost)
@@ -85,9 +87,9 @@ class Traffic:
         """Return the address of the primary that serves `key`, or an empty text."""
         survey = self._survey()
         beliefs = survey.viewer.beliefs.values() if survey.viewer is not None else ()
-        for each in beliefs:
-            owns_slot = each.slots >> key_slot(key) & 1
-            serves_key = owns_slot if survey.is_cluster else each.role == "primary"
+        for belief in beliefs:
+            owns_slot = belief.slots >> key_slot(key) & 1
+            serves_key = owns_slot if survey.is_cluster else belief.role == "primary"
             if serves_key:
-                return survey.name(each)
+                return survey.name(belief)
         return ""

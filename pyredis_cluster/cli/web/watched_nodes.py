@@ -20,25 +20,27 @@ class RefusalError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class WatchedNodes:
-    """The nodes that the web page shows, and the ways in which it may control them.
-
-    `members` returns those in this process. All others are polled: the `startup_addresses`, and the nodes
-    that any node knows. `credentials` gives the login for an address.
-    `timeline` has the events of the members and of the nodes at the startup addresses.
-
-    Without `clock`, the nodes allow no faults or run in other processes. `add_node` starts another cluster
-    node; it is None where the set of nodes is fixed. `keeps_data` forbids a reset. If `is_read_only`, nodes
-    are sent nothing but the questions of `status`. `note` tells the user why actions are missing.
-    """
+    """The nodes that the web page shows, and the ways in which it may control them."""
 
     credentials: Callable[[str], Credentials]
+    """Returns the login for the node at an address."""
     startup_addresses: Sequence[Address] = ()
+    """Nodes in other processes. They are polled, and so are all further nodes that any node knows."""
     members: Callable[[], Sequence[LocalNode]] = tuple
+    """Returns the nodes that run in this process."""
     timeline: Timeline | None = None
+    """The events of the `members` and of the nodes at the `startup_addresses`."""
     clock: Clock | None = None
+    """The nodes' clock. None if the nodes allow no faults, or run in other processes."""
     add_node: Callable[[], Awaitable[LocalNode]] | None = None
+    """Starts another cluster node. None if the set of nodes is fixed."""
     keeps_data: bool = False
+    """Whether the data must be kept, so that the page offers no reset."""
     is_read_only: bool = False
+    """Whether the page only sends the queries of `status`, and offers no actions."""
     note: str = ""
+    """A sentence that tells the user why some actions are missing."""
     poll_s: float = 0.5
+    """The pause between two polls of a node."""
     master_name: str = "mymaster"
+    """The name under which the sentinels monitor the primary."""
