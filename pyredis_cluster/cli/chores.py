@@ -17,7 +17,9 @@ _SLICE_NS: Final = 1_000_000
 class SlicedChores(Chores):
     """Runs a server's long tasks in slices of about a millisecond, so that clients are not blocked.
 
-    The tasks take turns, one step each. No step runs while the server is paused.
+    A task (a "chore") is an iterator, and each `next` runs one step of it. The tasks take turns, one step
+    each. No step runs while the server is paused. `exempt_from_collection` is called when a large table was
+    created, so that the garbage collector does not scan that table.
     """
 
     def __init__(self, server: Server, exempt_from_collection: Callable[[], None]) -> None:
@@ -34,6 +36,7 @@ class SlicedChores(Chores):
         self._exempt_from_collection()
 
     def _schedule(self) -> None:
+        """Schedule the next slice if tasks are waiting and no slice is scheduled yet."""
         if self._chores and not self._is_scheduled:
             self._is_scheduled = True
             self._server.call_later(0, self._run_slice)
@@ -46,7 +49,8 @@ class SlicedChores(Chores):
         try:
             while self._chores and clock_ns() < end_ns:
                 steps = self._chores.popleft()
-                if next(steps, "exhausted") is None:
+                has_more_steps = next(steps, "exhausted") is None  # Each step yields None.
+                if has_more_steps:
                     self._chores.append(steps)
         finally:  # a chore that fails does not stop the others
             self._schedule()

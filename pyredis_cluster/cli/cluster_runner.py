@@ -31,7 +31,10 @@ def cluster() -> None:
 
 @dataclass(frozen=True, slots=True)
 class ClientOptions:
-    """The options -d and -t, which only `pyredis-cli --cluster` has. They come in click's context."""
+    """The options -d and -t, which only `pyredis-cli --cluster` has.
+
+    That program passes this object to the cluster commands as the `obj` of click's context.
+    """
 
     delimiter: str = "\n"
     connect_limit_s: float | None = 10.0
@@ -57,32 +60,36 @@ class Common:
 
 
 def command(name: str, **attributes: Any) -> Callable[[Callable[..., Any]], click.Command]:
-    """Declare a command of the group `cluster`.
+    """Return a decorator that declares `pyredis-cluster cluster NAME`, with the common options added.
 
-    The decorated function gets the common options as its argument `common`.
+    The decorated function gets those options as its argument `common`, and returns the exit code.
+    `attributes` are passed on to click.
     """
 
-    def wrap(function: Callable[..., Any]) -> click.Command:
+    def decorate(function: Callable[..., Any]) -> click.Command:
         def run(
             user: str | None,
             password: str | None,
             askpass: bool,
             as_json: bool,
             tls: TlsOptions | None,
-            **rest: Any,
+            **own_arguments: Any,
         ) -> int:
             client = click.get_current_context().ensure_object(ClientOptions)
-            return int(function(common=Common(user, password, askpass, as_json, tls, client), **rest))
+            common = Common(user, password, askpass, as_json, tls, client)
+            return int(function(common=common, **own_arguments))
 
         run.__doc__ = function.__doc__
         run.__dict__.update(function.__dict__)
         wrapped = tls_options(run)
-        takes_yes = any(each.name == "cluster_yes" for each in function.__dict__["__click_params__"])
-        for option in reversed((*_COMMON, *(() if takes_yes else (_IGNORED_YES,)))):
+        own_parameters = function.__dict__["__click_params__"]
+        has_own_yes_option = any(parameter.name == "cluster_yes" for parameter in own_parameters)
+        added_options = _COMMON_OPTIONS if has_own_yes_option else (*_COMMON_OPTIONS, _IGNORED_YES)
+        for option in reversed(added_options):
             wrapped = option(wrapped)
         return cluster.command(name, **attributes)(wrapped)
 
-    return wrap
+    return decorate
 
 
 password_option = click.option(
@@ -96,7 +103,7 @@ password_option = click.option(
 user_option = click.option("--user", metavar="NAME", help="ACL user name. Requires a password.")
 askpass_option = click.option("--askpass", is_flag=True, help="Ask for the password.")
 
-_COMMON = (
+_COMMON_OPTIONS = (
     password_option,
     user_option,
     askpass_option,
@@ -126,17 +133,17 @@ def tls_options(function: Callable[..., Any]) -> Callable[..., Any]:
 
     @functools.wraps(function)
     def run(**options: Any) -> Any:
-        given = {name: options.pop(name) for name, _, _ in _TLS}
-        return function(tls=_read_tls_options(given), **options)
+        tls_values = {name: options.pop(name) for name, _, _ in _TLS_OPTIONS}
+        return function(tls=_read_tls_options(tls_values), **options)
 
-    for name, metavar, help_text in reversed(_TLS):
+    for name, metavar, help_text in reversed(_TLS_OPTIONS):
         option = f"--{name.replace('_', '-')}"
-        add = click.option(option, name, metavar=metavar, is_flag=metavar is None, help=help_text)
-        run = add(run)
+        add_option = click.option(option, name, metavar=metavar, is_flag=metavar is None, help=help_text)
+        run = add_option(run)
     return run
 
 
-_TLS: Final = (
+_TLS_OPTIONS: Final = (
     ("tls", None, "Connect with TLS."),
     ("sni", "HOST", "Server name for TLS."),
     ("cacert", "FILE", "File of trusted CA certificates. Defaults to the system's certificates."),
@@ -150,28 +157,32 @@ _TLS: Final = (
 """The name, the kind of value (None for a flag) and the help text of each option."""
 
 
-def _read_tls_options(given: dict[str, Any]) -> TlsOptions | None:
-    """Return the TLS options, or None without `--tls`. As in redis-cli, the others then have no effect."""
-    if not given["tls"]:
+def _read_tls_options(values: dict[str, Any]) -> TlsOptions | None:
+    """Build `TlsOptions` from the values of the command-line options.
+
+    Without `--tls`, return None: as in redis-cli, options such as `--cacert` then have no effect.
+    """
+    if not values["tls"]:
         return None
     from pyredis_cluster.admin.tls import TlsOptions
 
     return TlsOptions(
-        ca_file=given["cacert"],
-        ca_directory=given["cacertdir"],
-        certificate=given["cert"],
-        key=given["key"],
-        server_name=given["sni"],
-        is_insecure=given["insecure"],
-        ciphers=given["tls_ciphers"],
-        ciphersuites=given["tls_ciphersuites"],
+        ca_file=values["cacert"],
+        ca_directory=values["cacertdir"],
+        certificate=values["cert"],
+        key=values["key"],
+        server_name=values["sni"],
+        is_insecure=values["insecure"],
+        ciphers=values["tls_ciphers"],
+        ciphersuites=values["tls_ciphersuites"],
     )
 
 
 def run_work(common: Common, work: Callable[[Environment], Outcome]) -> int:
-    """Call `work`, which carries out a command. Print its error, or with `--json` its result as JSON.
+    """Run one cluster command by calling `work`, and return the exit code, 0 for success.
 
-    Returns the exit code, 0 for success.
+    `work` gets an `Environment`, with which it prints and connects to nodes. If it fails or is interrupted,
+    the error is printed. With `--json`, the result is printed as JSON at the end.
     """
     import time
     from random import Random
@@ -183,28 +194,31 @@ def run_work(common: Common, work: Callable[[Environment], Outcome]) -> int:
     from pyredis_cluster.cli.terminal import Terminal
 
     console = Terminal(is_quiet=common.as_json)
-    failure = ""
-    code = 1
+    error_text = ""
+    exit_code = 1
     try:
-        dial = functools.partial(NodeLink, connect_limit_s=common.client.connect_limit_s)
-        environment = Environment(console, dial, time.sleep, Random(), common.credentials)
+        connect = functools.partial(NodeLink, connect_limit_s=common.client.connect_limit_s)
+        environment = Environment(console, connect, time.sleep, Random(), common.credentials)
         outcome = work(environment)
-        code = 0 if outcome.ok else 1
-    except DeclinedError:
+        exit_code = 0 if outcome.ok else 1
+    except DeclinedError:  # The user did not confirm.
         outcome = Outcome(ok=False)
     except KeyboardInterrupt:
         outcome = Outcome(ok=False)
-        failure = _INTERRUPTED_TEXT
-        code = INTERRUPTED
-        console.complain(f"\n{failure}")
+        error_text = _INTERRUPTED_TEXT
+        exit_code = INTERRUPTED
+        console.complain(f"\n{error_text}")
     except AdminError as error:
         outcome = Outcome(ok=False)
-        failure = str(error)
-        (console.complain if isinstance(error, (UsageError, UnreachableError)) else console.error)(failure)
+        error_text = str(error)
+        if isinstance(error, (UsageError, UnreachableError)):
+            console.complain(error_text)
+        else:
+            console.error(error_text)
     if common.as_json:
-        error_field = {"error": failure.strip()} if failure else {}
+        error_field = {"error": error_text.strip()} if error_text else {}
         click.echo(json.dumps({"ok": outcome.ok, **error_field, **outcome.details}, indent=2))
-    return code
+    return exit_code
 
 
 def ask_password() -> str:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 __all__ = ["cluster", "spread_weights"]
 
-_WEIGHT = "--cluster-weight"
+_WEIGHT_OPTION = "--cluster-weight"
 
 _YES = click.option("--cluster-yes", is_flag=True, help="Do not ask for confirmation.")
 _TIMEOUT = click.option(
@@ -124,13 +124,13 @@ def fix_command(
     address: tuple[str, ...],
     cluster_search_multiple_owners: bool,
     cluster_fix_with_unreachable_masters: bool,
-    **moving: Any,
+    **move_arguments: Any,
 ) -> int:
     """Repair half-migrated and unassigned slots."""
     from pyredis_cluster.admin.address import address_of
     from pyredis_cluster.admin.inspecting import fix
 
-    options = _read_move_options(moving, fixes=True)
+    options = _read_move_options(move_arguments, fixes=True)
     return run_work(
         common,
         lambda environment: fix(
@@ -161,7 +161,7 @@ def reshard_command(
     cluster_to: str | None,
     cluster_slots: int,
     cluster_yes: bool,
-    **moving: Any,
+    **move_arguments: Any,
 ) -> int:
     """Move slots and their keys to a master. Prompts for any missing options."""
     from pyredis_cluster.admin.address import address_of
@@ -173,7 +173,7 @@ def reshard_command(
         sources=None if cluster_from is None else tuple(cluster_from.split(",")),
         assumes_yes=cluster_yes,
     )
-    options = _read_move_options(moving)
+    options = _read_move_options(move_arguments)
     return run_work(common, lambda environment: reshard(environment, address_of(address), request, options))
 
 
@@ -182,24 +182,26 @@ def spread_weights(arguments: list[str]) -> list[str]:
 
     Raises click.BadOptionUsage if the option has no value.
     """
-    words = []
-    is_weight = False
+    rewritten = []
+    is_reading_weights = False
     for word in arguments:
-        if is_weight and "=" in word and not word.startswith("--"):
-            words += [_WEIGHT, word]
-        elif word == _WEIGHT:
-            is_weight = True
+        if is_reading_weights and "=" in word and not word.startswith("--"):
+            rewritten += [_WEIGHT_OPTION, word]
+        elif word == _WEIGHT_OPTION:
+            is_reading_weights = True
         else:
-            is_weight = False
-            words.append(word)
-    if _WEIGHT in arguments and _WEIGHT not in words:
+            is_reading_weights = False
+            rewritten.append(word)
+    if _WEIGHT_OPTION in arguments and _WEIGHT_OPTION not in rewritten:
         context = click.get_current_context(silent=True)
-        raise click.BadOptionUsage(_WEIGHT, f"Option '{_WEIGHT}' requires an argument.", context)
-    return words
+        raise click.BadOptionUsage(
+            _WEIGHT_OPTION, f"Option '{_WEIGHT_OPTION}' requires an argument.", context
+        )
+    return rewritten
 
 
 class _WeightsCommand(click.Command):
-    """A command that takes several words after `--cluster-weight`, such as `a=1 b=2`, as redis-cli does."""
+    """A command that accepts several words after `--cluster-weight`, such as `a=1 b=2`, like redis-cli."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         return super().parse_args(ctx, spread_weights(args))
@@ -208,7 +210,7 @@ class _WeightsCommand(click.Command):
 @command("rebalance", cls=_WeightsCommand)
 @_ADDRESS
 @click.option(
-    _WEIGHT,
+    _WEIGHT_OPTION,
     multiple=True,
     metavar="ID=W ...",
     help="Give a master a share of the slots proportional to the weight W (default: 1). You can abbreviate"
@@ -236,7 +238,7 @@ def rebalance_command(
     cluster_threshold: float,
     cluster_simulate: bool,
     verbose: bool,
-    **moving: Any,
+    **move_arguments: Any,
 ) -> int:
     """Distribute the slots evenly, or by weight."""
     from pyredis_cluster.admin.address import address_of
@@ -249,7 +251,7 @@ def rebalance_command(
         simulates=cluster_simulate,
         is_verbose=verbose,
     )
-    options = _read_move_options(moving)
+    options = _read_move_options(move_arguments)
     return run_work(common, lambda environment: rebalance(environment, address_of(address), request, options))
 
 
@@ -399,12 +401,16 @@ def backup_command(common: Common, address: str, directory: str) -> int:
     return run_work(common, lambda environment: backup(environment, address_of([address]), directory))
 
 
-def _read_move_options(words: dict[str, Any], *, fixes: bool = False) -> MoveOptions:
+def _read_move_options(arguments: dict[str, Any], *, fixes: bool = False) -> MoveOptions:
+    """Build `MoveOptions` from --cluster-timeout, --cluster-pipeline and --cluster-replace.
+
+    With `fixes`, the target of a move becomes the owner of a slot that has no owner.
+    """
     from pyredis_cluster.admin.moving import MoveOptions
 
     return MoveOptions(
-        timeout_ms=words["cluster_timeout"],
-        pipeline=words["cluster_pipeline"],
-        replaces=words["cluster_replace"],
+        timeout_ms=arguments["cluster_timeout"],
+        pipeline=arguments["cluster_pipeline"],
+        replaces=arguments["cluster_replace"],
         fixes=fixes,
     )

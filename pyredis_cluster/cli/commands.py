@@ -31,7 +31,7 @@ _NEWER_OPTIONS = (
     *("endpoint", "hosted", "load", "load_db", "load_fresh_ttls", "load_skip_errors"),
     *("master_name", "sentinel_port", "sentinel_password", "quorum", "down_after_ms", "cluster_port"),
 )
-"""The options that `up` has gained since the first release with --detach."""
+"""The options that were added to `up` after the first release that had --detach."""
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
@@ -40,16 +40,18 @@ def program() -> None:
 
 
 class _UpCommand(GroupedCommand):
-    """A subcommand whose function gets all its arguments, as they were given, in its argument `words`.
+    """The parser of `up`. It also passes the unparsed arguments to the command's function, as `words`.
 
-    It also parses `-d`. Click would find that flag inside the value of a directive, such as `-password`.
+    It looks for the flag `-d` itself, because click would also find a `-d` inside the value of a directive,
+    such as `-password`.
     """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         ctx.params["words"] = list(args)
-        others = super().parse_args(ctx, args)
+        unparsed = super().parse_args(ctx, args)
         ctx.args = []
-        for previous, word in zip(["", *others], others, strict=False):
+        for previous, word in zip(["", *unparsed], unparsed, strict=False):
+            # After a word such as `--requirepass`, `-d` is the value of that directive.
             if word == "-d" and not previous.startswith("--"):
                 ctx.params["detach"] = True
             else:
@@ -124,9 +126,11 @@ def up(
         from pyredis_cluster.cli.up.background import detaching
 
         check_options(context)
-        for newer in _NEWER_OPTIONS:
-            if options[newer] in (None, ()) or options[newer] is False:
-                del options[newer]  # Clusters of earlier versions must keep their summary.
+        # The summary shows whether a running cluster has the same options. Leave out the newer options that
+        # were not given, so that it still matches for a cluster that an earlier release started.
+        for option in _NEWER_OPTIONS:
+            if options[option] in (None, ()) or options[option] is False:
+                del options[option]
         summary = json.dumps([options, context.args], sort_keys=True)
         words = ["up", "--in-background", *words]
         return detaching.detach(words, summary, name, as_json=is_json, files=context.params["load"])
@@ -139,12 +143,16 @@ def up(
 
 
 def _parent_pid(*, detach: bool) -> int:
-    """Return the process id for --end-with-parent. Raises click.UsageError if that option cannot work."""
+    """Return the id of the parent process, for --end-with-parent to watch.
+
+    Raises click.UsageError if that option cannot work: with --detach, or if standard input is not a pipe.
+    """
     from pyredis_cluster.cli.parent import is_input_a_pipe
 
     if detach:
         raise click.UsageError("--end-with-parent cannot be used with --detach, which outlives its parent.")
-    # The process id alone would do at times, but behind a launcher the cluster would stay without a warning.
+    # Watching the process id is not enough if the direct parent is a launcher such as `uvx`. The cluster
+    # would then keep running, without a warning, after the program that started the launcher has exited.
     if not is_input_a_pipe():
         raise click.UsageError("--end-with-parent needs a pipe as standard input. The parent keeps it open.")
     return os.getppid()
@@ -157,16 +165,19 @@ _directory_option = click.option(
 
 
 def _selector_options(function: Callable[..., int]) -> Callable[..., int]:
-    """Add the ways to choose a detached cluster to a command. `_read_selector` reads them."""
+    """Add NAME, --name and --dir, which choose a detached cluster, to a command."""
     function = _name_option(_directory_option(function))
     return click.argument("argument", required=False, metavar="[NAME]")(function)
 
 
 def _read_selector(argument: str | None, name: str | None, directory: str | None) -> ClusterSelector:
-    """Return the selector for NAME, --name or --dir. Raises click.UsageError."""
+    """Return a `ClusterSelector` for the detached cluster that NAME, --name or --dir chooses.
+
+    Raises click.UsageError if more than one of them is given, or if --name or --dir is empty.
+    """
     from pyredis_cluster.cli.up.background.home import ClusterSelector
 
-    if sum(each is not None for each in (argument, name, directory)) > 1:
+    if sum(value is not None for value in (argument, name, directory)) > 1:
         raise click.UsageError("Give only one of NAME, --name and --dir.")
     if "" in (name, directory):  # An unset variable in a script must not choose another cluster.
         raise click.UsageError("--name and --dir need a value that is not empty.")
@@ -202,7 +213,7 @@ def logs(argument: str | None, name: str | None, directory: str | None, follow: 
 
 
 class _RunCommand(GroupedCommand):
-    """A subcommand whose function gets the words after `--` as its argument `command`."""
+    """The parser of `run`. It passes the words after `--` to the command's function, as `command`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         separator = args.index("--") if "--" in args else len(args)
@@ -316,9 +327,12 @@ def status(
     selector = None
     if name is not None or directory is not None:
         selector = _read_selector(address[0] if address else None, name, directory)
-    given = Credentials(user, ask_password() if askpass else password, tls)
+    given_credentials = Credentials(user, ask_password() if askpass else password, tls)
     try:
-        asked, credentials = find_detached_node(selector, given) if selector else find_node(address, given)
+        if selector:
+            node_address, credentials = find_detached_node(selector, given_credentials)
+        else:
+            node_address, credentials = find_node(address, given_credentials)
     except UpError as error:
         if is_json:
             click.echo(json.dumps({"ok": False, "error": str(error)}))
@@ -326,14 +340,14 @@ def status(
     except UsageError as error:
         raise click.UsageError(str(error).removeprefix("[ERR] ")) from None
     if web:
-        return show_page(asked, credentials, interval_s=interval, is_json=is_json)
+        return show_page(node_address, credentials, interval_s=interval, is_json=is_json)
     if watch:
-        return watch_status(asked, credentials, interval_s=interval, is_json=is_json)
-    return show(asked, credentials, is_json=is_json)
+        return watch_status(node_address, credentials, interval_s=interval, is_json=is_json)
+    return show(node_address, credentials, is_json=is_json)
 
 
 def run_subcommand(words: Sequence[str]) -> int:
-    """Run a subcommand, `words` being its name and arguments. Returns the exit code."""
+    """Run the subcommand `words[0]` with the other words as its arguments. Return the exit code."""
     if words[0] == "cluster":
         # Imported here, because the import of so many commands would delay the start of `up` and `status`.
         from pyredis_cluster.cli.cluster_subcommands import cluster

@@ -21,11 +21,12 @@ def load_config(
     opens_log: bool = True,
     directory: str = "",
 ) -> Config:
-    """Load the configuration of a server. `defaults` are lines that files and the command line override.
+    """Load a server's configuration from the files and options that `command_line` names.
 
-    `change_directory` turns the value of the directive `dir` into an absolute path. By default, that
-    directory has to exist. With `opens_log`, the `logfile` is created if it is missing. Relative paths
-    begin at `directory`, by default the working directory.
+    `defaults` are redis.conf lines that the files and the command line override. `change_directory` turns the
+    value of the directive `dir` into an absolute path; by default, it requires that the directory exists.
+    With `opens_log`, the `logfile` is created if it is missing. Relative paths are relative to `directory`,
+    by default the working directory.
 
     Raises ConfigFileError and ConfigFileUnreadableError.
     """
@@ -45,9 +46,10 @@ def load_config(
 
 
 def enter_directory(current: str, wanted: str) -> str:
-    """Return the absolute path of `wanted`, which may be relative to `current`, with links resolved.
+    """Return the absolute path of the directory `wanted`, with symbolic links resolved.
 
-    Raises OSError if it is not a directory or cannot be entered.
+    `wanted` may be relative to `current`. The working directory of the process does not change. Raises
+    OSError if the path is not a directory, or cannot be read.
     """
     path = os.path.realpath(os.path.join(current, wanted))
     with os.scandir(path):
@@ -66,5 +68,6 @@ def _list_files(pattern: str) -> list[str]:
 
 
 def _check_log_file(path: str) -> None:
+    """Create the log file if it is missing. Raises OSError if it cannot be opened for appending."""
     with open(path, "ab"):
         pass

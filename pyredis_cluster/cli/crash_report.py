@@ -1,4 +1,4 @@
-"""Reports about crashes of the process, unless `crash-log-enabled` is no."""
+"""Logs a stack trace when the process crashes, if `crash-log-enabled` is yes."""
 
 from __future__ import annotations
 
@@ -17,26 +17,27 @@ if TYPE_CHECKING:
 
 
 def report_crashes(config: Config, log: Log) -> None:
-    """Log the stack when the server gets SIGABRT, which supervisors send to a process that hangs.
+    """Install a handler that logs the stack and exits on SIGABRT, which supervisors send to a hung process.
 
-    If C code crashes (SIGSEGV and the like), Python prints the stack to the standard error stream.
+    If C code crashes (SIGSEGV and the like), Python prints the stack to standard error. Both reports are on
+    only while `crash-log-enabled` is yes.
     """
 
-    def aborted(number: int, frame: FrameType | None) -> None:
-        log.warning(f"{config.product} {config.release} crashed by signal: {number}")
+    def log_stack_and_exit(signal_number: int, frame: FrameType | None) -> None:
+        log.warning(f"{config.product} {config.release} crashed by signal: {signal_number}")
         log.warning("------ STACK TRACE ------")
-        for place in traceback.extract_stack(frame):
-            log.warning(f"{place.filename}:{place.lineno} {place.name}")
-        exit_by_signal(number)
+        for entry in traceback.extract_stack(frame):
+            log.warning(f"{entry.filename}:{entry.lineno} {entry.name}")
+        exit_by_signal(signal_number)
 
-    def apply() -> None:
+    def apply_setting() -> None:
         if config.flag("crash-log-enabled"):
             if sys.stderr is not None:
                 faulthandler.enable()
-            signal.signal(signal.SIGABRT, aborted)
+            signal.signal(signal.SIGABRT, log_stack_and_exit)
         else:
             faulthandler.disable()
             signal.signal(signal.SIGABRT, signal.SIG_DFL)
 
-    apply()
-    config.on_change("crash-log-enabled", apply)
+    apply_setting()
+    config.on_change("crash-log-enabled", apply_setting)

@@ -31,19 +31,25 @@ if TYPE_CHECKING:
 CAN_FREEZE = hasattr(gc, "freeze")
 """Whether the collector is that of CPython. PyPy has neither `gc.freeze` nor `gc.callbacks`."""
 
-_LONG_NS = 1_000_000
-_SURVIVALS = (5, 3)
-"""For `gc.set_threshold`: how many collections of generation 0 precede one of 1, and of 1 a full one.
+_SLOW_COLLECTION_NS = 1_000_000
+"""After a full collection that takes longer than this, all objects are exempted with `gc.freeze`."""
+_GENERATION_THRESHOLDS = (5, 3)
+"""The second and third argument of `gc.set_threshold`.
 
-With Python's defaults of 10, more new objects would accumulate, and each full collection would take longer.
+Generation 1 is collected after 5 collections of generation 0, and a full collection can follow after 3
+collections of generation 1. With Python's defaults of 10, more new objects would accumulate, and each full
+collection would take longer.
 """
-_MOST_LEFT = 10_000
+_MAX_DISCONNECTED_CLIENTS = 10_000
 """How many disconnected clients `gc.freeze` may keep in memory before all objects are collected again.
 
 Until then, each of these clients still takes some kilobytes of memory.
 """
-_MOST_ENDED = 50
-"""The same for servers that have ended and were replaced. Each takes some 200 kB, and its data."""
+_MAX_REPLACED_SERVERS = 50
+"""How many stopped and replaced servers may stay in memory before all objects are collected again.
+
+Each of them takes some 200 kB, plus its data.
+"""
 _MANY_CHANGES = 1000
 _BUSY_INTERVAL_MS = 15
 """The interval of the timer that runs garbage collections under a heavy write load.
@@ -62,16 +68,17 @@ class ShortCollections:
         self._loop = loop
         self._servers = servers
         self._started_ns = 0
-        self._exempt: weakref.WeakSet[object] = weakref.WeakSet()
+        self._exempt_connections: weakref.WeakSet[object] = weakref.WeakSet()
         """The exempted connections that are still in memory."""
-        self._attended = 0
-        self._timed_ns = 0
-        """The total time spent in timer-driven garbage collections since the timer last ran a full one."""
+        self._servers_in_memory = 0
+        """The number of servers that may be in memory: the current ones, and those that they replaced."""
+        self._young_collections_ns = 0
+        """The total time that `_collect_young` has taken since it last ran a full collection."""
 
     def begin(self) -> None:
         """Start to watch Python's garbage collections, and let full ones run more often."""
         if CAN_FREEZE:
-            gc.set_threshold(gc.get_threshold()[0], *_SURVIVALS)
+            gc.set_threshold(gc.get_threshold()[0], *_GENERATION_THRESHOLDS)
             gc.callbacks.append(self._on_collection)
 
     def watch_server(self, server: Server) -> None:
@@ -82,29 +89,26 @@ class ShortCollections:
         """
         if not CAN_FREEZE:
             return
-        self._attended += 1
-        if self._servers and self._attended >= len(self._servers) + _MOST_ENDED:
-            self._attended = len(self._servers)
+        self._servers_in_memory += 1
+        if self._servers and self._servers_in_memory >= len(self._servers) + _MAX_REPLACED_SERVERS:
+            self._servers_in_memory = len(self._servers)
             self._loop.call_soon(self._collect_all)
         server.loading.tunes_gc = True
         server.state.keyspace.chores = SlicedChores(server, self._exempt_all)
-        server.cron.every(0, _ChangeWatch(server, self._collect_new).check)
+        server.cron.every(0, _WriteLoadWatcher(server, self._collect_young).check)
 
-    def _collect_new(self) -> None:
-        """Collect the young generations.
-
-        If such collections have added up to 0.5 ms, run a full one instead.
-        """
+    def _collect_young(self) -> None:
+        """Collect generations 0 and 1, or run a full collection once such calls have taken 0.5 ms in all."""
         # Garbage collection is disabled while a server loads its data.
         if not gc.isenabled():
             return
-        if self._timed_ns > _LONG_NS // 2:
-            self._timed_ns = 0
+        if self._young_collections_ns > _SLOW_COLLECTION_NS // 2:
+            self._young_collections_ns = 0
             gc.collect()
             return
         started_ns = time.perf_counter_ns()
         gc.collect(1)
-        self._timed_ns += time.perf_counter_ns() - started_ns
+        self._young_collections_ns += time.perf_counter_ns() - started_ns
 
     def _on_collection(self, phase: str, info: dict[str, Any]) -> None:
         """Time each full collection, and exempt all objects after a slow one. Called by the collector."""
@@ -114,7 +118,7 @@ class ShortCollections:
             gc.callbacks.remove(self._on_collection)
         elif phase == "start":
             self._started_ns = time.perf_counter_ns()
-        elif time.perf_counter_ns() - self._started_ns > _LONG_NS:
+        elif time.perf_counter_ns() - self._started_ns > _SLOW_COLLECTION_NS:
             self._exempt_all()
 
     def _exempt_all(self) -> None:
@@ -129,35 +133,40 @@ class ShortCollections:
             connected += len(connections)
             # Record the connections that are newly exempt from garbage collection. Go from newest to oldest,
             # and stop at the first recorded connection, since all older ones are recorded, too.
-            self._exempt.update(takewhile(lambda each: each not in self._exempt, reversed(connections)))
-        if len(self._exempt) - connected >= _MOST_LEFT:
-            self._exempt.clear()
+            newly_exempt = takewhile(
+                lambda connection: connection not in self._exempt_connections, reversed(connections)
+            )
+            self._exempt_connections.update(newly_exempt)
+        disconnected = len(self._exempt_connections) - connected
+        if disconnected >= _MAX_DISCONNECTED_CLIENTS:
+            self._exempt_connections.clear()
             self._loop.call_soon(self._collect_all)
 
     def _collect_all(self) -> None:
+        """Lift the exemption from all objects, and run a full collection."""
         gc.unfreeze()
         gc.collect()
 
 
-class _ChangeWatch:
-    """Calls `collect` often while many keys of a server change. An idle server needs no timer for this."""
+class _WriteLoadWatcher:
+    """Calls `collect` every 15 ms while many keys of a server change. An idle server has no such timer."""
 
     def __init__(self, server: Server, collect: Callable[[], None]) -> None:
         self._server = server
         self._keyspace = server.state.keyspace
         self._collect = collect
-        self._seen_dirty = 0
+        self._last_change_count = 0
         self._is_busy = False
 
     def check(self, now_ms: int) -> None:
         """Start frequent garbage collections if many keys have changed. Called `hz` times a second."""
-        if self._keyspace.dirty != self._seen_dirty and not self._is_busy:
+        if self._keyspace.dirty != self._last_change_count and not self._is_busy:
             self._collect_while_busy()
 
     def _collect_while_busy(self) -> None:
         """Run a collection and schedule the next one, as long as many keys keep changing."""
-        self._is_busy = abs(self._keyspace.dirty - self._seen_dirty) >= _MANY_CHANGES
+        self._is_busy = abs(self._keyspace.dirty - self._last_change_count) >= _MANY_CHANGES
         if self._is_busy:
-            self._seen_dirty = self._keyspace.dirty
+            self._last_change_count = self._keyspace.dirty
             self._server.call_later(_BUSY_INTERVAL_MS, self._collect_while_busy)
             self._collect()

@@ -1,7 +1,7 @@
 """Container health check: `python -m pyredis_cluster.cli.health` exits with 0 if all nodes serve clients.
 
-It needs no arguments, whatever command the container runs: the ports are those on which processes of this
-program listen, and user and password are in their command line or in a file that it names. Linux only.
+It needs no arguments, whatever command the container runs. It checks the ports on which `pyredis-cluster`
+processes listen, and takes the user and password from their command line or configuration file. Linux only.
 """
 
 from __future__ import annotations
@@ -38,9 +38,10 @@ _COMMANDS: Final = ("PING", "CLUSTER INFO")
 
 
 def check(processes: Mapping[int, Sequence[str]]) -> int:
-    """Check the nodes of these processes, given as process id and arguments, and print what is wrong.
+    """Check that the nodes in these processes serve clients, and print the result.
 
-    Returns the exit code, 0 if every node serves clients.
+    `processes` maps each process id to its command-line arguments. Returns the exit code, 0 if every node
+    serves clients.
     """
     ports = _listening_ports(processes)
     if not ports:
@@ -48,11 +49,12 @@ def check(processes: Mapping[int, Sequence[str]]) -> int:
         return 1
     # Use the command line of the oldest process: the other processes of `up --processes` are its children,
     # and get their options from it.
-    oldest = min(processes)
-    access = _find_access(oldest, processes[oldest])
-    if not access.has_sentinels:
-        ports = [port for port in ports if port - access.bus_offset not in ports]
-    problems = [f"port {port}: {problem}" for port in ports if (problem := _check_node(port, access))]
+    oldest_id = min(processes)
+    settings = _find_connection_settings(oldest_id, processes[oldest_id])
+    if not settings.has_sentinels:
+        # Leave out the ports of the cluster bus, each of which is `bus_offset` above a node's port.
+        ports = [port for port in ports if port - settings.bus_offset not in ports]
+    problems = [f"port {port}: {problem}" for port in ports if (problem := _check_node(port, settings))]
     print("\n".join(problems) or f"ports that serve: {', '.join(map(str, ports))}")
     return 1 if problems else 0
 
@@ -66,6 +68,7 @@ def running_servers() -> Iterator[tuple[int, list[str]]]:
             if _PROGRAM in names:
                 yield int(directory.name), words[names.index(_PROGRAM) + 1 :]
             elif _NODE_MODULE in words[2:4]:
+                # A node of `up --processes`. Its options are on the command line of its parent.
                 yield int(directory.name), []
 
 
@@ -79,7 +82,7 @@ def _listening_ports(process_ids: Iterable[int]) -> list[int]:
     return sorted(ports)
 
 
-class _Access(NamedTuple):
+class _ConnectionSettings(NamedTuple):
     """How to connect to the nodes. `tls` has the options of TLS, or is None if no port uses TLS.
 
     If `tls` is set, `tls_port` is the only port that uses TLS, or 0 if all ports do.
@@ -94,8 +97,12 @@ class _Access(NamedTuple):
     bus_offset: int = BUS_PORT_OFFSET
 
 
-def _find_access(process_id: int, arguments: Sequence[str]) -> _Access:
-    """Work out how to connect to the nodes of a process that was started with these arguments."""
+def _find_connection_settings(process_id: int, arguments: Sequence[str]) -> _ConnectionSettings:
+    """Work out how to connect to the nodes of a process that was started with these arguments.
+
+    This loads the same configuration as that process. If the password cannot be found out, the default
+    settings are returned.
+    """
     # Imported here, because the check does not need these modules while no server listens yet.
     from pyredis_cluster.cli.commands import up
     from pyredis_cluster.cli.configuration import load_config
@@ -110,63 +117,64 @@ def _find_access(process_id: int, arguments: Sequence[str]) -> _Access:
 
     # UpError is raised if the configuration has only a hash of the password.
     with contextlib.suppress(UpError):
-        if arguments[:1] != ["up"]:
+        if arguments[:1] != ["up"]:  # a single server, with the arguments of redis-server
             config = load_config(parse_command_line(list(arguments)))
             host = client_host(config.words("bind"))
-            return _Access(
+            return _ConnectionSettings(
                 host, choose_login(config, _COMMANDS), _client_tls_options(config), config.integer("tls-port")
             )
         context = up.make_context("up", list(arguments[1:]))
-        given = context.params
-        last = read_last_start(given["directory"])
+        params = context.params
+        last_start = read_last_start(params["directory"])
         options = UpOptions(
-            last.shape if last is not None else Shape(1, 0, 0, 1),
-            bind=given["bind"],
-            directory=given["directory"],
-            config_file=given["config_file"],
+            last_start.shape if last_start is not None else Shape(1, 0, 0, 1),
+            bind=params["bind"],
+            directory=params["directory"],
+            config_file=params["config_file"],
             directives=parse_directives(context.args),
-            tls=given["tls"],
+            tls=params["tls"],
         )
-        if last is not None:
-            chosen = [name for name in ("bind", "config_file") if given[name]]
-            options = merge_last_start(last, options, chosen)
+        if last_start is not None:
+            given_names = [name for name in ("bind", "config_file") if params[name]]
+            options = merge_last_start(last_start, options, given_names)
         if options.tls:
             options = replace(options, certificates=_find_certificates(process_id, options.directory))
         config = shared_config(options)
         host = apply_bind_from_file(options).host
         tls = _client_tls_options(config) if options.tls else None
-        has_sentinels = bool(given["sentinels"] or options.shape.sentinels)
+        has_sentinels = bool(params["sentinels"] or options.shape.sentinels)
         shape = options.shape
-        if last is None and given["port"]:
+        if last_start is None and params["port"]:
             shape = replace(
-                shape, port=given["port"], endpoint=given["endpoint"], cluster_port=given["cluster_port"]
+                shape, port=params["port"], endpoint=params["endpoint"], cluster_port=params["cluster_port"]
             )
         login = choose_login(config, _COMMANDS)
-        return _Access(host, login, tls, has_sentinels=has_sentinels, bus_offset=shape.bus_offset)
-    return _Access()
+        return _ConnectionSettings(host, login, tls, has_sentinels=has_sentinels, bus_offset=shape.bus_offset)
+    return _ConnectionSettings()
 
 
 def _find_certificates(process_id: int, directory: str | None) -> str:
-    """Return the directory in which a process of `up --tls` has its certificates.
+    """Return the directory in which a process of `up --tls` keeps its certificates, or "" if none is found.
 
-    `directory` is its --dir.
+    `directory` is the value of that process's --dir option.
     """
     if directory is not None:
         return os.path.join(directory, "tls")
-    # The process locks a file beside its scratch directory, unless it had to use a temporary one.
+    # The process normally holds a lock file that has the name of its scratch directory plus `.lock`.
     with contextlib.suppress(OSError):
         for target in open_targets(Path(f"/proc/{process_id}")):
             certificates = os.path.join(target.removesuffix(".lock"), "tls")
             if target.endswith(".lock") and os.path.isdir(certificates):
                 return certificates
-    found = Path(tempfile.gettempdir()).glob("pyredis-cluster-*/tls")
-    return str(max(found, key=lambda path: path.stat().st_mtime, default=""))
+    # Otherwise it had to use a temporary directory. Take the newest one.
+    candidates = Path(tempfile.gettempdir()).glob("pyredis-cluster-*/tls")
+    return str(max(candidates, key=lambda path: path.stat().st_mtime, default=""))
 
 
 def _client_tls_options(config: Config) -> TlsOptions | None:
-    """Client TLS options that use the server's own certificate; None if the server has no certificate.
+    """Return TLS options with which a client presents the server's own certificate, which the server accepts.
 
-    The server also accepts its own certificate from clients.
+    Returns None if the server has no certificate.
     """
     if not config.text("tls-cert-file"):
         return None
@@ -178,45 +186,49 @@ def _client_tls_options(config: Config) -> TlsOptions | None:
     )
 
 
-def _check_node(port: int, access: _Access) -> str:
+def _check_node(port: int, settings: _ConnectionSettings) -> str:
     """Return why the node on `port` does not serve clients, or an empty text if it does."""
-    user, password = access.login
-    sign_in = []
+    user, password = settings.login
+    auth_requests = []
     if user:
-        sign_in = [["AUTH", user, password]]
+        auth_requests = [["AUTH", user, password]]
     elif password:
-        sign_in = [["AUTH", password]]
-    tls = access.tls if access.tls_port in (0, port) else None
+        auth_requests = [["AUTH", password]]
+    tls = settings.tls if settings.tls_port in (0, port) else None
     try:
-        with socket.create_connection((access.host, port), LIMIT_S) as plain:
-            link = plain if tls is None else tls.wrap(plain)
-            replies = _send_requests(link, sign_in, *[command.split() for command in _COMMANDS])
-            link.close()
+        with socket.create_connection((settings.host, port), LIMIT_S) as tcp_socket:
+            connection = tcp_socket if tls is None else tls.wrap(tcp_socket)
+            replies = _send_requests(connection, auth_requests, *[command.split() for command in _COMMANDS])
+            connection.close()
     except (OSError, UsageError) as error:
         return getattr(error, "strerror", None) or str(error)
-    ping, info = replies[-2:]
-    if isinstance(ping, hiredis.ReplyError):
+    ping_reply, cluster_info = replies[-2:]
+    if isinstance(ping_reply, hiredis.ReplyError):
         # NOAUTH or NOPERM means that the password was changed after the start, or that a sentinel has its
         # own. The node does answer, so count it as healthy, although the state of a cluster stays unknown.
-        return "" if str(ping).startswith(("NOAUTH", "NOPERM")) else str(ping)
-    if isinstance(info, bytes) and b"cluster_state:ok" not in info:
+        return "" if str(ping_reply).startswith(("NOAUTH", "NOPERM")) else str(ping_reply)
+    if isinstance(cluster_info, bytes) and b"cluster_state:ok" not in cluster_info:
         return "the cluster is down"
     return ""
 
 
-def _send_requests(link: socket.socket, sign_in: list[list[str]], *requests: list[str]) -> list[Any]:
-    """Send `sign_in` (an AUTH request, or nothing) and then `requests`, and return the replies to all.
+def _send_requests(
+    connection: socket.socket, auth_requests: list[list[str]], *requests: list[str]
+) -> list[Any]:
+    """Send `auth_requests` (one AUTH, or none) and then `requests`, and return the replies to all of them.
 
     Error replies are returned as `hiredis.ReplyError` values. Raises OSError.
     """
-    everything = [*sign_in, *requests]
-    link.sendall(
-        encode_requests([[word.encode("utf-8", "surrogateescape") for word in each] for each in everything])
+    all_requests = [*auth_requests, *requests]
+    connection.sendall(
+        encode_requests(
+            [[word.encode("utf-8", "surrogateescape") for word in request] for request in all_requests]
+        )
     )
     reader = hiredis.Reader()
     replies: list[Any] = []
-    while len(replies) < len(everything):
-        data = link.recv(1 << 16)
+    while len(replies) < len(all_requests):
+        data = connection.recv(1 << 16)
         if not data:
             raise ConnectionError("the node closed the connection")
         reader.feed(data)

@@ -15,7 +15,7 @@ HelpRow = tuple[str, str]
 
 
 class Heading(Enum):
-    """The headings of all options but the bug finders', which have a `Group`."""
+    """The headings under which `--help` lists options. The bug finders' options use `Group` instead."""
 
     COMMON = "Common options"
     EMULATION = "Emulation"
@@ -29,7 +29,10 @@ _ORDER: Final = (Heading.COMMON, *Group, *(heading for heading in Heading if hea
 
 
 class _GroupedOption(click.Option):
-    """An option with a heading. Its `short_flag` is only shown: the command has to parse it."""
+    """An option that `--help` lists under `heading`.
+
+    `short_flag`, such as `-d`, only appears in the help. The command has to parse that flag itself.
+    """
 
     def __init__(self, *args: Any, heading: Heading | Group, short_flag: str = "", **settings: Any) -> None:
         super().__init__(*args, **settings)
@@ -55,7 +58,10 @@ class GroupedCommand(click.Command):
     """A command whose help has a section for each heading."""
 
     def sections(self, context: click.Context) -> dict[str, list[HelpRow]]:
-        """Return the visible options under each heading. `--help` itself is among the common ones."""
+        """Return the help rows of the visible options, by heading. Empty sections are left out.
+
+        Options without a heading, such as `--help` itself, are listed as common options.
+        """
         sections: dict[str, list[HelpRow]] = {heading.value: [] for heading in _ORDER}
         for parameter in self.get_params(context):
             heading = parameter.heading if isinstance(parameter, _GroupedOption) else Heading.COMMON

@@ -31,12 +31,12 @@ def pressed_keys() -> Iterator[WaitForKey]:
         yield _wait_on_windows
         return
     fd = sys.stdin.fileno()
-    before = termios.tcgetattr(fd)
+    saved_attributes = termios.tcgetattr(fd)
     tty.setcbreak(fd)
     try:
         yield lambda limit_s: _wait_on_posix(fd, limit_s)
     finally:
-        termios.tcsetattr(fd, termios.TCSADRAIN, before)
+        termios.tcsetattr(fd, termios.TCSADRAIN, saved_attributes)
 
 
 def _wait_without_terminal(limit_s: float) -> str:

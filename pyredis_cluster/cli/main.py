@@ -1,7 +1,8 @@
 """The entry points of the programs `pyredis-cluster`, `pyredis-sentinel` and `pyredis-cli`.
 
-If the first argument is a subcommand, the others belong to it. Otherwise all are arguments of redis-server.
-Modules are imported only when they are needed, so that a server starts within a fraction of a second.
+If the first argument of `pyredis-cluster` is a subcommand, that subcommand gets the other arguments.
+Otherwise the program runs one server, and accepts the arguments of redis-server. Modules are imported only
+when they are needed, so that a server starts within a fraction of a second.
 """
 
 from __future__ import annotations
@@ -26,7 +27,10 @@ _P = ParamSpec("_P")
 
 
 def _report_write_errors(run: Callable[_P, int]) -> Callable[_P, int]:
-    """Decorate a program so that it exits with code 1 and one line if its output cannot be written."""
+    """Decorate an entry point so that a failed write, such as on a full disk, gives exit code 1.
+
+    A one-line message is printed instead of a traceback. For a closed pipe, nothing is printed.
+    """
 
     @functools.wraps(run)
     def guarded(*arguments: _P.args, **options: _P.kwargs) -> int:
@@ -36,12 +40,13 @@ def _report_write_errors(run: Callable[_P, int]) -> Callable[_P, int]:
         except OSError as error:
             if error.errno not in _WRITE_ERRORS:
                 raise
-            if error.errno != errno.EPIPE:  # A reader such as `head` has got all that it wanted.
+            if error.errno != errno.EPIPE:  # EPIPE only means that a reader such as `head` has exited.
                 with contextlib.suppress(OSError):
                     print(f"Write error: {error}", file=sys.stderr, flush=True)
-            with open(os.devnull, "wb") as null:  # Python would try again to write the rest when it exits.
-                for number in (1, 2):
-                    os.dup2(null.fileno(), number)
+            # Discard the remaining output. Otherwise Python would try to write it again when it exits.
+            with open(os.devnull, "wb") as null:
+                for fd in (1, 2):
+                    os.dup2(null.fileno(), fd)
             return 1
         return code
 
@@ -52,9 +57,9 @@ def _report_write_errors(run: Callable[_P, int]) -> Callable[_P, int]:
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the program with `arguments`, or with those of `sys.argv`. Returns the exit code."""
     _open_standard_streams()
-    _keep_exit_codes()
-    program, *given = sys.argv
-    words = list(given if arguments is None else arguments)
+    _stop_ignoring_sigchld()
+    program, *command_line_arguments = sys.argv
+    words = list(command_line_arguments if arguments is None else arguments)
     try:
         if words[:1] == ["cli"]:
             return client_main(words[1:], "pyredis-cluster cli")
@@ -79,20 +84,24 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _open_standard_streams() -> None:
-    """Open the null device for each standard stream that is closed, and let standard output take any text.
+    """Open the null device in place of each standard stream that is closed.
 
     Otherwise the next socket or pipe would get the stream's file descriptor, and receive what is printed.
+    Also make standard output escape the characters that its encoding lacks.
     """
-    while (number := os.open(os.devnull, os.O_RDWR)) <= 2:
-        if getattr(sys, name := ("stdin", "stdout", "stderr")[number]) is None:
-            setattr(sys, name, os.fdopen(number, "w" if number else "r", encoding="utf-8", closefd=False))
-    os.close(number)
+    # `os.open` returns the lowest free descriptor, so 0, 1 or 2 means that this standard stream was closed.
+    while (fd := os.open(os.devnull, os.O_RDWR)) <= 2:
+        name = ("stdin", "stdout", "stderr")[fd]
+        if getattr(sys, name) is None:
+            mode = "r" if name == "stdin" else "w"
+            setattr(sys, name, os.fdopen(fd, mode, encoding="utf-8", closefd=False))
+    os.close(fd)
     # On Windows, pipes and files have an encoding such as cp1252, which lacks most characters.
     if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.encoding != "utf-8":
         sys.stdout.reconfigure(errors="backslashreplace")
 
 
-def _keep_exit_codes() -> None:
+def _stop_ignoring_sigchld() -> None:
     """Restore the default handling of SIGCHLD if this process inherited it as ignored.
 
     While it is ignored, the system discards the exit codes of child processes.
@@ -105,7 +114,7 @@ def _keep_exit_codes() -> None:
 def sentinel_main() -> int:
     """Run `pyredis-sentinel`, which is the same as `pyredis-cluster --sentinel`. Returns the exit code."""
     _open_standard_streams()
-    _keep_exit_codes()
+    _stop_ignoring_sigchld()
     from pyredis_cluster.cli.redis_server import run_redis_server
 
     return run_redis_server(sys.argv[1:], "pyredis-sentinel")

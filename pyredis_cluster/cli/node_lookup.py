@@ -1,4 +1,4 @@
-"""Finds the node that a command line means: by address, by URL, or as a node of a detached cluster."""
+"""Finds the node that a command line refers to: by address, by URL, or by the name of a detached cluster."""
 
 from __future__ import annotations
 
@@ -19,23 +19,28 @@ from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.cli.urls import split_url
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
-_PORT_OF_URLS = 6379
-_CONNECT_S = 1.0
+_DEFAULT_URL_PORT = 6379
+_CONNECT_TIMEOUT_S = 1.0
 _HOST_OR_PORT = re.compile(r"localhost|[\d.]+")
-"""Matches half an address. Unless a running cluster has such a name, the user has left out the other half."""
+"""Matches a host without a port, or a port without a host.
+
+Such a word is treated as an incomplete address, except if a running cluster has that name.
+"""
 
 
 def find_node(words: Sequence[str], given: Credentials) -> tuple[Address, Credentials]:
-    """Return the node that these arguments mean, and the credentials for it. Raises UsageError and UpError.
+    """Return the address and credentials of the node that the command-line arguments `words` refer to.
 
-    Without arguments it is a node of this directory's detached cluster, or else the first node of `up`. The
-    password and the certificates in `given` override those of a URL or a detached cluster.
+    They may be an address, a URL, or the name of a detached cluster. Without arguments, the node belongs to
+    the detached cluster of the current directory, or else it is 127.0.0.1:7000. A password or TLS options in
+    `given` override those of a URL or a detached cluster. Raises UsageError and UpError.
     """
     if len(words) == 1 and "://" in words[0]:
         return _parse_node_url(words[0], given)
     if len(words) == 1 and is_valid_name(words[0]) and not _HOST_OR_PORT.fullmatch(words[0]):
         return find_detached_node(ClusterSelector(words[0]), given)
-    # No name of a cluster has a colon. The directory of detached clusters need not exist or be readable.
+    # Look for a detached cluster first. This fails, and the words are then read as an address, if they have
+    # a colon (no cluster name does), or if the directory of detached clusters is missing or unreadable.
     with contextlib.suppress(UpError, OSError):
         if len(words) <= 1 and (cluster := StateDirectory.for_name("".join(words)).find()) is not None:
             return _first_listening_node(cluster.details, given)
@@ -43,21 +48,24 @@ def find_node(words: Sequence[str], given: Credentials) -> tuple[Address, Creden
 
 
 def find_detached_node(selector: ClusterSelector, given: Credentials) -> tuple[Address, Credentials]:
-    """Return a node of the chosen detached cluster, and its credentials. Raises UpError if it is not up."""
+    """Return the address and credentials of a node of the detached cluster that `selector` chooses.
+
+    Raises UpError if that cluster is not running, or is starting or stopping.
+    """
     from pyredis_cluster.cli.up.background.detaching import explain_os_errors, not_running_message
 
     with explain_os_errors():
-        home = selector.home()
-        if home is None or not home.is_occupied():
+        state_directory = selector.home()
+        if state_directory is None or not state_directory.is_occupied():
             raise UpError(not_running_message(selector))
-        cluster = home.find()
+        cluster = state_directory.find()
         if cluster is None:
-            raise UpError(f"The cluster is starting or stopping. Its output is in {home.log}.")
+            raise UpError(f"The cluster is starting or stopping. Its output is in {state_directory.log}.")
     return _first_listening_node(cluster.details, given)
 
 
 def _parse_node_url(url: str, given: Credentials) -> tuple[Address, Credentials]:
-    """Return the address in a URL, and its credentials unless `given` overrides them."""
+    """Return the address and the credentials in a URL. A password or TLS options in `given` take priority."""
     try:
         parts = split_url(url)
     except ValueError:
@@ -66,7 +74,7 @@ def _parse_node_url(url: str, given: Credentials) -> tuple[Address, Credentials]
         raise UsageError("A URL is redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss://… for TLS.")
     user = parts.login[0] if parts.login else ""
     password = parts.login[1] if len(parts.login) == 2 else ""
-    port = parts.port or _PORT_OF_URLS
+    port = parts.port or _DEFAULT_URL_PORT
     if given.password is None and (user or password):
         given = replace(given, user=given.user or user or None, password=password)
     if given.tls is None and parts.is_tls:
@@ -75,7 +83,10 @@ def _parse_node_url(url: str, given: Credentials) -> tuple[Address, Credentials]
 
 
 def _first_listening_node(details: dict[str, Any], given: Credentials) -> tuple[Address, Credentials]:
-    """Return the first node that still listens. `details` is the cluster's output of `up --json`."""
+    """Return the address and credentials of a detached cluster's first node that accepts connections.
+
+    If no node does, use the cluster's main URL. `details` is the cluster's output of `up --json`.
+    """
     if given.tls is None and (files := details.get("tls")):
         given = replace(
             given, tls=TlsOptions(ca_file=files["ca"], certificate=files["cert"], key=files["key"])
@@ -87,6 +98,9 @@ def _first_listening_node(details: dict[str, Any], given: Credentials) -> tuple[
 
 
 def _is_listening(node: dict[str, Any]) -> bool:
-    with contextlib.suppress(OSError), socket.create_connection((node["host"], node["port"]), _CONNECT_S):
+    with (
+        contextlib.suppress(OSError),
+        socket.create_connection((node["host"], node["port"]), _CONNECT_TIMEOUT_S),
+    ):
         return True
     return False

@@ -1,9 +1,9 @@
-"""`pyredis-cluster up --end-with-parent`: notices that the program which started this one has ended.
+"""`pyredis-cluster up --end-with-parent`: notices that the program which started this one has exited.
 
 Either of two signs is enough:
 
-1. Standard input, a pipe from that program, ends. This also works through a launcher that stays in between,
-   such as `uvx`, and if the program ended before this one had started.
+1. Standard input, a pipe from that program, is closed. This also works through a launcher that stays in
+   between, such as `uvx`, and if the program exited before this one had started.
 2. The parent's process id changes. This works if another process, such as a fork of the parent, keeps the
    pipe open. On Windows the id never changes.
 """
@@ -22,15 +22,15 @@ _READ_BYTES: Final = 1 << 20
 
 
 def is_input_a_pipe() -> bool:
-    """Whether standard input is a pipe, or a socket, which Node uses as one."""
+    """Whether standard input is a pipe or a socket. Node.js gives its child processes sockets as pipes."""
     mode = os.fstat(0).st_mode
     return stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode)
 
 
 async def watch_parent(pid: int, end: Callable[[], None]) -> None:
-    """Wait until the parent with this process id has ended. Then call `end` repeatedly, until cancelled.
+    """Wait until the parent process `pid` has exited. Then call `end` repeatedly, until this is cancelled.
 
-    The later calls are for nodes that keep running after a signal because they cannot save their data.
+    `end` is called again because nodes refuse to stop as long as they cannot save their data.
     """
     has_ended = False
     while True:

@@ -1,8 +1,8 @@
 """Imports the modules that a running server may still need, in short steps between client requests.
 
-A server starts without the handlers of commands and the code for RDB data, and imports each at its first use.
-That delays the request, and fails if the process has run out of file descriptors by then. So a program
-imports them soon after its start.
+A server starts without the command handlers and the RDB code, and imports each module at its first use. Such
+an import delays a request, and fails if the process has run out of file descriptors by then. So the server
+programs import these modules soon after they start.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pyredis_cluster.commands.index import MODULES
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
-_OURS: Final = (
+_OWN_MODULES: Final = (
     # Modules that others import come first, so that each step is short.
     "keyspace.types.stream",
     "keyspace.types.sorted_set",
@@ -32,22 +32,25 @@ _OURS: Final = (
     "commands.scripting.scripts",
     *(f"commands.{name}" for name, commands in MODULES.items() if commands),
 )
-_FOR_INFO: Final = ("platform", "hashlib")
+_MODULES_FOR_INFO: Final = ("platform", "hashlib")
 
 
 def preload_soon(server: Server) -> None:
-    """Import the modules in the background of `server`, one in each step. Needs `Keyspace.chores`."""
+    """Import the modules shortly after `server` has started, one at a time between client requests.
+
+    The imports run as a task of `Keyspace.chores`. Nothing is imported if that attribute is None.
+    """
     ticks = count(1)
 
-    def tick(now_ms: int) -> None:
+    def on_cron_tick(now_ms: int) -> None:
         # The first tick comes as soon as the server is ready. Leave the time until the next one to clients.
         if next(ticks) == 2 and (chores := server.state.keyspace.chores) is not None:
             chores.add(_import_in_steps())
 
-    server.cron.every(0, tick)
+    server.cron.every(0, on_cron_tick)
 
 
 def _import_in_steps() -> Iterator[None]:
-    for module in (*(f"pyredis_cluster.{name}" for name in _OURS), *_FOR_INFO):
+    for module in (*(f"pyredis_cluster.{name}" for name in _OWN_MODULES), *_MODULES_FOR_INFO):
         import_module(module)
         yield

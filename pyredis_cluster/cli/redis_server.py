@@ -53,18 +53,18 @@ def run_redis_server(arguments: Sequence[str], program: str) -> int:
     if command_line.check_system:
         print(SYSTEM_IS_FINE)
         return 0
-    delays_s: list[float] = []
+    restart_delays_s: list[float] = []  # DEBUG RESTART appends its delay here
     while True:
-        exit_code = _serve(command_line, program, delays_s.append)
-        if not delays_s:
+        exit_code = _serve(command_line, program, restart_delays_s.append)
+        if not restart_delays_s:
             return exit_code
-        # DEBUG RESTART. Redis executes its program anew, so it also keeps its process id and arguments.
-        for number in (signal.SIGINT, signal.SIGTERM):
-            signal.signal(number, signal.SIG_DFL)
+        # Restart in this process. Redis uses exec() for DEBUG RESTART, so it keeps its id and arguments, too.
+        for signal_number in (signal.SIGINT, signal.SIGTERM):
+            signal.signal(signal_number, signal.SIG_DFL)
         if CAN_FREEZE:
             gc.unfreeze()
         gc.collect()
-        time.sleep(delays_s.pop())
+        time.sleep(restart_delays_s.pop())
 
 
 def _serve(command_line: CommandLine, program: str, start_again: Callable[[float], None]) -> int:
@@ -103,7 +103,7 @@ def _serve(command_line: CommandLine, program: str, start_again: Callable[[float
         exit_code = run_loop(lambda loop: _run_server(config, loop, log, pid_file, supervisor, start_again))
     except StartError:
         return 1
-    if exit_code < 0:
+    if exit_code < 0:  # A negative code is the number of the signal by which the process has to exit.
         exit_by_signal(-exit_code)
     return exit_code
 
@@ -134,9 +134,11 @@ def _check_sentinel(config: Config, log: Log) -> None:
 
 
 def _prepare_process(config: Config, log: Log) -> tuple[PidFile | None, Supervisor]:
-    """Log warnings about the configuration, find the system log and supervisor, and daemonize if configured.
+    """Set up the process before the server starts, and log the first lines, in the same order as Redis.
 
-    Redis does all this before it logs that it is starting. Raises StartError.
+    This logs the warnings about the configuration, connects to the system log, detects a supervisor such as
+    systemd, and daemonizes if configured. Returns the pid file (not yet written; None if none is wanted) and
+    the supervisor. Raises StartError.
     """
     for warning in config.warnings:
         log.warning(warning)
@@ -211,13 +213,14 @@ async def _run_server(
 
 
 def limit_clients(config: Config, log: Log) -> None:
-    """Allow the process enough open files for `maxclients`, or reduce `maxclients` to what is possible."""
+    """Raise the process's limit of open files to fit `maxclients`. If that fails, lower `maxclients`."""
     max_clients = raise_open_files(config.integer("maxclients"), log)
     if max_clients != config.integer("maxclients"):
         config.put("maxclients", max_clients)
 
 
 def _log_failure(log: Log, context: dict[str, Any]) -> None:
+    """Log an error that the event loop reports. `context` is the argument of its exception handler."""
     error = context.get("exception")
     if isinstance(error, BaseException):
         log.failure(context["message"], error)
@@ -254,34 +257,37 @@ def handle_signals(
     is_ending: Callable[[], bool] = lambda: True,
     abandon: Callable[[], None] = lambda: None,
 ) -> None:
-    """Shut down normally on SIGTERM and SIGINT, but exit at once on a second SIGINT. SIGHUP is ignored.
+    """Install handlers that shut down normally on SIGTERM and SIGINT, and exit at once on a second SIGINT.
 
-    `stop` is called with the name of the signal, and returns whether the program will end. `is_ending` is
-    called at a second SIGINT. If it returns False, because the shutdown was aborted, the signal counts as the
-    first one. Otherwise `abandon` is called before the exit, to remove temporary files.
+    `stop` is called with the name of the signal. It starts the shutdown, and returns whether the program is
+    going to stop.
+
+    At a second SIGINT, `is_ending` is asked whether the shutdown is still under way. If so, `abandon` is
+    called to remove temporary files, and the process exits. If the shutdown was aborted, the signal counts as
+    a first one again. SIGHUP and SIGPIPE are ignored.
     """
-    asked = False
+    is_stop_requested = False
 
-    def received(name: str) -> None:
-        nonlocal asked
+    def request_stop(name: str) -> None:
+        nonlocal is_stop_requested
         log.from_signal(f"Received {name} scheduling shutdown...")
-        asked = True
-        asked = stop("SIGTERM" if name == "SIGBREAK" else name)
+        is_stop_requested = True  # Set before the call, since a second SIGINT may arrive while `stop` runs.
+        is_stop_requested = stop("SIGTERM" if name == "SIGBREAK" else name)
 
-    def arrived(number: int, frame: FrameType | None) -> None:
+    def on_signal(number: int, frame: FrameType | None) -> None:
         # Handle a second SIGINT directly, so that it can interrupt the snapshot written at shutdown. A
         # handler set with `loop.add_signal_handler` would run only after that snapshot is complete.
-        if asked and number == signal.SIGINT and is_ending():
+        if is_stop_requested and number == signal.SIGINT and is_ending():
             abandon()
             log.from_signal("You insist... exiting now.")
             os._exit(1)
         if not loop.is_closed():
-            loop.call_soon_threadsafe(received, signal.Signals(number).name)
+            loop.call_soon_threadsafe(request_stop, signal.Signals(number).name)
 
-    for each in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(each, arrived)
+    for signal_number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(signal_number, on_signal)
     if hasattr(signal, "SIGBREAK"):  # Ctrl-Break on Windows, where no program can send SIGTERM
-        signal.signal(signal.SIGBREAK, arrived)
+        signal.signal(signal.SIGBREAK, on_signal)
     if hasattr(signal, "SIGHUP"):
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
     if hasattr(signal, "SIGPIPE"):
@@ -289,7 +295,7 @@ def handle_signals(
 
 
 def own_process(loop: asyncio.AbstractEventLoop, server: Server) -> None:
-    """Set up the process for its only server: garbage collection, imports, reports of crashes.
+    """Set up a process that runs only `server`: short garbage collections, early imports, crash reports.
 
     Call this before starting the server: at its start, a server applies `oom-score-adj` only if it is marked
     as the only one in the process.

@@ -1,4 +1,4 @@
-"""Handles the signals that ask a program to end, in its event loop."""
+"""Passes the signals that ask a program to stop, such as SIGTERM, to a callback in its event loop."""
 
 from __future__ import annotations
 
@@ -7,13 +7,14 @@ import signal
 from collections.abc import Callable, Iterable
 
 ENDING = ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")
-"""Ctrl-C, `kill`, the end of the terminal, and Ctrl-Break on Windows."""
+"""The signals that ask a program to stop: Ctrl-C, `kill`, a closed terminal, and Ctrl-Break on Windows."""
 
 
 def handle_ending_signals(received: Callable[[str], object], names: Iterable[str] = ENDING) -> None:
-    """Call `received` in the running event loop with the name of each signal in `names` that arrives.
+    """Install handlers that call `received` with the signal's name, for each signal in `names`.
 
-    Signals that the platform lacks are left out. SIGPIPE is ignored from now on.
+    `received` runs in the current event loop. Signals that the platform lacks are skipped. SIGPIPE is ignored
+    from now on.
     """
     loop = asyncio.get_running_loop()
     for name in names:
@@ -23,7 +24,7 @@ def handle_ending_signals(received: Callable[[str], object], names: Iterable[str
             continue
         try:
             loop.add_signal_handler(number, received, name)
-        except NotImplementedError:
+        except NotImplementedError:  # on Windows
             signal.signal(number, lambda *_, name=name: loop.call_soon_threadsafe(received, name))
     if hasattr(signal, "SIGPIPE"):
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)

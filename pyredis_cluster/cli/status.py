@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 LIMIT_S = 2.0
 """Seconds that a node may take to connect, and again to answer."""
 
-_WIDTH_ELSEWHERE = 100
+_WIDTH_WITHOUT_TERMINAL = 100
 _STYLES = {
     "good": "green",
     "bad": "bold red",
@@ -67,7 +67,7 @@ def show(address: Address, credentials: Credentials, *, is_json: bool) -> int:
 
 
 def watch(address: Address, credentials: Credentials, *, interval_s: float, is_json: bool) -> int:
-    """Print the state of the cluster again and again until Ctrl-C or q. Returns the exit code."""
+    """Print the state of the cluster every `interval_s` seconds, until Ctrl-C or q. Returns exit code 0."""
     with (
         contextlib.closing(_new_observer(address, credentials)) as observer,
         contextlib.suppress(KeyboardInterrupt),
@@ -98,8 +98,10 @@ def show_page(address: Address, credentials: Credentials, *, interval_s: float, 
     )
 
     async def serve() -> None:
-        async with serve_live_page(watched) as web:
-            click.echo(json.dumps({"web": web}) if is_json else f"The page is at {web}\nCtrl-C ends it.")
+        async with serve_live_page(watched) as page_url:
+            click.echo(
+                json.dumps({"web": page_url}) if is_json else f"The page is at {page_url}\nCtrl-C ends it."
+            )
             await asyncio.Future()
 
     with contextlib.suppress(KeyboardInterrupt):
@@ -108,9 +110,10 @@ def show_page(address: Address, credentials: Credentials, *, interval_s: float, 
 
 
 def _find_announced_address(observer: Observer, address: Address) -> Address:
-    """Return the address that the node announces if it is reachable there, or else `address`.
+    """Return the address by which the cluster knows the node that the user gave as `address`.
 
-    Raises AdminError.
+    That is the address that the node announces, or else `address` with its host name resolved. If the same
+    node does not answer there, return `address` unchanged. Raises AdminError.
     """
     answers = observer.ask(address)
     if answers.itself is not None and answers.itself.address.host:
@@ -118,13 +121,14 @@ def _find_announced_address(observer: Observer, address: Address) -> Address:
     else:
         candidate = address._replace(host=resolve(address.host))
     try:
-        is_same = observer.ask(candidate).text("run_id") == answers.text("run_id")
+        is_same_node = observer.ask(candidate).text("run_id") == answers.text("run_id")
     except AdminError:
         return address
-    return candidate if is_same else address
+    return candidate if is_same_node else address
 
 
 def _report_error(error: AdminError, *, is_json: bool) -> int:
+    """Print the error to standard error, and also as JSON if `is_json`. Return the exit code, 1."""
     if is_json:
         click.echo(json.dumps({"ok": False, "error": str(error)}))
     click.echo(printable(_explain_error(error)), err=True)
@@ -132,10 +136,10 @@ def _report_error(error: AdminError, *, is_json: bool) -> int:
 
 
 def _new_observer(address: Address, credentials: Credentials) -> Observer:
-    def dial(to: Address) -> Link:
-        return NodeLink(to, credentials, LIMIT_S)
+    def connect(node_address: Address) -> Link:
+        return NodeLink(node_address, credentials, LIMIT_S)
 
-    return Observer(dial, address)
+    return Observer(connect, address)
 
 
 def _poll_status(observer: Observer) -> Status | SentinelStatus | str:
@@ -172,21 +176,24 @@ def _as_json(status: Status | SentinelStatus) -> dict[str, object]:
 
 
 def _watch_lines(observer: Observer, interval_s: float, *, is_json: bool) -> None:
-    """Print the status at each interval, as text or JSON, until the user presses q."""
+    """Print the status below the previous one at each interval, as text or JSON, until the user presses q."""
     timeline = TextTimeline()
-    with pressed_keys() as wait:
+    with pressed_keys() as wait_for_key:
         while True:
             status = _poll_status(observer)
-            news = _update_timeline(timeline, status)
+            new_entries = _update_timeline(timeline, status)
             if is_json:
-                shown = {"ok": False, "error": status} if isinstance(status, str) else _as_json(status)
-                click.echo(json.dumps(shown | {"story": [entry.text for entry in news]}))
+                report = {"ok": False, "error": status} if isinstance(status, str) else _as_json(status)
+                click.echo(json.dumps(report | {"story": [entry.text for entry in new_entries]}))
             elif isinstance(status, str):
                 click.echo(_format_for_pipe(f"{status}\n"))
             else:
-                lines = [*draw_timeline(news, _width()), *_draw(status, _width(), timeline.moves.running)]
+                lines = [
+                    *draw_timeline(new_entries, _width()),
+                    *_draw(status, _width(), timeline.moves.running),
+                ]
                 click.echo(_format_for_pipe(plain(lines)))
-            if wait(interval_s) in ("q", "Q"):
+            if wait_for_key(interval_s) in ("q", "Q"):
                 return
 
 
@@ -195,42 +202,51 @@ def _watch_screen(observer: Observer, interval_s: float) -> None:
     from rich.live import Live
 
     console = _new_console()
-    last: list[Line] = []
+    last_status_lines: list[Line] = []
     timeline = TextTimeline()
     with (
         Live(console=console, screen=True, auto_refresh=False) as live,
-        pressed_keys() as wait,
+        pressed_keys() as wait_for_key,
     ):
         while True:
             status = _poll_status(observer)
             _update_timeline(timeline, status)
             if isinstance(status, str):
-                said = [[Span(text, "bad")] for text in textwrap.wrap(status, console.width)]
-                # Show the last known state in grey, so that nobody takes it for the present one.
-                old: list[Line] = [[Span(span.text, "dim") for span in line] for line in last]
-                lines: list[Line] = [*said, [], *([[Span("Last seen:", "dim")], *old] if old else [])]
+                lines = _draw_error(status, last_status_lines, console.width)
             else:
-                lines = last = _draw(status, console.width, timeline.moves.running)
-            # The timeline gets the lines that the picture and the hint leave free.
-            room = console.height - len(lines) - 3
-            if timeline.entries and room > 0:
-                lines = [*lines, [], *draw_timeline(timeline.entries, console.width)[-room:]]
+                lines = last_status_lines = _draw(status, console.width, timeline.moves.running)
+            # The timeline gets the rows that remain after the status, the hint and two blank lines.
+            free_rows = console.height - len(lines) - 3
+            if timeline.entries and free_rows > 0:
+                lines = [*lines, [], *draw_timeline(timeline.entries, console.width)[-free_rows:]]
             live.update(_to_rich_text(_fit_to_screen(lines, console.height, interval_s)), refresh=True)
-            if wait(interval_s) in ("q", "Q"):
+            if wait_for_key(interval_s) in ("q", "Q"):
                 return
 
 
+def _draw_error(message: str, last_status_lines: Sequence[Line], width: int) -> list[Line]:
+    """Return the lines for a failed poll: the error message, and below it the last known state, if any."""
+    lines: list[Line] = [[Span(text, "bad")] for text in textwrap.wrap(message, width)]
+    lines.append([])
+    if last_status_lines:
+        # Show the last known state in grey, so that nobody mistakes it for the current one.
+        lines.append([Span("Last seen:", "dim")])
+        lines += [[Span(span.text, "dim") for span in line] for line in last_status_lines]
+    return lines
+
+
 def _fit_to_screen(lines: Sequence[Line], height: int, interval_s: float) -> list[Line]:
-    """Shorten the output to the height of the screen, and add a line that says how to end the program."""
+    """Shorten the output to the height of the screen, and add a line that says how to quit."""
     hint: Line = [Span(f"every {interval_s:g} s; q ends", "dim")]
-    room = max(height - 2, 1)
-    if len(lines) <= room:
+    free_rows = max(height - 2, 1)
+    if len(lines) <= free_rows:
         return [*lines, [], hint]
-    more: Line = [Span(f"{len(lines) - room + 1} more lines; ", "dim"), *hint]
-    return [*lines[: room - 1], [], more]
+    hint_with_count: Line = [Span(f"{len(lines) - free_rows + 1} more lines; ", "dim"), *hint]
+    return [*lines[: free_rows - 1], [], hint_with_count]
 
 
 def _print(lines: Sequence[Line]) -> None:
+    """Print the lines: in colour on a terminal, and as plain text into a pipe or file."""
     if not sys.stdout.isatty():
         click.echo(_format_for_pipe(plain(lines)), nl=False)
         return
@@ -238,7 +254,7 @@ def _print(lines: Sequence[Line]) -> None:
 
 
 def _format_for_pipe(text: str) -> str:
-    """Make the text printable in a pipe or file. Without UTF-8, draw with ASCII characters."""
+    """Escape control characters for a pipe or file. If the output is not UTF-8, also draw with ASCII only."""
     is_utf_8 = (sys.stdout.encoding or "utf-8").lower() == "utf-8"
     return printable(text if is_utf_8 else text.translate(str.maketrans("·└–…", ".`-~")))
 
@@ -247,8 +263,8 @@ def _to_rich_text(lines: Sequence[Line]) -> Text:
     from rich.text import Text
 
     text = Text(no_wrap=True, overflow="crop")
-    for at, line in enumerate(lines):
-        if at:
+    for index, line in enumerate(lines):
+        if index:
             text.append("\n")
         for span in line:
             text.append(printable(span.text), _STYLES.get(span.style, ""))
@@ -263,4 +279,4 @@ def _new_console() -> Console:
 
 
 def _width() -> int:
-    return shutil.get_terminal_size((_WIDTH_ELSEWHERE, 0)).columns
+    return shutil.get_terminal_size((_WIDTH_WITHOUT_TERMINAL, 0)).columns

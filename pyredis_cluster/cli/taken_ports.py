@@ -20,9 +20,9 @@ _TOOL_LIMIT_S = 3.0
 _OWN_PROGRAMS = ("pyredis-cluster", "pyredis_cluster")
 _NODE_MODULES = ("pyredis_cluster.cli.up.nodes.process_main", "pyredis_cluster.cli.up.node")
 """The module that a node of --processes runs, in this release and in earlier ones."""
-_LISTENING = "0A"
+_TCP_STATE_LISTEN = "0A"
 _AIRPLAY_PORTS = (5000, 7000)
-_FIRST_PORT_FOR_ALL = 1024
+_FIRST_UNPRIVILEGED_PORT = 1024
 RESERVED = (
     "Windows has reserved it for other programs: `netsh interface ipv4 show excludedportrange protocol=tcp`"
     " lists such ranges."
@@ -44,7 +44,7 @@ class Owner(NamedTuple):
 
 
 def taken(address: str, ports: Iterable[int]) -> list[int]:
-    """Return those of `ports` that are in use, or to which access is denied."""
+    """Return each port in `ports` on which a server cannot listen: it is in use, or access is denied."""
     return [port for port in ports if _try_to_listen(address, port)]
 
 
@@ -60,22 +60,25 @@ def describe_taken(
     """
     lines = []
     for port in ports:
-        what = f"Port {port}" + (f" (the bus of node {port - bus_offset})" if port in bus_ports else "")
+        port_label = f"Port {port}"
+        if port in bus_ports:
+            port_label += f" (the bus of node {port - bus_offset})"
         if _try_to_listen(address, port) == errno.EACCES:
-            lines.append(f"{what} cannot be used: access denied.")
+            lines.append(f"{port_label} cannot be used: access denied.")
             if sys.platform == "win32":
                 lines.append(RESERVED)
-            elif port < _FIRST_PORT_FOR_ALL:
-                lines.append(f"Ports below {_FIRST_PORT_FOR_ALL} need administrator rights.")
+            elif port < _FIRST_UNPRIVILEGED_PORT:
+                lines.append(f"Ports below {_FIRST_UNPRIVILEGED_PORT} need administrator rights.")
             continue
         owner = owner_of(port)
-        lines.append(f"{what} is taken" + (f" by {owner}." if owner else "."))
-        if sys.platform == "darwin" and port in _AIRPLAY_PORTS and _is_airplay(owner):
+        lines.append(f"{port_label} is taken" + (f" by {owner}." if owner else "."))
+        if sys.platform == "darwin" and port in _AIRPLAY_PORTS and _may_be_airplay(owner):
             lines.append(AIRPLAY)
     return "\n".join(lines)
 
 
-def _is_airplay(owner: Owner | None) -> bool:
+def _may_be_airplay(owner: Owner | None) -> bool:
+    """Whether the owner is unknown, or is macOS's ControlCenter, whose name lsof may cut short."""
     return owner is None or owner.name.startswith("ControlCe")
 
 
@@ -95,9 +98,9 @@ def _try_to_listen(address: str, port: int) -> int:
 
 
 def owner_of(port: int) -> Owner | None:
-    """Return the process that listens on a port; None where the system does not say."""
+    """Return the process that listens on a port, or None if it cannot be found out."""
     try:
-        inodes = {inode for inode, listening in listening_sockets() if listening == port}
+        inodes = {inode for inode, socket_port in listening_sockets() if socket_port == port}
     except OSError:
         return _ask_lsof(port)
     return next(_find_socket_owners(inodes), None)
@@ -113,11 +116,14 @@ def listening_sockets() -> Iterator[tuple[str, int]]:
     for table in tables:
         for row in table.splitlines()[1:]:
             fields = row.split()
-            if fields[3] == _LISTENING:
-                yield fields[9], int(fields[1].rpartition(":")[2], 16)
+            if fields[3] == _TCP_STATE_LISTEN:
+                inode = fields[9]
+                hex_port = fields[1].rpartition(":")[2]
+                yield inode, int(hex_port, 16)
 
 
 def _find_socket_owners(inodes: set[str]) -> Iterator[Owner]:
+    """Yield each process that has one of the sockets with these inodes open."""
     wanted = {f"socket:[{inode}]" for inode in inodes}
     for process in Path("/proc").iterdir():
         if not process.name.isdecimal():
@@ -129,14 +135,20 @@ def _find_socket_owners(inodes: set[str]) -> Iterator[Owner]:
 
 
 def open_files(process: Path) -> Iterator[str]:
-    """Yield the path `/proc/<id>/fd/<n>` of each open file of a process. Raises OSError."""
+    """Yield the path `/proc/<id>/fd/<n>` of each file that a process has open. Raises OSError.
+
+    `process` is the directory `/proc/<id>`.
+    """
     with os.scandir(process / "fd") as files:
         for file in files:
             yield file.path
 
 
 def open_targets(process: Path) -> set[str]:
-    """Return the paths, and names like `socket:[inode]`, that a process has open. Raises OSError."""
+    """Return what a process has open: the paths of files, and names like `socket:[inode]`.
+
+    `process` is the directory `/proc/<id>`. Raises OSError.
+    """
     targets = set()
     for path in open_files(process):
         with contextlib.suppress(FileNotFoundError):  # The file was closed after it had been listed.
@@ -152,9 +164,9 @@ def _read_process_name(process: Path) -> str:
 
 
 def find_own_program(pid: int) -> Owner | None:
-    """Return the `pyredis-cluster` program to which process `pid` belongs, or None if it is another.
+    """If process `pid` belongs to a `pyredis-cluster` program, return that program's main process.
 
-    For a node of --processes, that is its parent.
+    For a node of --processes, the main process is the node's parent. Returns None for any other program.
     """
     parent_pid, words = _read_parent_and_command(pid)
     program, *arguments = _strip_interpreter(words) or [""]
@@ -178,20 +190,22 @@ def _strip_interpreter(words: list[str]) -> list[str]:
 
 
 def _read_parent_and_command(pid: int) -> tuple[int, list[str]]:
-    """Return a process's parent id and its own command line, or 0 and no words if unknown."""
+    """Return the parent's id and the command line of process `pid`, or (0, []) if they are unknown."""
     process = Path("/proc", str(pid))
     try:
         # The fields after the name in parentheses begin with the state and the parent.
         parent_pid = int((process / "stat").read_bytes().rpartition(b")")[2].split()[1])
         return parent_pid, os.fsdecode((process / "cmdline").read_bytes()).split("\0")
-    except OSError:
+    except OSError:  # Systems such as macOS have no /proc.
         fields = _run_tool("ps", "-ww", "-o", "ppid=", "-o", "args=", "-p", str(pid)).split()
         return (int(fields[0]), fields[1:]) if fields and fields[0].isdecimal() else (0, [])
 
 
 def _ask_lsof(port: int) -> Owner | None:
-    found = _run_tool("lsof", "-nP", f"-iTCP:{port}", "-sTCP:LISTEN", "-Fpc")
-    fields = {line[0]: line[1:] for line in reversed(found.splitlines()) if line}
+    """Return the process that listens on a port according to `lsof`, or None if it names none."""
+    output = _run_tool("lsof", "-nP", f"-iTCP:{port}", "-sTCP:LISTEN", "-Fpc")
+    # Each line begins with a letter: `p` for a process id, `c` for its name. The first process counts.
+    fields = {line[0]: line[1:] for line in reversed(output.splitlines()) if line}
     return Owner(int(fields["p"]), fields.get("c", "")) if fields.get("p", "").isdecimal() else None
 
 

@@ -26,7 +26,11 @@ _SECONDS_BETWEEN_LINES = 0.1
 
 
 class Terminal:
-    """Prints to standard output, or to standard error if `is_quiet`, since standard output then has JSON."""
+    """Prints the messages of the cluster commands, and reads the user's answers.
+
+    Messages go to standard output. With `is_quiet` they go to standard error instead, which leaves standard
+    output free for JSON.
+    """
 
     def __init__(self, *, is_quiet: bool = False) -> None:
         # On Windows, `sys.stdout` is None if the program was started without a console window.
@@ -36,29 +40,30 @@ class Terminal:
             # The name of a key may contain characters that the encoding of the terminal lacks.
             self._stream.reconfigure(errors="backslashreplace")
         self._has_colors = self._is_terminal and "NO_COLOR" not in os.environ
-        self._bar: _Bar | None = None
+        self._bar: _ProgressBar | None = None
 
     def info(self, text: str) -> None:
         """Print a line that says what the command is doing."""
-        self._line(text, _BOLD)
+        self._print_line(text, _BOLD)
 
     def warning(self, text: str) -> None:
         """Print a warning."""
-        self._line(text, _YELLOW)
+        self._print_line(text, _YELLOW)
 
     def error(self, text: str) -> None:
         """Print an error."""
-        self._line(text, _RED)
+        self._print_line(text, _RED)
 
     def success(self, text: str) -> None:
         """Print a line about a check that has succeeded."""
-        self._line(text, _GREEN)
+        self._print_line(text, _GREEN)
 
     def write(self, text: str) -> None:
         """Print text without adding a line end."""
         self._print(printable(text))
 
     def _print(self, text: str) -> None:
+        """Print text unchanged. While a progress bar is shown, print it above the bar."""
         if self._bar is not None:
             self._bar.write(text)
             return
@@ -76,17 +81,17 @@ class Terminal:
         return line.rstrip("\r\n")
 
     def progress(self, label: str, total: int) -> AbstractContextManager[Progress]:
-        """Show a progress bar during a with-block, unless the output goes to a file or pipe."""
-        return self._with_bar(label, total) if self._is_terminal else contextlib.nullcontext(_NoBar())
+        """Return a context manager that shows a progress bar for `total` items, on a terminal only."""
+        return self._show_bar(label, total) if self._is_terminal else contextlib.nullcontext(_NoProgressBar())
 
-    def _line(self, text: str, color: str) -> None:
+    def _print_line(self, text: str, color: str) -> None:
         text = printable(text)
         self._print(f"\033[{color}m{text}\033[0m\n" if self._has_colors else f"{text}\n")
 
     @contextlib.contextmanager
-    def _with_bar(self, label: str, total: int) -> Iterator[Progress]:
+    def _show_bar(self, label: str, total: int) -> Iterator[Progress]:
         assert self._stream is not None
-        self._bar = _Bar(self._stream, label, total)
+        self._bar = _ProgressBar(self._stream, label, total)
         try:
             with self._bar.shown():
                 yield self._bar
@@ -94,12 +99,14 @@ class Terminal:
             self._bar = None
 
 
-class _NoBar:
+class _NoProgressBar:
+    """Stands in for the progress bar when the output is not a terminal."""
+
     def advance(self) -> None:
         pass
 
 
-class _Bar:
+class _ProgressBar:
     """A progress bar with the remaining time. It stays below the lines that are printed meanwhile."""
 
     def __init__(self, stream: TextIO, label: str, total: int) -> None:
@@ -117,9 +124,9 @@ class _Bar:
             transient=True,
         )
         self._task = self._progress.add_task(label, total=total)
-        self._unfinished = ""
-        self._lines: list[str] = []
-        self._shown_at = 0.0
+        self._unfinished_line = ""
+        self._pending_lines: list[str] = []
+        self._last_flush_s = 0.0
 
     def advance(self) -> None:
         """Move the bar forward by one finished item."""
@@ -130,27 +137,28 @@ class _Bar:
 
         Lines are printed in batches, because every print redraws the bar.
         """
-        lines, newline, self._unfinished = (self._unfinished + text).rpartition("\n")
+        lines, newline, self._unfinished_line = (self._unfinished_line + text).rpartition("\n")
         if newline:
-            self._lines.append(lines)
-            if time.monotonic() - self._shown_at >= _SECONDS_BETWEEN_LINES:
+            self._pending_lines.append(lines)
+            if time.monotonic() - self._last_flush_s >= _SECONDS_BETWEEN_LINES:
                 self._flush()
 
     @contextlib.contextmanager
     def shown(self) -> Iterator[None]:
-        """Show the progress bar inside a with-block."""
+        """Show the progress bar during a with-block, and print any buffered text at its end."""
         with self._progress:
             try:
                 yield
             finally:
-                if self._unfinished:
+                if self._unfinished_line:
                     self.write("\n")
                 self._flush()
 
     def _flush(self) -> None:
+        """Print the buffered lines above the bar."""
         from rich.text import Text
 
-        if self._lines:
-            self._console.print(Text.from_ansi("\n".join(self._lines)))
-            self._lines.clear()
-        self._shown_at = time.monotonic()
+        if self._pending_lines:
+            self._console.print(Text.from_ansi("\n".join(self._pending_lines)))
+            self._pending_lines.clear()
+        self._last_flush_s = time.monotonic()

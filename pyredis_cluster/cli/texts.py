@@ -20,9 +20,9 @@ def unknown_subcommand(word: str, subcommands: Collection[str]) -> str:
     """Return the message for a first argument that is neither one of `subcommands` nor a file."""
     from difflib import get_close_matches
 
-    meanings = {name: name for name in subcommands} | {"start": "up", "stop": "down", "help": "--help"}
-    similar = get_close_matches(word.lower(), meanings, n=1, cutoff=0.5)
-    hint = f"Did you mean `pyredis-cluster {meanings[similar[0]]}`? " if similar else ""
+    suggestions = {name: name for name in subcommands} | {"start": "up", "stop": "down", "help": "--help"}
+    similar = get_close_matches(word.lower(), suggestions, n=1, cutoff=0.5)
+    hint = f"Did you mean `pyredis-cluster {suggestions[similar[0]]}`? " if similar else ""
     return (
         f"There is no subcommand or configuration file `{word}`.\n"
         f"{hint}The subcommands are {', '.join(sorted(subcommands))}."
