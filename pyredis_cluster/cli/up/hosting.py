@@ -31,8 +31,11 @@ if TYPE_CHECKING:
     from pyredis_cluster.cli.up.nodes.fleet import Fleet
 
 _PROBE_BYTES = 1 << 16
+"""The size of the test file that shows whether the disk is full."""
 MakeFleet = Callable[[asyncio.AbstractEventLoop], "Fleet"]
+"""Creates the `Fleet`, the object that starts and stops all nodes, once the event loop exists."""
 Launch = Callable[[UpOptions, Sequence[NodePlan]], MakeFleet]
+"""Does the work that must precede the event loop, such as forking, and returns a `MakeFleet`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,28 +43,31 @@ class PreparedNodes:
     """The nodes of `up` or `run` with their files in place, ready to be started.
 
     `directory` holds the files; it is temporary unless --dir was given. `notes` explain the effect of the
-    options to the user. `to_remember` holds the options to save in --dir after a successful start.
+    options to the user. `options_to_save` holds the options to save in --dir after a successful start.
     """
 
     fleet: Fleet
     options: UpOptions
     directory: str
     notes: Sequence[str]
-    to_remember: LastStart
-    unloaded: Sequence[str] = ()
-    """A note for each file with data that the nodes do not get."""
+    options_to_save: LastStart
+    not_loaded_notes: Sequence[str] = ()
+    """Notes for the user about data files that are not loaded, such as --load with an already used --dir."""
 
     @property
     def load_notes(self) -> list[str]:
         """Notes on the files that were loaded or skipped, and on the keys that were dropped."""
-        loaded = [self.fleet.load_summary] if self.fleet.load_summary else self.unloaded
+        loaded = [self.fleet.load_summary] if self.fleet.load_summary else self.not_loaded_notes
         return [*loaded, *self.fleet.dropped_notes]
 
     async def start(self) -> None:
         """Start all nodes, and wait until they are ready or the user has stopped them.
 
-        Nodes restarted from --dir may also be left running without being ready; `fleet.problems` then says
-        why. If the start fails, stop all nodes and raise UpError. May also raise OSError.
+        After a successful start, save the options in --dir for the next start. If the start fails, stop all
+        nodes and raise UpError. May also raise OSError.
+
+        Nodes that are restarted from --dir keep running even if they do not become ready. This method then
+        returns normally, and `fleet.problems` says what is wrong.
         """
         self.fleet.is_restart = read_last_start(self.options.directory) is not None
         try:
@@ -70,12 +76,13 @@ class PreparedNodes:
             await self.end()
             raise UpError(str(error)) from None
         if failure:
-            failure = _add_disk_error(failure, self.directory)  # Ending the nodes may free some space.
+            # Check the disk first, because stopping the nodes may free some space.
+            failure = _add_disk_error(failure, self.directory)
             await self.end()
             raise UpError(_explain_failed_start(failure, self.options, self.directory))
         if not self.fleet.is_stopped:
             finish_load(self.directory)
-            save_last_start(self.options.directory, self.to_remember)
+            save_last_start(self.options.directory, self.options_to_save)
             discard_sentinel_backup(self.directory)
             end_first_start(self.directory)
 
@@ -85,30 +92,31 @@ class PreparedNodes:
             self.fleet.stop(force=True)
 
     async def end(self) -> None:
-        """Call `stop`, and wait until all nodes have ended."""
+        """Stop all nodes, even those that cannot save their data, and wait until they have stopped."""
         self.stop()
         await self.fleet.wait_until_stopped()
 
 
 def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None, None, int]]) -> int:
-    """Prepare the nodes, and run `use`, which starts and stops them, in their event loop.
+    """Prepare the files of the requested nodes, create an event loop, and run `use(nodes)` in it.
 
-    Return the exit code of `use`, or 1 after printing an UpError or OSError.
+    `use` must start and stop the nodes, and return an exit code. Return that code. After an UpError or
+    OSError, print the error and return 1.
     """
     # This imports the modules that the nodes need. It comes first: if an import fails, there is nothing to
     # clean up yet.
     launch = _import_process_launcher() if request.processes else _import_local_launcher()
     follow_installation()
     try:
-        with settle_options(request) as settled, _prepare_files(settled) as (plans, left_out):
-            options = settled.options
-            notes = left_out + option_notes(options, settled.config, settled.last_start)
+        with settle_options(request) as final, _prepare_files(final) as (plans, left_out_notes):
+            options = final.options
+            notes = left_out_notes + option_notes(options, final.config, final.last_start)
             make_fleet = launch(options, plans)
 
             def run(loop: asyncio.AbstractEventLoop) -> Coroutine[None, None, int]:
                 fleet = make_fleet(loop)
                 nodes = PreparedNodes(
-                    fleet, options, settled.directory, notes, settled.to_remember, settled.unloaded
+                    fleet, options, final.directory, notes, final.options_to_save, final.not_loaded_notes
                 )
                 return use(nodes)
 
@@ -121,21 +129,26 @@ def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None
 
 
 @contextlib.contextmanager
-def _prepare_files(settled: FinalOptions) -> Iterator[tuple[list[NodePlan], list[str]]]:
-    """Create or update the nodes' files. Yield their plans, and a note for each node that is left out."""
-    options, directory, last = settled.options, settled.directory, settled.last_start
+def _prepare_files(final: FinalOptions) -> Iterator[tuple[list[NodePlan], list[str]]]:
+    """Create the nodes' directories, or update those of an earlier start.
+
+    Yield a `NodePlan` for each node to start, and a note for each node that is not started because its
+    directory was deleted.
+    """
+    options, directory, last = final.options, final.directory, final.last_start
     if last is None:
         plans = create_node_directories(options, directory)
-        begin_first_start(directory, plans, settled.config.text("cluster-config-file"))
+        begin_first_start(directory, plans, final.config.text("cluster-config-file"))
         yield plans, []
         return
-    ports, left_out = find_saved_nodes(options, directory, settled.config)
+    ports, left_out_notes = find_saved_nodes(options, directory, final.config)
     plans = create_node_directories(options, directory, ports)
     with contextlib.ExitStack() as stack:
-        if settled.to_remember != last:
+        if final.options_to_save != last:
+            # The new options are written to the sentinels' files. Undo that if the start fails.
             stack.enter_context(back_up_sentinels(directory, plans))
         _update_files(last, options, plans)
-        yield plans, left_out
+        yield plans, left_out_notes
 
 
 def _import_local_launcher() -> Launch:
@@ -162,15 +175,15 @@ def _import_process_launcher() -> Launch:
 
 
 def _update_files(last: LastStart, options: UpOptions, plans: Sequence[NodePlan]) -> None:
-    """Adapt the files of the last start to this version of `up`, and to a new master name."""
-    if not last.host:
-        _mark_old_files(options, plans)
+    """Adapt the files of the last start to this version of `up`, and to a changed --master-name."""
+    if not last.host:  # Older versions of `up` did not store the host.
+        _add_missing_aof_marks(options, plans)
     name = options.monitoring.master_name
     if name != last.monitoring.master_name:
         rename_master(plans, last.monitoring.master_name, name)
 
 
-def _mark_old_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
+def _add_missing_aof_marks(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     """For each node, add the mark file that records when the AOF was turned off (see `mark_old_aof`).
 
     Directories from older versions of `up` lack this file.
@@ -183,9 +196,9 @@ def _mark_old_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
 
 
 async def _start_fleet(fleet: Fleet) -> str:
-    """Start all nodes, and wait until they are ready or were stopped.
+    """Start all nodes, and wait until they are ready or the user has stopped them.
 
-    Returns why they cannot be started, or an empty text. Raises InitialDataError.
+    Return an error message if the start fails, and otherwise an empty string. Raises InitialDataError.
     """
     ready = asyncio.ensure_future(fleet.start())
     stopped = asyncio.ensure_future(fleet.wait_until_stopped())
@@ -193,7 +206,8 @@ async def _start_fleet(fleet: Fleet) -> str:
     stopped.cancel()
     if fleet.is_stopped:
         ready.cancel()
-    await asyncio.wait([ready])  # If the nodes have ended by themselves, it says why.
+    # If the nodes have exited by themselves, `fleet.start()` is about to raise an error that says why.
+    await asyncio.wait([ready])
     error = None if ready.cancelled() else ready.exception()
     if error is None or fleet.is_stopped:
         return ""
@@ -207,11 +221,16 @@ async def _start_fleet(fleet: Fleet) -> str:
 
 
 def _describe_os_error(error: OSError) -> str:
-    return f"{error.filename}: {error.strerror}" if error.filename else error.strerror or str(error)
+    if error.filename:
+        return f"{error.filename}: {error.strerror}"
+    return error.strerror or str(error)
 
 
 def _add_disk_error(failure: str, directory: str) -> str:
-    """Add the disk error to `failure` if `directory` cannot be written, as the logs cannot show it."""
+    """Return the message `failure`, preceded by the disk's error if `directory` cannot be written.
+
+    The nodes cannot report a full disk themselves, because their logs are on that disk.
+    """
     try:
         with tempfile.TemporaryFile(dir=directory) as probe:
             probe.write(bytes(_PROBE_BYTES))
@@ -222,27 +241,33 @@ def _add_disk_error(failure: str, directory: str) -> str:
 
 
 def _explain_failed_start(failure: str, options: UpOptions, directory: str) -> str:
-    """Return the message for a failed start: which ports are taken, or else `failure` with hints."""
+    """Return the message for a failed start.
+
+    If ports of the nodes are taken, the message says by which programs, and which option chooses other ports.
+    Otherwise it is `failure`, followed by hints such as where the logs are.
+    """
     # Imported here, because only a failed start needs it.
     from pyredis_cluster.cli.taken_ports import describe_taken, taken
     from pyredis_cluster.cli.up.background.own_ports import describe_own_ports
 
     shape = options.shape
     for host in [client_host([address]) for address in options.addresses]:
-        if not (missing := taken(host, sorted({shape.port, *shape.ports, *shape.bus_ports}))):
+        needed_ports = sorted({shape.port, *shape.ports, *shape.bus_ports})
+        taken_ports = taken(host, needed_ports)
+        if not taken_ports:
             continue
         advice = "`--port auto` finds free ports, `--port N` names others."
-        if set(missing).issubset(shape.bus_ports):
+        if set(taken_ports).issubset(shape.bus_ports):
             advice = "`--cluster-port N` names other ports for the cluster bus."
-        elif not set(missing).isdisjoint(shape.bus_ports) and shape.cluster_port:
+        elif not set(taken_ports).isdisjoint(shape.bus_ports) and shape.cluster_port:
             advice += " The cluster bus needs another `--cluster-port`, too."
-        if shape.sentinel_port and not set(missing).isdisjoint(shape.sentinel_ports):
+        if shape.sentinel_port and not set(taken_ports).isdisjoint(shape.sentinel_ports):
             advice = "`--sentinel-port N` names other ports for the sentinels."
         if read_last_start(options.directory) is not None:
             advice = f"The nodes in {options.directory} need the ports of their last start."
-        texts, foreign = describe_own_ports(missing)
-        if foreign:
-            texts.append(describe_taken(foreign, shape.bus_ports, host, shape.bus_offset))
+        texts, foreign_ports = describe_own_ports(taken_ports)
+        if foreign_ports:
+            texts.append(describe_taken(foreign_ports, shape.bus_ports, host, shape.bus_offset))
         return "\n".join([*texts, f"Nothing was started. {advice}"])
     if "not ready" in failure or "become ready" in failure:
         failure = "\n".join([failure, *foreign_address_notes(options)])

@@ -1,4 +1,4 @@
-"""The options of `pyredis-cluster up` and `run`, and the plan for one node."""
+"""The options of `pyredis-cluster up` and `run`, and the port and directory of each node to start."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 HIGHEST_PORT = 65535
 READY_S = 60.0
-"""How many seconds a start may go on without advancing. Callers add one second per node."""
+"""How many seconds a start may make no progress before it fails. Callers add one second per node."""
 
 LOG_FILE = "server.log"
 _LOOPBACK = ("127.", "localhost")
@@ -25,27 +25,32 @@ _LOOPBACK = ("127.", "localhost")
 
 @dataclass(frozen=True, slots=True)
 class UpOptions:
-    """The options of `up`. Without a directory no data is kept; without `bind` only this host can connect.
-
-    `directives` are configuration lines for all nodes, which override `config_file`. With `tls`, the
-    nodes accept only TLS connections, and `certificates` is the directory of their certificates. With
-    `allows_faults`, the nodes have the command FAULT unless a directive says otherwise. They also have
-    the commands of the profile `check_for`. `load` has the files with their first data.
-    """
+    """The options of `up` and `run` that say which nodes to start, and how to configure them."""
 
     shape: Shape
+    """The number of nodes of each kind, and their ports."""
     bind: tuple[str, ...] = ()
+    """The addresses to listen on. If this is empty, only clients on this host can connect."""
     directory: str | None = None
+    """The value of --dir. If this is None, no data is kept after the nodes stop."""
     config_file: str | None = None
     directives: bytes = b""
+    """Configuration lines for all nodes. They override `config_file`."""
     announce: str = ""
+    """The host that the nodes tell remote clients to connect to, from --announce."""
     announce_port: int = 0
+    """The first port as remote clients see it, or 0 if it is the real one."""
     tls: bool = False
+    """Whether the nodes accept only TLS connections."""
     certificates: str = ""
+    """The directory of the TLS certificates."""
     allows_faults: bool = False
+    """Whether the command FAULT is enabled by default. A directive can override this."""
     check_for: str = ""
+    """The profile that --check-for names. The nodes get the additional commands of that managed service."""
     monitoring: Monitoring = field(default_factory=Monitoring)
     load: tuple[str, ...] = ()
+    """The files with the initial data, from --load."""
     load_choices: LoadChoices = field(default_factory=LoadChoices)
 
     @property
@@ -71,9 +76,9 @@ class UpOptions:
 
     @property
     def own_host(self) -> str:
-        """The address that each node must announce to the others; empty if it is 127.0.0.1.
+        """The address that each node must announce to the other nodes, or "" if the address is 127.0.0.1.
 
-        127.0.0.1 needs no announcement: other nodes see it as the source of every loopback connection,
+        127.0.0.1 need not be announced: other nodes see it as the source of every loopback connection,
         whichever loopback address the connecting node listens on.
         """
         return "" if self.host == "127.0.0.1" else self.host
@@ -81,10 +86,11 @@ class UpOptions:
 
 @dataclass(frozen=True, slots=True)
 class UpRequest:
-    """The nodes that a command line asks for. With `processes`, each gets a process of its own.
+    """The parsed command line of `up` or `run`: the options of the nodes, and how to run them.
 
-    `given` names the fields of `options` that the command line has set. The others are taken from the last
-    start with the same directory. `has_page` asks for the live page.
+    With `processes`, each node runs in its own process. `given` names the options that were set on the
+    command line; the other options are taken from the last start with the same --dir. `has_page` is True with
+    --web, which serves a live web page about the nodes.
     """
 
     options: UpOptions
@@ -95,7 +101,10 @@ class UpRequest:
 
 @dataclass(frozen=True, slots=True)
 class NodePlan:
-    """The port, directory and kind of one node to start. `log_file` is empty if it logs to the terminal."""
+    """Describes one node to start: its port, its directory, and whether it is a sentinel.
+
+    `log_file` is empty if the node logs to the terminal.
+    """
 
     port: int
     directory: str
@@ -105,12 +114,15 @@ class NodePlan:
 
     @property
     def conf_file(self) -> str:
-        """The path of the file in which the node keeps its own settings, and outside a cluster its role."""
+        """The path of the node's own configuration file. Outside a cluster, it also stores the role."""
         return os.path.join(self.directory, "sentinel.conf" if self.is_sentinel else "redis.conf")
 
 
 def relocate_paths(options: UpOptions, node: NodePlan, locate: Locate) -> tuple[UpOptions, NodePlan]:
-    """Return the options and the plan with their present paths, in case the directory was renamed."""
+    """Return copies of `options` and `node` whose paths are valid even if their directory was renamed.
+
+    `locate` translates a path from before the renaming into the current path.
+    """
     return (
         replace(options, certificates=locate(options.certificates)),
         replace(node, directory=locate(node.directory), log_file=locate(node.log_file)),

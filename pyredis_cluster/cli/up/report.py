@@ -25,16 +25,17 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.server.server import Server
 
-_MOST_ROWS = 24
+_MAX_TABLE_ROWS = 24
 PRIMARY, REPLICA, SENTINEL = "primary", "replica", "sentinel"
 
 
 @dataclass(frozen=True, slots=True)
 class NodeReport:
-    """What `up` prints about one node. `role` is primary, replica or sentinel.
+    """The facts that `up` prints about one node. `role` is primary, replica or sentinel.
 
-    `primary_port` is the port of a replica's primary, or 0. `user` and `password` are for clients; `user` is
-    empty for the default user. A cluster node that `has_left` knows no other node, and has no slots.
+    `primary_port` is the port of a replica's primary, or 0. Clients log in with `user` and `password`; `user`
+    is empty for the default user. `has_left` is True for a cluster node that knows no other node and has no
+    slots, as after CLUSTER RESET.
     """
 
     port: int
@@ -49,7 +50,11 @@ class NodeReport:
 
 
 def make_node_report(server: Server, inherited: Config | None = None) -> NodeReport:
-    """Return the present role and slots of a running server. For `inherited`, see `UpServer`."""
+    """Return the current role, slots and client login of a running server.
+
+    `inherited` is the server's configuration without its own redis.conf. The password is taken from there if
+    that file has only its hash.
+    """
     report = NodeReport(server.config.client_port, PRIMARY, os.getpid())
     if server.sentinel is not None:
         password = server.config.text("requirepass")
@@ -61,11 +66,11 @@ def make_node_report(server: Server, inherited: Config | None = None) -> NodeRep
         has_left = len(server.cluster.core.state.nodes) == 1 and not myself.slot_count
         report = replace(report, node_id=myself.node_id, slots=tuple(ranges(myself.slots)), has_left=has_left)
         tls = server.config.flag("tls-cluster")
-        followed = myself.primary.client_port(tls) if myself.primary is not None else 0
+        primary_port = myself.primary.client_port(tls) if myself.primary is not None else 0
     else:
         primary = server.replication_roles.primary
-        followed = primary[1] if primary is not None else 0
-    return replace(report, role=REPLICA, primary_port=followed) if followed else report
+        primary_port = primary[1] if primary is not None else 0
+    return replace(report, role=REPLICA, primary_port=primary_port) if primary_port else report
 
 
 def complain(text: str) -> None:
@@ -75,7 +80,7 @@ def complain(text: str) -> None:
 
 
 def is_stderr_a_terminal() -> bool:
-    """Whether standard error is a terminal. If not, a program may read it along with the JSON."""
+    """Whether stderr is a terminal. If it is not, it may go to the program that parses the --json output."""
     return os.isatty(2)
 
 
@@ -110,14 +115,15 @@ def format_json(
     problems: Sequence[str] = (),
     load_notes: Sequence[str] = (),
 ) -> str:
-    """Return the line that `up --json` prints when all nodes are ready, or run with these `problems`.
+    """Return the line of JSON that `up --json` prints after the start.
 
-    `url` and `startup_nodes` are for cluster clients, `sentinels` is for clients that use sentinels. `web` is
-    the address of the live page, if there is one.
+    `problems` says why the nodes are not ready, and is empty if they are. `web` is the URL of the --web page,
+    if there is one. In the JSON, `url` and `startup_nodes` are for cluster clients, and `sentinels` is for
+    Sentinel clients.
     """
     host = options.host
     nodes = []
-    for report in _members(reports):
+    for report in _current_members(reports):
         fields = asdict(report)
         del fields["has_left"]
         primary_port = fields.pop("primary_port")
@@ -133,14 +139,14 @@ def format_json(
             fields["bus_port"] = report.port + options.shape.bus_offset
         nodes.append(fields)
     login = _client_login(reports)
-    data = [node for node in nodes if node["role"] != SENTINEL]
-    watching = [node for node in nodes if node["role"] == SENTINEL]
+    servers = [node for node in nodes if node["role"] != SENTINEL]
+    sentinels = [node for node in nodes if node["role"] == SENTINEL]
     result: dict[str, object] = {
-        "url": next((node["url"] for node in data if node["role"] == PRIMARY), data[0]["url"]),
-        "startup_nodes": [node["address"] for node in data],
+        "url": next((node["url"] for node in servers if node["role"] == PRIMARY), servers[0]["url"]),
+        "startup_nodes": [node["address"] for node in servers],
         "user": login.user or None,
         "password": login.password or None,
-        "nodes": data,
+        "nodes": servers,
     }
     if options.shape.endpoint:
         result["url"] = url_of(host, options.shape.port, *login, tls=options.tls)
@@ -148,10 +154,10 @@ def format_json(
     if options.tls:
         files = certificates_in(options.certificates)
         result["tls"] = {"ca": files.ca, "cert": files.client, "key": files.client_key}
-    if watching:
+    if sentinels:
         result |= {
             "master_name": options.monitoring.master_name,
-            "sentinels": watching,
+            "sentinels": sentinels,
             "sentinel_password": _sentinel_password(reports) or None,
         }
     if web:
@@ -161,19 +167,18 @@ def format_json(
     return json.dumps(result | {"directory": options.directory, "ready": not problems, "problems": problems})
 
 
-def _members(reports: Sequence[NodeReport]) -> Sequence[NodeReport]:
-    """Return the nodes that have not left their cluster, or all if none remains."""
+def _current_members(reports: Sequence[NodeReport]) -> Sequence[NodeReport]:
+    """Return the reports of the nodes that are still in the cluster. If all have left it, return all."""
     return [report for report in reports if not report.has_left] or reports
 
 
 def client_endpoints(options: UpOptions, reports: Sequence[NodeReport]) -> Endpoints:
     """Return the addresses, credentials and certificates with which clients reach the nodes."""
-    servers = sorted(
-        [each for each in _members(reports) if each.role != SENTINEL], key=lambda each: each.role != PRIMARY
-    )
-    sentinels = [(options.host, each.port) for each in reports if each.role == SENTINEL]
+    servers = [report for report in _current_members(reports) if report.role != SENTINEL]
+    servers.sort(key=lambda report: report.role != PRIMARY)  # Primaries come first.
+    sentinels = [(options.host, report.port) for report in reports if report.role == SENTINEL]
     return Endpoints(
-        [(options.host, each.port) for each in servers],
+        [(options.host, report.port) for report in servers],
         *_client_login(reports),
         sentinels=sentinels,
         master_name=options.monitoring.master_name if sentinels else "",
@@ -185,11 +190,14 @@ def client_endpoints(options: UpOptions, reports: Sequence[NodeReport]) -> Endpo
 
 def _client_login(reports: Iterable[NodeReport]) -> Login:
     """Return the user and password with which clients sign in to the servers."""
-    return next((Login(each.user, each.password) for each in reports if each.role != SENTINEL), Login())
+    for report in reports:
+        if report.role != SENTINEL:
+            return Login(report.user, report.password)
+    return Login()
 
 
 def _sentinel_password(reports: Iterable[NodeReport]) -> str:
-    return next((each.password for each in reports if each.role == SENTINEL), "")
+    return next((report.password for report in reports if report.role == SENTINEL), "")
 
 
 def format_table(
@@ -201,12 +209,12 @@ def format_table(
     web: str = "",
     problems: Sequence[str] = (),
 ) -> str:
-    """Return the text that `up` prints when all nodes are ready: the nodes, commands to connect, and `notes`.
+    """Return the text that `up` prints after the start: the nodes, commands to connect, and `notes`.
 
-    `end` says what ends the nodes. `web` is the address of the live page, if there is one. With `problems`,
-    the text says that the nodes are not ready, and why.
+    `end` says how to stop the nodes, such as "Ctrl-C". `web` is the URL of the --web page, if there is one.
+    With `problems`, the text says that the nodes are not ready, and why.
     """
-    members = _members(reports)
+    members = _current_members(reports)
     shows_pids = len({report.pid for report in reports}) > 1
     parts = [not_ready_message(options, problems) if problems else _headline(options, members), ""]
     parts += [*_node_table_lines(options, members, shows_pids=shows_pids), ""]
@@ -220,7 +228,7 @@ def format_table(
 
 
 def not_ready_message(options: UpOptions, problems: Sequence[str]) -> str:
-    """Return the message for nodes that have started, but have these problems."""
+    """Return the message for nodes that have started but are not ready, with `problems` as the reasons."""
     subject = "cluster" if options.shape.is_cluster else "group"
     return "\n! ".join(
         [f"The nodes have started, but the {subject} is not complete:", *map(printable, problems)]
@@ -228,6 +236,7 @@ def not_ready_message(options: UpOptions, problems: Sequence[str]) -> str:
 
 
 def _headline(options: UpOptions, reports: Sequence[NodeReport]) -> str:
+    """Return the first line of the output, such as "The cluster is ready: 3 primaries, all slots"."""
     shape = options.shape
     if len(shape.ports) == 1 and shape.standalone:
         return "The server is ready."
@@ -250,41 +259,43 @@ def _node_table_lines(options: UpOptions, reports: Sequence[NodeReport], *, show
     """Return the table of primaries, slots and replicas, followed by the endpoint and the sentinels."""
     host = options.host
 
-    def name(report: NodeReport) -> str:
+    def label(report: NodeReport) -> str:
         return f"{host}:{report.port}" + (f" (pid {report.pid})" if shows_pids else "")
 
     rows = [["primary", "slots" if options.shape.is_cluster else "", "replicas"]]
     for primary in reports:
         if primary.role != PRIMARY:
             continue
-        replicas = [name(each) for each in reports if each.primary_port == primary.port]
-        rows.append([name(primary), some_ranges(primary.slots), ", ".join(replicas) or "–"])
+        replicas = [label(report) for report in reports if report.primary_port == primary.port]
+        rows.append([label(primary), some_ranges(primary.slots), ", ".join(replicas) or "–"])
+    # A replica whose primary is not among the running primaries gets a row of its own.
     primary_ports = {report.port for report in reports if report.role == PRIMARY}
     for report in reports:
         if report.role == REPLICA and report.primary_port not in primary_ports:
-            rows.append([f"(port {report.primary_port})", "", name(report)])
-    hidden = len(rows) - 1 - _MOST_ROWS
-    if hidden > 0:
-        rows = rows[: _MOST_ROWS + 1]
+            rows.append([f"(port {report.primary_port})", "", label(report)])
+    hidden_count = len(rows) - 1 - _MAX_TABLE_ROWS
+    if hidden_count > 0:
+        rows = rows[: _MAX_TABLE_ROWS + 1]
     lines = [line.rstrip() for line in _align_columns(rows)]
-    if hidden > 0:
-        lines.append(f"  and {hidden} more")
+    if hidden_count > 0:
+        lines.append(f"  and {hidden_count} more")
     if options.shape.endpoint:
         target = "a running node" if options.shape.is_cluster else "the primary"
         lines += ["", f"  The endpoint {host}:{options.shape.port} always leads to {target}."]
     if (profile := options.shape.profile()) is not None:
         lines.append(f"  The nodes refuse what {profile.title} is documented to refuse.")
-    sentinels = [name(each) for each in reports if each.role == SENTINEL]
+    sentinels = [label(report) for report in reports if report.role == SENTINEL]
     if sentinels:
         lines += [
             "",
             "  sentinels of " + options.monitoring.master_name,
-            *[f"  {each}" for each in sentinels],
+            *[f"  {sentinel}" for sentinel in sentinels],
         ]
     return lines
 
 
 def _align_columns(rows: Sequence[Sequence[str]]) -> list[str]:
+    """Return each row as an indented line with padded cells. Columns without any text are left out."""
     widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
     return [
         "  " + "".join([cell.ljust(width + 3) for cell, width in zip(row, widths, strict=True) if width])
@@ -297,25 +308,27 @@ def _connection_examples(options: UpOptions, reports: Sequence[NodeReport], logi
     host, shape = options.host, options.shape
     port = next((report.port for report in reports if report.role == PRIMARY), reports[0].port)
     port = shape.port if shape.endpoint else port
-    status_login = cli_login = py_login = ""
+    status_options = cli_options = py_arguments = ""
     if login.user:
-        status_login = f" --user {_quote_for_shell(login.user)}"
-        py_login = f", username={login.user!r}"
+        status_options = f" --user {_quote_for_shell(login.user)}"
+        py_arguments = f", username={login.user!r}"
     if login.user or login.password:
-        status_login += f" -a {_quote_for_shell(login.password)}"
-        py_login += f", password={login.password!r}"
+        status_options += f" -a {_quote_for_shell(login.password)}"
+        py_arguments += f", password={login.password!r}"
         # Without `--no-auth-warning`, redis-cli warns about a password on its command line.
-        cli_login = f" --no-auth-warning{status_login}"
-    tls = py_sentinel = ""
+        cli_options = f" --no-auth-warning{status_options}"
+    tls_options = py_sentinel_arguments = ""
     tls_row: list[tuple[str, str]] = []
     if options.tls:
         files = certificates_in(options.certificates)
-        names = {"cacert": files.ca, "cert": files.client, "key": files.client_key}
-        tls = " --tls" + "".join([f" --{name} {_quote_for_shell(path)}" for name, path in names.items()])
-        cli_login += tls
-        status_login += tls
-        py_login += ", **tls"
-        py_sentinel = ", sentinel_kwargs=tls, **tls"
+        paths_by_option = {"cacert": files.ca, "cert": files.client, "key": files.client_key}
+        tls_options = " --tls" + "".join(
+            [f" --{name} {_quote_for_shell(path)}" for name, path in paths_by_option.items()]
+        )
+        cli_options += tls_options
+        status_options += tls_options
+        py_arguments += ", **tls"
+        py_sentinel_arguments = ", sentinel_kwargs=tls, **tls"
         tls_row = [
             (
                 "python",
@@ -324,38 +337,38 @@ def _connection_examples(options: UpOptions, reports: Sequence[NodeReport], logi
             )
         ]
     client = "redis-cli" if shutil.which("redis-cli") else "pyredis-cli"
-    cli = f"-h {host} -p"
     if shape.is_cluster:
         rows = [
-            (client, f"{client} -c {cli} {port}{cli_login}"),
+            (client, f"{client} -c -h {host} -p {port}{cli_options}"),
             *tls_row,
-            ("redis-py", f'RedisCluster("{host}", {port}{py_login})'),
-            ("status", f"pyredis-cluster status {host}:{port} --watch{status_login}"),
+            ("redis-py", f'RedisCluster("{host}", {port}{py_arguments})'),
+            ("status", f"pyredis-cluster status {host}:{port} --watch{status_options}"),
         ]
     elif shape.standalone:
         rows = [
-            (client, f"{client} {cli} {port}{cli_login}"),
+            (client, f"{client} -h {host} -p {port}{cli_options}"),
             *tls_row,
-            ("redis-py", f'Redis("{host}", {port}{py_login})'),
+            ("redis-py", f'Redis("{host}", {port}{py_arguments})'),
         ]
     else:
         sentinel_port, name = shape.sentinel_ports[0], options.monitoring.master_name
-        cli_sentinel = tls
+        cli_sentinel_options = tls_options
         if password := _sentinel_password(reports):
-            cli_sentinel = f" --no-auth-warning -a {_quote_for_shell(password)}{tls}"
+            cli_sentinel_options = f" --no-auth-warning -a {_quote_for_shell(password)}{tls_options}"
             py_tls = ", **tls" if options.tls else ""
-            py_sentinel = f", sentinel_kwargs=dict(password={password!r}{py_tls}){py_tls}"
+            py_sentinel_arguments = f", sentinel_kwargs=dict(password={password!r}{py_tls}){py_tls}"
         rows = [
-            (client, f"{client} {cli} {port}{cli_login}"),
+            (client, f"{client} -h {host} -p {port}{cli_options}"),
             (
                 "sentinel",
-                f"{client} {cli} {sentinel_port}{cli_sentinel}"
+                f"{client} -h {host} -p {sentinel_port}{cli_sentinel_options}"
                 f" sentinel get-master-addr-by-name {_quote_for_shell(name)}",
             ),
             *tls_row,
             (
                 "redis-py",
-                f'Sentinel([("{host}", {sentinel_port})]{py_sentinel}).master_for("{name}"{py_login})',
+                f'Sentinel([("{host}", {sentinel_port})]{py_sentinel_arguments})'
+                f'.master_for("{name}"{py_arguments})',
             ),
         ]
     return [f"  {name:<14}{text}" for name, text in rows]

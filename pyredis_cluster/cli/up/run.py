@@ -1,4 +1,4 @@
-"""`pyredis-cluster up`: a whole cluster from one command, until Ctrl-C or `down`."""
+"""`pyredis-cluster up`: starts a whole cluster with one command, and runs it until Ctrl-C or `down`."""
 
 from __future__ import annotations
 
@@ -25,18 +25,18 @@ if TYPE_CHECKING:
 
 
 def bring_up(options: UpOptions, *, as_json: bool, processes: bool, given: Collection[str] = ()) -> int:
-    """Run the nodes until a signal ends them. Returns the exit code.
+    """Run the nodes in the foreground until a signal stops them. Return the exit code.
 
-    `given` names the fields of `options` that the command line has set. The others are taken from the last
-    start with the same directory.
+    `given` names the options that were set on the command line. The other options are taken from the last
+    start with the same --dir.
     """
     return bring_up_here(UpRequest(options, processes, given), as_json=as_json)
 
 
 def bring_up_here(request: UpRequest, *, as_json: bool, parent_pid: int | None = None) -> int:
-    """Run the nodes in the foreground until a signal ends them. Returns the exit code.
+    """Run the nodes in the foreground until a signal stops them. Return the exit code.
 
-    With `parent_pid`, the end of the parent ends them, too, as the end of the terminal does.
+    With `parent_pid`, the nodes also stop when that process exits. This is handled like SIGHUP.
     """
 
     async def run(nodes: PreparedNodes) -> int:
@@ -53,55 +53,57 @@ def bring_up_here(request: UpRequest, *, as_json: bool, parent_pid: int | None =
 
 
 async def _run_in_foreground(nodes: PreparedNodes, request: UpRequest, *, as_json: bool) -> int:
-    """Start the nodes, print how to reach them, and wait for their end. Returns the exit code."""
+    """Start the nodes, print how to reach them, and wait until they have stopped. Return the exit code."""
 
-    def announce(web: str) -> None:
+    def announce(page_url: str) -> None:
         # The program that reads the output may have ended. The nodes keep running.
         with contextlib.suppress(BrokenPipeError):
-            print(_format_json(nodes, web) if as_json else _format_table(nodes, web), flush=True)
+            print(_format_json(nodes, page_url) if as_json else _format_table(nodes, page_url), flush=True)
 
     if as_json and not is_stderr_a_terminal():
-        nodes.fleet.tell_progress = lambda _: None
+        nodes.fleet.print_progress = lambda _: None
     return await _serve(nodes, request, announce)
 
 
 async def _serve(nodes: PreparedNodes, request: UpRequest, announce: Callable[[str], None]) -> int:
-    """Start the nodes, and wait for their end. Returns the exit code.
+    """Start the nodes and the --web page, print their events, and wait until they have stopped.
 
-    `announce` is called with the address of the live page after the start. If the nodes have problems then,
-    it is called again when they are ready.
+    Return the exit code. After the start, `announce` is called to tell the user how to connect. Its argument
+    is the URL of the page, or "" without --web. If the nodes are running but not ready at that time, it is
+    called again when they become ready.
     """
     fleet = nodes.fleet
 
-    async def announce_when_ready(web: str) -> None:
+    async def announce_when_ready(page_url: str) -> None:
         await fleet.wait_until_ready()
         if not fleet.is_stopped:
-            announce(web)
+            announce(page_url)
 
     await nodes.start()
-    async with _serve_page_if_requested(nodes, request) as web, contextlib.AsyncExitStack() as tasks:
+    async with _serve_page_if_requested(nodes, request) as page_url, contextlib.AsyncExitStack() as tasks:
         if not fleet.is_stopped:
-            announce(web)
+            announce(page_url)
             fleet.timeline.listeners.append(_print_event)
         if fleet.problems:
-            tasks.callback(asyncio.ensure_future(announce_when_ready(web)).cancel)
+            tasks.callback(asyncio.ensure_future(announce_when_ready(page_url)).cancel)
         return await fleet.wait_until_stopped()
 
 
-def _format_table(nodes: PreparedNodes, web: str, *more_notes: str, end: str = "Ctrl-C") -> str:
+def _format_table(nodes: PreparedNodes, page_url: str, *more_notes: str, end: str = "Ctrl-C") -> str:
+    """Return the table of nodes with all notes for the user. `end` says how to stop the nodes."""
     fleet = nodes.fleet
     notes = [*map(printable, fleet.notes + nodes.load_notes), *nodes.notes, *more_notes]
-    return format_table(nodes.options, fleet.reports, notes, end=end, web=web, problems=fleet.problems)
+    return format_table(nodes.options, fleet.reports, notes, end=end, web=page_url, problems=fleet.problems)
 
 
-def _format_json(nodes: PreparedNodes, web: str) -> str:
-    return format_json(nodes.options, nodes.fleet.reports, web, nodes.fleet.problems, nodes.load_notes)
+def _format_json(nodes: PreparedNodes, page_url: str) -> str:
+    return format_json(nodes.options, nodes.fleet.reports, page_url, nodes.fleet.problems, nodes.load_notes)
 
 
 def _serve_page_if_requested(
     nodes: PreparedNodes, request: UpRequest
 ) -> contextlib.AbstractAsyncContextManager[str]:
-    """Return a context that serves the live page and yields its address, empty without --web."""
+    """Return a context manager that serves the --web page and yields its URL, or "" if there is no page."""
     if not request.has_page or nodes.fleet.is_stopped:
         return contextlib.nullcontext("")
     from pyredis_cluster.cli.up.with_page import serve_page
@@ -110,106 +112,123 @@ def _serve_page_if_requested(
 
 
 def bring_up_detached(request: UpRequest, name: str) -> int:
-    """Run the nodes as the background process of `up --detach`, until `down` or a signal ends them.
+    """Run the nodes as the background process of `up --detach`, until `down` or a signal stops them.
 
-    Returns the exit code. Raises UpError and OSError.
+    `name` is the value of --name, or empty. Return the exit code. Raises UpError and OSError.
     """
-    home = StateDirectory.for_name(name)
+    state_dir = StateDirectory.for_name(name)
     started_in = os.getcwd()
 
     async def run(nodes: PreparedNodes) -> int:
-        def announce(web: str) -> None:
-            note = f"The events of the nodes are in {home.log}."
-            text = _format_table(nodes, web, note, end=f"`{down_command(name)}`")
-            home.publish(DetachedCluster(name, started_in, os.getpid(), text, _format_json(nodes, web)))
+        def announce(page_url: str) -> None:
+            note = f"The events of the nodes are in {state_dir.log}."
+            text = _format_table(nodes, page_url, note, end=f"`{down_command(name)}`")
+            state_dir.publish(
+                DetachedCluster(name, started_in, os.getpid(), text, _format_json(nodes, page_url))
+            )
 
-        watch = asyncio.ensure_future(_watch_for_down(home, nodes.fleet, _handle_signals(nodes)))
+        watch = asyncio.ensure_future(_watch_for_down(state_dir, nodes.fleet, _handle_signals(nodes)))
         try:
             return await _serve(nodes, request, announce)
         finally:
             watch.cancel()
 
-    with home.mark_running():
+    with state_dir.mark_running():
         exit_code = host_nodes(request, run)
         if exit_code == 0:
-            home.record_clean_end()
+            state_dir.record_clean_end()
         return exit_code
 
 
-async def _watch_for_down(home: StateDirectory, fleet: Fleet, handle_signal: Callable[[str], None]) -> None:
-    """Handle each request of `down` like SIGTERM. Tell `down` if the nodes keep running.
+async def _watch_for_down(
+    state_dir: StateDirectory, fleet: Fleet, handle_signal: Callable[[str], None]
+) -> None:
+    """Poll the state directory for the file that `down` creates, and handle that file like SIGTERM.
 
-    Also restore the files of the cluster's home if they are deleted.
+    If a node then keeps running because it cannot save its data, create the file that tells `down` so. Each
+    poll also restores the files of the state directory if someone has deleted them.
     """
-    is_told = False
+    has_told_down = False
     while True:
         await asyncio.sleep(2 * POLL_S)
         with contextlib.suppress(OSError):
-            if not home.restore():
+            if not state_dir.restore():  # Another cluster has taken over the state directory.
                 continue
-            if not home.log.exists():
-                with home.log.open("ab") as log:
+            if not state_dir.log.exists():
+                # The log was deleted. Send stdout and stderr to a new one.
+                with state_dir.log.open("ab") as log:
                     os.dup2(log.fileno(), 1)
                     os.dup2(log.fileno(), 2)
-            if home.stop.exists():
-                home.stop.unlink()
+            if state_dir.stop.exists():
+                state_dir.stop.unlink()
                 handle_signal("SIGTERM")
-            elif fleet.keeps_running and not is_told:
-                is_told = True
-                home.keeps_running.touch()
+            elif fleet.keeps_running and not has_told_down:
+                has_told_down = True
+                state_dir.keeps_running.touch()
 
 
 def _handle_signals(nodes: PreparedNodes) -> Callable[[str], None]:
-    """Let signals end the nodes. Returns the function that handles a signal, given its name."""
-    handler = _SignalHandler(nodes.fleet, "" if nodes.options.directory is not None else nodes.directory)
+    """Install signal handlers that stop the nodes. Return the handler, which takes a signal's name."""
+    temporary_directory = "" if nodes.options.directory is not None else nodes.directory
+    handler = _SignalHandler(nodes.fleet, temporary_directory)
     handle_ending_signals(handler.handle)
     return handler.handle
 
 
 def _print_event(event: Event) -> None:
-    """Print an event of the nodes. Error replies are left out: their clients show them."""
+    """Print an event of the nodes. Skip error replies, because the client that got one shows it."""
     if not event.is_error:
         complain(str(event))
 
 
 class _SignalHandler:
-    """Shuts the nodes down at the first signal. A second Ctrl-C ends them at once, even while they save data.
+    """Shuts the nodes down at the first signal, and exits immediately at a second Ctrl-C.
 
-    Other signals after the first are ignored. But if a node keeps running because it cannot save its data,
-    any signal makes it try once more, and end in any case. `temporary` is a directory to remove before ending
-    at once, or empty.
+    That Ctrl-C works even while the nodes save their data. Other signals after the first are ignored.
+
+    There is one exception. If a node keeps running because it cannot save its data, the next signal makes it
+    try once more, and then stop whether or not it has saved.
+
+    `temporary_directory` is deleted before an immediate exit. It is empty with --dir.
     """
 
-    def __init__(self, fleet: Fleet, temporary: str) -> None:
+    def __init__(self, fleet: Fleet, temporary_directory: str) -> None:
         self._fleet = fleet
-        self._temporary = temporary
+        self._temporary_directory = temporary_directory
         self._loop = asyncio.get_running_loop()
         self._is_last_try = False
 
     def handle(self, name: str) -> None:
-        """Handle the signal with this name."""
+        """Stop the nodes after the signal `name`, or retry if a node could not save its data earlier."""
         if self._fleet.is_stopped:
             if self._fleet.keeps_running:
                 self._is_last_try = True
                 self._fleet.stop(name, force=True)
             return
-        # Make the next Ctrl-C end the program at once. A handler set with `loop.add_signal_handler` would run
+        # Make the next Ctrl-C exit immediately. A handler set with `loop.add_signal_handler` would run
         # only after the nodes have saved all data.
         signal.signal(signal.SIGINT, lambda *_: self._handle_second_interrupt())
+        # These signals may mean that the terminal is gone, and then nobody can ask for another try.
         self._fleet.stop(name, force=name in ("SIGHUP", "SIGBREAK"))
 
     def _handle_second_interrupt(self) -> None:
-        """Handle a Ctrl-C after the first signal. This runs even while the event loop is busy."""
+        """Exit immediately, or if a node has failed to save its data, let it try one last time.
+
+        This handles each Ctrl-C after the first signal, and runs even while the event loop is busy.
+        """
         if self._is_last_try or not self._fleet.keeps_running:
             self._exit_at_once()
         self._is_last_try = True
         self._loop.call_soon_threadsafe(self.handle, "SIGINT")
 
     def _exit_at_once(self) -> NoReturn:
+        """Kill the nodes without saving, delete the temporary directory, and exit with code 1."""
         self._fleet.kill()
-        if self._temporary:
-            shutil.rmtree(self._temporary, ignore_errors=True)
+        if self._temporary_directory:
+            shutil.rmtree(self._temporary_directory, ignore_errors=True)
         complain(
-            "Stopped immediately: unsaved data is lost." if not self._temporary else "Stopped immediately."
+            "Stopped immediately: unsaved data is lost."
+            if not self._temporary_directory
+            else "Stopped immediately."
         )
         os._exit(1)

@@ -23,27 +23,31 @@ class UpError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Shape:
-    """The number of nodes and the first port. These cannot change between starts with the same `--dir`.
+    """How many nodes of each kind there are, and on which ports.
 
-    `replicas` is the number for each primary. With sentinels or `standalone` there is one primary, and it
-    does not run in cluster mode. `endpoint` is the value of that option. An endpoint has the first port.
-    `hosted` is the name of a profile, or the absolute path of its file. `sentinel_port` is the port of the
-    first sentinel; without it, the sentinels follow the servers. `cluster_port` is the bus port of the
-    first node, if the user has chosen one.
+    These values cannot change between starts with the same `--dir`.
     """
 
     primaries: int
     replicas: int
+    """The number of replicas of each primary."""
     sentinels: int
+    """The number of sentinels. If there are any, there is one primary, which is not in cluster mode."""
     port: int
+    """The first port. It belongs to the endpoint if there is one, and otherwise to the first server."""
     standalone: bool = False
+    """Whether there is one primary, without cluster mode and without sentinels."""
     endpoint: OldConnections | None = None
+    """The value of --endpoint: whether a failover keeps or closes old connections. None for no endpoint."""
     hosted: str | None = None
+    """The managed service to emulate: the name of its profile, or the absolute path of a profile file."""
     sentinel_port: int | None = None
+    """The port of the first sentinel. If this is None, it is the port after that of the last server."""
     cluster_port: int | None = None
+    """The cluster bus port of the first node, if the user has chosen one."""
 
     def profile(self) -> Profile | None:
-        """Read the profile that `hosted` names. Raises UpError."""
+        """Load the profile of the managed service in `hosted`, or return None without one. Raises UpError."""
         if self.hosted is None:
             return None
         from pyredis_cluster.deployment.profiles.loading import load_profile
@@ -55,7 +59,7 @@ class Shape:
 
     @property
     def server_count(self) -> int:
-        """How many nodes have data: all but the sentinels."""
+        """The number of primaries and replicas. Sentinels do not count."""
         return self.primaries * (1 + self.replicas)
 
     @property
@@ -66,7 +70,7 @@ class Shape:
 
     @property
     def bus_offset(self) -> int:
-        """The bus port of a cluster node minus its client port, also for nodes that are added later."""
+        """The number to add to a node's client port to get its bus port. Nodes added later use it too."""
         return self.cluster_port - self.server_ports.start if self.cluster_port else BUS_PORT_OFFSET
 
     @property
@@ -105,7 +109,10 @@ class Shape:
 
 @dataclass(frozen=True, slots=True)
 class Monitoring:
-    """The options for sentinels. For an option that is None, they keep the value in their own files."""
+    """The options for sentinels.
+
+    If an option is None, each sentinel keeps the value that its sentinel.conf already has.
+    """
 
     master_name: str = MASTER_NAME
     quorum: int | None = None

@@ -1,4 +1,4 @@
-"""`pyredis-cluster up --web`: tells the live page which nodes there are, and what it may do with them."""
+"""`pyredis-cluster up --web`: connects the live web page to the nodes, and chooses the actions it offers."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 
 
 def serve_page(nodes: PreparedNodes) -> AbstractAsyncContextManager[str]:
-    """Return a context that serves the live page of these started nodes, and yields its address."""
+    """Return a context manager that serves the web page for these running nodes, and yields its URL."""
     fleet, options = nodes.fleet, nodes.options
     endpoints = client_endpoints(options, fleet.reports)
     files = endpoints.certificates
@@ -25,7 +25,7 @@ def serve_page(nodes: PreparedNodes) -> AbstractAsyncContextManager[str]:
     sentinels = {f"{host}:{port}" for host, port in endpoints.sentinels}
     sentinel_login = Credentials(None, endpoints.sentinel_password or None, tls)
     watched = WatchedNodes(
-        lambda to: sentinel_login if to in sentinels else login,
+        lambda address: sentinel_login if address in sentinels else login,
         timeline=fleet.timeline,
         master_name=endpoints.master_name,
     )

@@ -1,4 +1,4 @@
-"""`pyredis-cluster up --detach` and `down`: start a cluster in a background process, and end it."""
+"""`pyredis-cluster up --detach` and `down`: start a cluster in a background process, and stop it."""
 
 from __future__ import annotations
 
@@ -26,17 +26,17 @@ from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import complain, is_stderr_a_terminal
 from pyredis_cluster.cli.up.shape import UpError
 
-_ANSWER_S: Final = 30.0
-"""How long a cluster may take to notice that it is asked to end. Saving its data may then take any time."""
-_DESCRIPTOR: Final = re.compile(r"/(?:dev|proc/self)/fd/(\d+)")
-_PROGRESS: Final = ("Starting", "Saving")
+_RESPONSE_TIMEOUT_S: Final = 30.0
+"""How long `down` waits for the cluster to notice its request. Saving the data then has no time limit."""
+_DESCRIPTOR_PATH: Final = re.compile(r"/(?:dev|proc/self)/fd/(\d+)")
+_PROGRESS_PREFIXES: Final = ("Starting", "Saving")
 """The first words of the lines that show progress."""
 _MAY_BE_LOST: Final = "Changes since its last save may be lost."
 
 
 @contextlib.contextmanager
 def explain_os_errors() -> Iterator[None]:
-    """Turn an OSError into an UpError that says how to choose another place for the files."""
+    """Turn an OSError into an UpError. If it names a file, add how to choose another state directory."""
     try:
         yield
     except BrokenPipeError:  # The reader of the output, such as `head`, has left. `main` exits quietly.
@@ -51,29 +51,33 @@ def explain_os_errors() -> Iterator[None]:
 
 @explain_os_errors()
 def detach(words: Sequence[str], options: str, name: str, *, as_json: bool, files: Sequence[str] = ()) -> int:
-    """Start the cluster unless it runs, and print how to reach it. Return the exit code.
+    """Start the cluster in the background, and print how to reach it. Return the exit code.
 
-    `words` are the arguments of `up` for the background process. `options` is a canonical text of the
-    options, by which a running cluster is compared. `files` are those of --load. Raises UpError.
+    If the cluster is already running with the same options, only print how to reach it. Raise UpError if it
+    runs with other options, or cannot be started.
+
+    `words` are the command-line arguments for the background process. `options` is the options as one
+    canonical string, used to compare them with those of a running cluster. `name` is the value of --name, and
+    `files` are the paths given to --load.
     """
-    home = StateDirectory.for_name(name)
+    state_dir = StateDirectory.for_name(name)
     digest = hashlib.sha256(options.encode()).hexdigest()
-    with home.exclusive_access():
-        if not home.is_occupied():
-            home.clear()
-            write_privately(str(home.options), digest)
+    with state_dir.exclusive_access():
+        if not state_dir.is_occupied():
+            state_dir.clear()
+            write_privately(str(state_dir.options), digest)
             cluster = _start_and_wait(
-                home, words, files, shows_progress=not as_json or is_stderr_a_terminal()
+                state_dir, words, files, shows_progress=not as_json or is_stderr_a_terminal()
             )
-        elif (found := home.find()) is None:
-            raise UpError(f"The cluster is starting or stopping. Its output is in {home.log}.")
-        elif home.options.read_text() != digest:
+        elif (running := state_dir.find()) is None:
+            raise UpError(f"The cluster is starting or stopping. Its output is in {state_dir.log}.")
+        elif state_dir.options.read_text() != digest:
             raise UpError(
-                f"{_cluster_title(found)} is already running with other options."
+                f"{_cluster_title(running)} is already running with other options."
                 f" `{down_command(name)}` ends it. To run both, give each its own --name."
             )
         else:
-            cluster = found
+            cluster = running
             complain(f"{_cluster_title(cluster)} is already running.")
             if "load" in cluster.details:
                 complain("Its data was not loaded again.")
@@ -83,20 +87,24 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool, file
 
 
 def _start_and_wait(
-    home: StateDirectory, words: Sequence[str], files: Sequence[str], *, shows_progress: bool
+    state_dir: StateDirectory, words: Sequence[str], files: Sequence[str], *, shows_progress: bool
 ) -> DetachedCluster:
-    """Start the process of the cluster, and wait until that is ready. Raises UpError with its output."""
-    home.log.unlink(missing_ok=True)
-    with home.log.open("ab") as log:
+    """Start the background process, wait until it has started the nodes, and return the cluster.
+
+    If the process exits instead, raise UpError with its output. Ctrl-C stops the process.
+    """
+    state_dir.log.unlink(missing_ok=True)
+    with state_dir.log.open("ab") as log:
         process = start_background_process(
             "pyredis_cluster", words, stdout=log, stderr=subprocess.STDOUT, **_popen_input_arguments(files)
         )
-    output = _ClusterOutput(home)
+    output = _ClusterOutput(state_dir)
     try:
-        while (cluster := home.find()) is None:
+        while (cluster := state_dir.find()) is None:
             if process.poll() is not None:
                 raise UpError(
-                    output.other_lines() or f"The cluster has ended with exit code {process.returncode}."
+                    output.text_without_progress()
+                    or f"The cluster has ended with exit code {process.returncode}."
                 )
             if shows_progress:
                 output.show_progress()
@@ -109,15 +117,15 @@ def _start_and_wait(
 
 
 def _popen_input_arguments(files: Sequence[str]) -> dict[str, Any]:
-    """Return the `Popen` arguments that let the background process read those `files` that are pipes.
+    """Return the `Popen` arguments that pass the pipes among the --load `files` to the background process.
 
-    These are standard input, and paths such as `/dev/fd/63` from a shell's `<(...)`.
+    A pipe is standard input, or a path such as `/dev/fd/63` from a shell's `<(...)`.
     """
-    descriptors = {int(found[1]) for path in files if (found := _DESCRIPTOR.fullmatch(path))}
+    descriptors = {int(match[1]) for path in files if (match := _DESCRIPTOR_PATH.fullmatch(path))}
     reads_stdin = 0 in descriptors or "-" in files or "/dev/stdin" in files
     return {
         "stdin": sys.stdin if reads_stdin else subprocess.DEVNULL,
-        "pass_fds": [each for each in descriptors if each > 2 and os.path.exists(f"/dev/fd/{each}")],
+        "pass_fds": [fd for fd in descriptors if fd > 2 and os.path.exists(f"/dev/fd/{fd}")],
     }
 
 
@@ -127,59 +135,63 @@ def down(selector: ClusterSelector) -> int:
 
     Raises UpError, also if the cluster stops without having saved its data.
     """
-    home = selector.home()
-    if home is None:
+    state_dir = selector.home()
+    if state_dir is None:
         complain(not_running_message(selector))
         return 0
-    home.wait_until_restored()
-    if (cluster := home.find_without_lock()) is not None:
-        home.stop.touch()
+    state_dir.wait_until_restored()
+    if (cluster := state_dir.find_without_lock()) is not None:
+        state_dir.stop.touch()
         raise UpError(
             f"The lock file of the cluster is lost, and its process (pid {cluster.pid}) does not respond. It"
-            f" will stop as soon as it resumes. If it no longer exists, delete {home.path}."
+            f" will stop as soon as it resumes. If it no longer exists, delete {state_dir.path}."
         )
-    if not home.is_occupied():
+    if not state_dir.is_occupied():
         complain(not_running_message(selector))
-        if home.has_left_data_unsaved():
+        if state_dir.has_left_data_unsaved():
             complain(f"The last one did not end cleanly. {_MAY_BE_LOST}")
         return 0
-    with home.exclusive_access():
-        cluster, output = home.find(), _ClusterOutput(home, len(_read_log(home)))
-        home.keeps_running.unlink(missing_ok=True)
-        home.stop.touch()
-        end_s = time.monotonic() + _ANSWER_S
-        # A cluster that had lost its lock to this one takes it back, and publishes its own process id.
-        while home.is_occupied() and (cluster is None or home.find() in (cluster, None)):
-            if home.keeps_running.exists():
+    with state_dir.exclusive_access():
+        cluster = state_dir.find()
+        output = _ClusterOutput(state_dir, start=len(_read_log(state_dir)))
+        state_dir.keeps_running.unlink(missing_ok=True)
+        state_dir.stop.touch()
+        deadline_s = time.monotonic() + _RESPONSE_TIMEOUT_S
+        # Also stop waiting if a different cluster appears: an older one, whose lock file was deleted, takes
+        # the lock back as soon as this one has stopped.
+        while state_dir.is_occupied() and (cluster is None or state_dir.find() in (cluster, None)):
+            if state_dir.keeps_running.exists():
                 command = down_command(selector.name, selector.directory)
-                raise UpError(f"{output.other_lines()}\nHere `{command}` takes the place of Ctrl-C.")
-            if time.monotonic() > end_s and home.stop.exists():
-                whose = f" (pid {cluster.pid})" if cluster is not None else ""
                 raise UpError(
-                    f"The process of the cluster{whose} does not respond. It will stop as soon as it resumes."
+                    f"{output.text_without_progress()}\nHere `{command}` takes the place of Ctrl-C."
+                )
+            if time.monotonic() > deadline_s and state_dir.stop.exists():
+                pid_text = f" (pid {cluster.pid})" if cluster is not None else ""
+                raise UpError(
+                    f"The process of the cluster{pid_text} does not respond."
+                    " It will stop as soon as it resumes."
                 )
             output.show_progress()
             time.sleep(POLL_S)
         output.show_progress()
-        if home.has_left_data_unsaved():
-            raise UpError(
-                f"{output.other_lines()}\nThe cluster has ended, but not cleanly. {_MAY_BE_LOST}".lstrip()
-            )
-        home.clear()
-    print(output.other_lines() or "The cluster has ended.")
+        if state_dir.has_left_data_unsaved():
+            last_output = output.text_without_progress()
+            raise UpError(f"{last_output}\nThe cluster has ended, but not cleanly. {_MAY_BE_LOST}".lstrip())
+        state_dir.clear()
+    print(output.text_without_progress() or "The cluster has ended.")
     return 0
 
 
 def not_running_message(selector: ClusterSelector) -> str:
-    """Return the message that the chosen cluster does not run, with a list of those that do.
+    """Return the message that the selected cluster is not running, with a list of the running clusters.
 
     Raises OSError.
     """
     others = list_detached_clusters()
     if not others:
         return f"No cluster {selector} is running."
-    lines = [f"  {each.name or each.started_in}: {each.details['startup_nodes'][0]}" for each in others]
-    if selector.name or selector.directory or not any(each.name for each in others):
+    lines = [f"  {other.name or other.started_in}: {other.details['startup_nodes'][0]}" for other in others]
+    if selector.name or selector.directory or not any(other.name for other in others):
         return "\n".join([f"No cluster {selector} is running. These are:", *lines])
     headline = "No cluster without a name is running for this directory. These are running:"
     return "\n".join([headline, *lines, "Choose one with --name NAME."])
@@ -193,36 +205,36 @@ def down_command(name: str, directory: str = "") -> str:
 
 
 def _cluster_title(cluster: DetachedCluster) -> str:
-    """Return the words with which a sentence about this cluster begins."""
+    """Return the subject for a message about this cluster, such as "The cluster shop"."""
     return f"The cluster {cluster.name}" if cluster.name else "The cluster of this directory"
 
 
 class _ClusterOutput:
-    """The lines that the process of the cluster prints, from the byte `start` of its log on."""
+    """Reads the output of the background process from its log file, beginning at the byte offset `start`."""
 
-    def __init__(self, home: StateDirectory, start: int = 0) -> None:
-        self._home = home
+    def __init__(self, state_dir: StateDirectory, start: int = 0) -> None:
+        self._state_dir = state_dir
         self._start = start
-        self._shown = 0
+        self._checked_line_count = 0
 
     def show_progress(self) -> None:
         """Print the new lines that show the progress of a start or stop."""
-        *complete, _ = self._lines()
-        for line in complete[self._shown :]:
-            if line.startswith(_PROGRESS):
+        *complete_lines, _unfinished = self._lines()
+        for line in complete_lines[self._checked_line_count :]:
+            if line.startswith(_PROGRESS_PREFIXES):
                 complain(line.rstrip())
-        self._shown = len(complete)
+        self._checked_line_count = len(complete_lines)
 
-    def other_lines(self) -> str:
+    def text_without_progress(self) -> str:
         """Return all lines except those that show progress."""
-        return "\n".join([line for line in self._lines() if not line.startswith(_PROGRESS)]).strip()
+        return "\n".join([line for line in self._lines() if not line.startswith(_PROGRESS_PREFIXES)]).strip()
 
     def _lines(self) -> list[str]:
-        return _read_log(self._home)[self._start :].decode(errors="replace").split("\n")
+        return _read_log(self._state_dir)[self._start :].decode(errors="replace").split("\n")
 
 
-def _read_log(home: StateDirectory) -> bytes:
+def _read_log(state_dir: StateDirectory) -> bytes:
     try:
-        return home.log.read_bytes()
+        return state_dir.log.read_bytes()
     except FileNotFoundError:
         return b""

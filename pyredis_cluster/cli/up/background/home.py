@@ -1,12 +1,13 @@
-"""The files by which a cluster of `up --detach` is found again, and asked to end.
+"""The state directory of a detached cluster: the files through which other commands find and stop it.
 
-No process id is trusted and no signal is sent. The cluster's process holds the lock `running`, which the
-system frees however that process ends. It looks for the file `stop`, which `down` creates. The lock `turn`
-lets only one program at a time start or end the cluster. While the cluster runs, it restores those of its
-files that are deleted or damaged.
+Process ids are reused, so none is trusted and no signal is sent. Instead, the cluster's process holds a lock
+on the file `running`, which the operating system releases however that process exits. To stop the cluster,
+`down` creates the file `stop`, for which the process polls. A second lock, on the file `turn`, lets only one
+program at a time start or stop the cluster. While the cluster runs, it restores its files if they are deleted
+or damaged.
 
-The process deletes `ready.json` only when it ends cleanly. If that file outlives it, data may be lost. This
-needs no space on the disk, and holds for the processes of earlier releases, too.
+The process deletes `ready.json` only when it stops cleanly. So if that file outlives the process, data may
+have been lost. Deleting a file works even on a full disk, and the processes of earlier releases do the same.
 """
 
 from __future__ import annotations
@@ -30,14 +31,18 @@ from pyredis_cluster.server.storage.locked_file import SystemLockedFile
 
 HOME_VARIABLE: Final = "PYREDIS_CLUSTER_HOME"
 POLL_S: Final = 0.05
-_RESTORING_S: Final = 1.0
-_DELETING_S: Final = 1.0
+_RESTORE_TIMEOUT_S: Final = 1.0
+_DELETE_TIMEOUT_S: Final = 1.0
 _NAME: Final = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}", re.IGNORECASE)
 
 
 @dataclass(frozen=True, slots=True)
 class DetachedCluster:
-    """A detached cluster that is ready. `up` prints its `table`, or with --json its `json_line`."""
+    """Describes a cluster that `up --detach` has started. This is the content of `ready.json`.
+
+    `started_in` is the working directory of that command. `table` is the text that `up` prints about the
+    cluster, and `json_line` is the text that it prints with --json.
+    """
 
     name: str
     started_in: str
@@ -47,25 +52,28 @@ class DetachedCluster:
 
     @property
     def details(self) -> dict[str, Any]:
-        """The fields of `json_line`."""
+        """The parsed `json_line`: the addresses, the login, and other details of the nodes."""
         return dict(json.loads(self.json_line))
 
     @property
     def directory(self) -> Path | None:
-        """Its --dir, if it has one."""
+        """The absolute path of the cluster's --dir, or None if it was started without one."""
         directory = self.details.get("directory")
         return None if directory is None else Path(self.started_in, directory)
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterSelector:
-    """Selects a detached cluster by name or by --dir. The default is that of the current directory."""
+    """Selects a detached cluster by its name or its --dir.
+
+    With neither, it selects the unnamed cluster that was started from the current directory.
+    """
 
     name: str = ""
     directory: str = ""
 
     def __str__(self) -> str:
-        """Return the words that follow `cluster` in a message."""
+        """Return the words that follow "cluster" in a message, such as "named shop"."""
         if self.directory:
             return f"with --dir {self.directory}"
         return f"named {self.name}" if self.name else "that was started from this directory"
@@ -77,9 +85,11 @@ class ClusterSelector:
         """
         if not self.directory:
             return StateDirectory.for_name(self.name)
-        homes = [home for home in _all_homes() if home.has_directory(self.directory)]
-        # A cluster that was killed has left its files, and another may have its directory by now.
-        return max(homes, key=StateDirectory.is_occupied, default=None)
+        matches = [
+            state_dir for state_dir in _all_state_directories() if state_dir.has_directory(self.directory)
+        ]
+        # Prefer a running cluster: the state files of a killed cluster may still name the same --dir.
+        return max(matches, key=StateDirectory.is_occupied, default=None)
 
 
 class StateDirectory:
@@ -93,21 +103,24 @@ class StateDirectory:
         self.log = path / "log"
         """The output of the cluster's process: the events of its nodes, and errors."""
         self.options = path / "options"
-        """A digest of the options with which it was started."""
+        """A hash of the options with which the cluster was started."""
         self.stop = path / "stop"
         """`down` creates this file to stop the cluster, whose process then deletes it."""
         self.keeps_running = path / "goes-on"
         """The process creates this file if it keeps running because a node cannot save its data."""
         self._ready = path / "ready.json"
         self._running = path / "running"
-        self._held: tuple[SystemLockedFile, os.stat_result] | None = None
-        """In the cluster's own process: its lock, and the identity of the locked file."""
-        self._contents: dict[Path, bytes] = {}
-        """In the cluster's own process: the files that `restore` keeps."""
+        self._running_lock: tuple[SystemLockedFile, os.stat_result] | None = None
+        """The `running` lock and the identity of the locked file. Set only in the cluster's own process."""
+        self._contents_to_restore: dict[Path, bytes] = {}
+        """The content of each file that `restore` recreates. Filled only in the cluster's own process."""
 
     @classmethod
     def for_name(cls, name: str) -> StateDirectory:
-        """Return the home of the named cluster, or of the current directory's cluster. Raises UpError."""
+        """Return the state directory of the cluster with this name. Raises UpError for an invalid name.
+
+        An empty name means the unnamed cluster that was started from the current directory.
+        """
         if not name:
             directory = os.path.normcase(os.path.realpath(os.getcwd()))
             return cls(_root_directory() / f"of-{hashlib.sha256(os.fsencode(directory)).hexdigest()[:16]}")
@@ -119,7 +132,7 @@ class StateDirectory:
 
     @contextlib.contextmanager
     def exclusive_access(self) -> Iterator[None]:
-        """Wait until no other program starts or ends this cluster, and keep them out during the block."""
+        """Wait until no other program starts or stops this cluster, and lock them out during the block."""
         self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
         with contextlib.closing(self._wait_for_lock("turn")):
             yield
@@ -130,27 +143,34 @@ class StateDirectory:
 
         If the cluster stops without losing data, call `record_clean_end` before the block ends.
         """
-        self._held = self._wait_for_lock("running"), self._running.stat()
+        self._running_lock = self._wait_for_lock("running"), self._running.stat()
         with contextlib.suppress(FileNotFoundError):
-            self._contents[self.options] = self.options.read_bytes()
+            self._contents_to_restore[self.options] = self.options.read_bytes()
         try:
             yield
         finally:
-            self._held[0].close()
+            self._running_lock[0].close()
 
     def record_clean_end(self) -> None:
-        """Delete the cluster's files, unless another cluster has replaced it. Call this in its process."""
-        end_s = time.monotonic() + _DELETING_S
+        """Delete the state files, which tells `down` that no data was lost.
+
+        Only the cluster's own process calls this. Does nothing if another cluster has taken over the
+        directory. Retries for a second, because Windows cannot delete a file while another program reads it.
+        """
+        deadline_s = time.monotonic() + _DELETE_TIMEOUT_S
         while self._holds_lock():
             self.clear()
-            if not self._ready.exists() or time.monotonic() > end_s:
+            if not self._ready.exists() or time.monotonic() > deadline_s:
                 return
             time.sleep(POLL_S)
 
     def _holds_lock(self) -> bool:
-        """Whether this process holds the lock on the present file `running`."""
+        """Whether this process holds the `running` lock, and the file has not been deleted or replaced."""
+        if self._running_lock is None:
+            return False
+        _lock, locked_file_stat = self._running_lock
         try:
-            return self._held is not None and os.path.samestat(self._held[1], self._running.stat())
+            return os.path.samestat(locked_file_stat, self._running.stat())
         except FileNotFoundError:
             return False
 
@@ -160,30 +180,30 @@ class StateDirectory:
         Only the cluster's own process calls this, within `mark_running`. Returns False if another cluster has
         taken the lock in the meantime.
         """
-        assert self._held is not None
+        assert self._running_lock is not None
         if not self._holds_lock():
             self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
-            if (lock := self._lock("running")) is None:
+            if (lock := self._try_lock("running")) is None:
                 return False
-            self._held[0].close()
-            self._held = lock, self._running.stat()
-        for path, content in self._contents.items():
+            self._running_lock[0].close()
+            self._running_lock = lock, self._running.stat()
+        for path, content in self._contents_to_restore.items():
             if not path.exists() or path.read_bytes() != content:
                 write_privately(str(path), content.decode(errors="surrogateescape"))
         return True
 
     def wait_until_restored(self) -> None:
         """If the lock file is missing, give a cluster that may be running the time to restore it."""
-        end_s = time.monotonic() + _RESTORING_S
-        while not self._running.exists() and time.monotonic() < end_s:
+        deadline_s = time.monotonic() + _RESTORE_TIMEOUT_S
+        while not self._running.exists() and time.monotonic() < deadline_s:
             time.sleep(POLL_S)
 
     def _wait_for_lock(self, name: str) -> SystemLockedFile:
-        while (lock := self._lock(name)) is None:
+        while (lock := self._try_lock(name)) is None:
             time.sleep(POLL_S)
         return lock
 
-    def _lock(self, name: str) -> SystemLockedFile | None:
+    def _try_lock(self, name: str) -> SystemLockedFile | None:
         """Lock a file of this directory. Return None if another process holds the lock."""
         try:
             return SystemLockedFile(str(self.path / name), lambda function: function())
@@ -191,32 +211,32 @@ class StateDirectory:
             return None
 
     def is_occupied(self) -> bool:
-        """Return whether the cluster's process is alive, as shown by its hold on the `running` lock."""
+        """Return whether the cluster's process is alive, that is, whether the `running` file is locked."""
         if not self._running.exists():
             return False
-        lock = self._lock("running")
+        lock = self._try_lock("running")
         if lock is not None:
             lock.close()
         return lock is None
 
     def clear(self) -> None:
-        """Delete the files that only make sense while the cluster runs."""
+        """Delete the files that describe or control a running cluster. The log and the lock files stay."""
         for path in (self._ready, self.options, self.stop, self.keeps_running):
             with contextlib.suppress(OSError):  # Windows refuses while another program reads the file.
                 path.unlink()
 
     def publish(self, cluster: DetachedCluster) -> None:
-        """Tell other programs that the cluster is ready."""
+        """Write `ready.json`, which tells other programs that the cluster has started and how to reach it."""
         text = json.dumps(asdict(cluster))
-        self._contents[self._ready] = text.encode()
+        self._contents_to_restore[self._ready] = text.encode()
         write_privately(str(self._ready), text)
 
     def find(self) -> DetachedCluster | None:
-        """Return the cluster, if it runs and has become ready."""
+        """Return the description of the cluster, or None if it is not running or is still starting."""
         return self._read_ready_file() if self.is_occupied() else None
 
     def has_left_data_unsaved(self) -> bool:
-        """Whether the last cluster had a --dir and did not stop cleanly."""
+        """Whether data may have been lost: the last cluster had a --dir, and did not stop cleanly."""
         cluster = None if self.is_occupied() else self._read_ready_file()
         return cluster is not None and cluster.details.get("directory") is not None
 
@@ -228,7 +248,10 @@ class StateDirectory:
         return cluster.directory.resolve() == Path(directory).resolve()
 
     def find_without_lock(self) -> DetachedCluster | None:
-        """Return the cluster if its lock file was deleted. It is unknown whether it still runs."""
+        """Return the description of the cluster if its lock file was deleted, and otherwise None.
+
+        Without the lock file, it is unknown whether the cluster is still running.
+        """
         return None if self._running.exists() else self._read_ready_file()
 
     def _read_ready_file(self) -> DetachedCluster | None:
@@ -246,14 +269,15 @@ def is_valid_name(name: str) -> bool:
 
 def list_detached_clusters() -> list[DetachedCluster]:
     """Return all running detached clusters of this user. Raises OSError."""
-    return [found for home in _all_homes() if (found := home.find())]
+    return [cluster for state_dir in _all_state_directories() if (cluster := state_dir.find())]
 
 
-def _all_homes() -> list[StateDirectory]:
+def _all_state_directories() -> list[StateDirectory]:
     return [StateDirectory(path) for path in sorted(_root_directory().glob("*")) if path.is_dir()]
 
 
 def _root_directory() -> Path:
+    """Return the directory that contains the state directories of all detached clusters of this user."""
     return Path(
         os.environ.get(HOME_VARIABLE) or click.get_app_dir("pyredis-cluster", roaming=False)
     ).absolute()

@@ -19,23 +19,26 @@ _NOTHING_LOGGED = (
 
 
 def show_logs(selector: ClusterSelector, *, follow: bool) -> None:
-    """Print the logs so far, and with `follow` all further lines until the cluster ends. Raises UpError."""
+    """Print the logs of a detached cluster. Raises UpError.
+
+    With `follow`, keep printing new lines until the cluster stops.
+    """
     with explain_os_errors():
-        home = selector.home()
-        if home is None or not (home.log.exists() or home.is_occupied()):
+        state_dir = selector.home()
+        if state_dir is None or not (state_dir.log.exists() or state_dir.is_occupied()):
             raise UpError(not_running_message(selector))
     directory = None
-    logs = _Logs()
+    logs = _LogPrinter()
     is_first_pass = True
     while True:
         with explain_os_errors():
-            is_running = home.is_occupied()  # Asked first, so that the last lines are not missed.
-            if (cluster := home.find()) is not None:
+            is_running = state_dir.is_occupied()  # Asked first, so that the last lines are not missed.
+            if (cluster := state_dir.find()) is not None:
                 directory = cluster.directory
         if directory is not None:
             for path in sorted(directory.glob(f"*/{LOG_FILE}")):
                 logs.print_new_lines(path, f"{path.parent.name} ")
-        logs.print_new_lines(home.log)
+        logs.print_new_lines(state_dir.log)
         if is_running and logs.is_empty and is_first_pass:
             complain(_NOTHING_LOGGED)
         if not (follow and is_running):
@@ -46,8 +49,8 @@ def show_logs(selector: ClusterSelector, *, follow: bool) -> None:
         complain(f"The cluster {selector} has ended.")
 
 
-class _Logs:
-    """Log files that grow, and how much of each has been printed."""
+class _LogPrinter:
+    """Prints the new lines of growing log files. Remembers how much of each file it has printed."""
 
     def __init__(self) -> None:
         self._printed_bytes: dict[Path, int] = {}
@@ -58,7 +61,7 @@ class _Logs:
         return not any(self._printed_bytes.values())
 
     def print_new_lines(self, path: Path, prefix: str = "") -> None:
-        """Print the complete lines that a file has gained, each after `prefix`. Raises UpError."""
+        """Print the complete lines added to a file since the last call, with `prefix`. Raises UpError."""
         try:
             file = path.open("rb")
         except FileNotFoundError:

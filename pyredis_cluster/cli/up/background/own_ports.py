@@ -1,4 +1,4 @@
-"""Explains taken ports that belong to another run of this program, and how to stop that without a loss."""
+"""Explains which other pyredis-cluster process uses a needed port, and how to stop it cleanly."""
 
 from __future__ import annotations
 
@@ -13,29 +13,39 @@ from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 
 def describe_own_ports(ports: Iterable[int]) -> tuple[list[str], list[int]]:
-    """Return a message for each of our clusters that holds some of `ports`, and the remaining ports."""
+    """Find out which of the taken `ports` are used by other pyredis-cluster processes.
+
+    Return a message for each such process, which says how to stop it, and the list of the remaining ports.
+    """
     detached = []
     with contextlib.suppress(OSError):
         detached = list_detached_clusters()
-    by_holder: dict[tuple[str, str], list[int]] = {}
-    others = []
+    ports_by_holder: dict[tuple[str, str], list[int]] = {}
+    foreign_ports = []
     for port in ports:
         if (holder := _find_holder(port, detached)) is None:
-            others.append(port)
+            foreign_ports.append(port)
         else:
-            by_holder.setdefault(holder, []).append(port)
+            ports_by_holder.setdefault(holder, []).append(port)
     texts = []
-    for (name, advice), (first, *more) in by_holder.items():
+    for (name, advice), (first, *more) in ports_by_holder.items():
         also = f", along with {len(more)} more of the ports" if more else ""
         texts.append(f"Port {first} is taken by {name}{also}.\n{advice}")
-    return texts, others
+    return texts, foreign_ports
 
 
 def _find_holder(port: int, detached: Sequence[DetachedCluster]) -> tuple[str, str] | None:
-    """Return the name of our cluster on this port and how to stop it, or None for another program."""
+    """Return a description of the pyredis-cluster process on this port, and advice on how to stop it.
+
+    Return None if the port belongs to some other program.
+    """
     owner = owner_of(port)
     if owner is None:
-        return next((_name_and_stop_advice(each) for each in detached if port in _initial_ports(each)), None)
+        # The system does not say which process has the port, so compare with the clusters' own records.
+        for cluster in detached:
+            if port in _initial_ports(cluster):
+                return _name_and_stop_advice(cluster)
+        return None
     program = find_own_program(owner.pid)
     pid = owner.pid if program is None else program.pid
     for cluster in detached:
@@ -57,8 +67,9 @@ def _name_and_stop_advice(cluster: DetachedCluster) -> tuple[str, str]:
 
 
 def _initial_ports(cluster: DetachedCluster) -> set[int | None]:
-    """Return the ports that the cluster had at its start."""
+    """Return the client, sentinel, cluster bus and endpoint ports that the cluster had at its start."""
     details = cluster.details
     ports = {node["port"] for node in details["nodes"] + details.get("sentinels", [])}
+    # Only cluster nodes have an id, and only they have a bus port.
     ports |= {node.get("bus_port", node["port"] + BUS_PORT_OFFSET) for node in details["nodes"] if node["id"]}
     return ports | {urlsplit(details["url"]).port}

@@ -39,7 +39,7 @@ VERSION_DIRECTIVES = frozenset(("redis-version", "valkey-version"))
 
 
 class RefusedLineError(UpError):
-    """The configuration was refused. `text` is the offending line, or empty if none is known."""
+    """The configuration is invalid. `text` is the offending line, or empty if no single line is to blame."""
 
     def __init__(self, error: ConfigFileError) -> None:
         super().__init__(explain_config_error(error))
@@ -47,7 +47,7 @@ class RefusedLineError(UpError):
 
 
 def has_secrets(options: UpOptions) -> bool:
-    """Whether the options contain a password."""
+    """Whether the options contain a password, such as --requirepass, --masterauth or --sentinel-password."""
     if options.monitoring.sentinel_password:
         return True
     names = map(directive_name, options.directives.split(b"\n"))
@@ -55,7 +55,7 @@ def has_secrets(options: UpOptions) -> bool:
 
 
 def directive_name(line: bytes) -> str:
-    """Return the canonical name of the directive in a configuration line."""
+    """Return the name of the directive in a configuration line. An alias gives the canonical name."""
     name = (split_words(line) or [b""])[0]
     directive = find(name)
     return directive.name if directive is not None else name.decode("utf-8", "replace")

@@ -1,6 +1,7 @@
 """Finds the files that a configuration names by relative paths, such as `aclfile users.acl`.
 
-Redis looks for them in its `dir`. But `up` gives each node a directory of its own, which lacks them.
+Redis looks for such files in its `dir`. But `up` gives each node a directory of its own, and the user's files
+are not in there.
 """
 
 from __future__ import annotations
@@ -20,9 +21,9 @@ INPUT_FILES = (
 
 
 def current_directory() -> str:
-    """Return the working directory, or the root if that was deleted.
+    """Return the working directory, or the root directory if the working directory was deleted.
 
-    A node that restarts has its own `dir`.
+    The fallback lets a node restart in that case. The node does not depend on it, as it has its own `dir`.
     """
     try:
         return os.getcwd()
@@ -31,9 +32,10 @@ def current_directory() -> str:
 
 
 def locate_files(config: Config, config_file: str | None) -> None:
-    """Make the paths in `config` absolute.
+    """Replace the paths of the `INPUT_FILES` in `config` by absolute paths.
 
-    A file is searched in the `dir` of the configuration, in the current directory, and beside `config_file`.
+    Each file is looked for in the `dir` of the configuration, then in the current directory, and then next to
+    `config_file`. The first path that exists is used.
     """
     places = [config.text("dir"), current_directory()]
     if config_file:
@@ -44,7 +46,10 @@ def locate_files(config: Config, config_file: str | None) -> None:
 
 
 def share_files(shared: Config, node: Config) -> None:
-    """Point a node to the shared input files, unless its own directory has a file of the same name."""
+    """Copy the paths of the `INPUT_FILES` from the `shared` configuration to that of a `node`.
+
+    A file that exists in the node's own directory takes precedence, so its path is left as it is.
+    """
     for name in filter(shared.text, INPUT_FILES):
         if not os.path.exists(node.path(name)):
             node.put(name, shared.text(name))

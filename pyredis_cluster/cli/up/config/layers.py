@@ -40,19 +40,22 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
 
 _NO_PRIMARY = b"replicaof no one"
-_PORTS = (
+_DERIVED_PORT_DIRECTIVES = (
     "cluster-port",
     "cluster-announce-port",
     "cluster-announce-tls-port",
     "cluster-announce-bus-port",
     "replica-announce-port",
 )
-"""Ports that follow from the node's own port if they are 0."""
+"""Directives for ports that a node derives from its client port if they are set to 0."""
 
 _SENTINEL_SECTIONS = ("Network", "Clients", "General", "TLS")
-"""Sections of directives that also apply to sentinels, which have no data, and their own password."""
+"""The sections of redis.conf whose directives are passed on to sentinels.
 
-_OTHERS_FOR_SENTINELS = (
+The sections about data and security are left out: sentinels store no data, and have their own password.
+"""
+
+_OTHER_SENTINEL_DIRECTIVES = (
     "cluster-announce-to-clients",
     "extended-redis-compatibility",
     "log-format",
@@ -69,13 +72,19 @@ def shared_config(options: UpOptions) -> Config:
 
 
 def load_chosen_profile(options: UpOptions) -> Profile | None:
-    """Load the profile of --hosted or --check-for, with the version that the user chose. Raises UpError."""
+    """Load the profile of the managed service that --hosted or --check-for names. Raises UpError.
+
+    If the user has chosen a Redis or Valkey version, the profile is adapted to it. Return None if neither
+    option is given.
+    """
     profile = replace(options.shape, hosted=options.shape.hosted or options.check_for or None).profile()
     if profile is None:
         return None
     try:
         config = _load_layers(options, None, _version_lines(options), defaults=b"")
-    except RefusedLineError:  # The file may need the profile's version. If not, it is refused again later.
+    except RefusedLineError:
+        # The --config file may be valid only for the profile's own version. If it is invalid for that
+        # version too, the error is reported when the full configuration is loaded.
         return profile
     return profile.with_version_from(
         {name: config.text(name) for name in VERSION_DIRECTIVES if config.is_set(name)}
@@ -83,19 +92,21 @@ def load_chosen_profile(options: UpOptions) -> Profile | None:
 
 
 def _version_lines(options: UpOptions) -> bytes:
+    """Return the `redis-version` and `valkey-version` lines among the command line's directives."""
     return b"\n".join(
         line for line in options.directives.split(b"\n") if directive_name(line) in VERSION_DIRECTIVES
     )
 
 
 def _format_settings(settings: dict[str, str]) -> bytes:
+    """Return `settings` as lines of a configuration file."""
     return b"\n".join(
         b"%b %b" % (name.encode(), quote_word(text.encode())) for name, text in settings.items()
     )
 
 
 def ignored_directives(options: UpOptions) -> list[str]:
-    """Return the sorted directives of the --config file that `up` overrides. Raises UpError."""
+    """Return the sorted names of the directives in the --config file that `up` overrides. Raises UpError."""
     if not options.config_file:
         return []
     profile = load_chosen_profile(options)
@@ -112,35 +123,40 @@ def ignored_directives(options: UpOptions) -> list[str]:
 
 
 def node_config(options: UpOptions, node: NodePlan) -> Config:
-    """Build the configuration of a server, including its own redis.conf. Raises UpError."""
+    """Build the configuration of a server from all layers, including its own redis.conf. Raises UpError.
+
+    Users that the node's file does not define come from the other layers. So does the default user if
+    `requirepass` is on the command line. The login for replication is then updated to match.
+    """
     inherited = inherited_config(options, node)
     if not exists(node.conf_file):
         return inherited
     config = _load_for_node(options, node, node.conf_file)
-    # Earlier versions saved all users and `masterauth`, with passwords that may have been replaced since.
-    is_outdated = not has_only_changes(node.conf_file)
-    has_new_password = is_outdated or "requirepass" in map(directive_name, options.directives.split(b"\n"))
-    users = {user[0]: user for user in config.users}
+    # Earlier versions of `up` saved all users and `masterauth` in the node's file, even unchanged ones. The
+    # user may have replaced those passwords since, so the inherited values override such a file.
+    has_old_format = not has_only_changes(node.conf_file)
+    has_new_password = has_old_format or "requirepass" in map(directive_name, options.directives.split(b"\n"))
+    users_by_name = {user[0]: user for user in config.users}
     if has_new_password:
-        users.pop(b"default", None)
+        users_by_name.pop(b"default", None)
     for user in inherited.users:
-        if is_outdated or user[0] not in users:
-            users[user[0]] = user
-    config.users = list(users.values())
-    given = shared_config(options)
-    if not given.data("masterauth") and (has_new_password or not config.data("masterauth")):
+        if has_old_format or user[0] not in users_by_name:
+            users_by_name[user[0]] = user
+    config.users = list(users_by_name.values())
+    shared = shared_config(options)
+    if not shared.data("masterauth") and (has_new_password or not config.data("masterauth")):
         config.put("masterauth", inherited.text("masterauth"))
         config.put("masteruser", inherited.text("masteruser"))
         # This fails if the file has only the hash of a password that ACL SETUSER has set.
         with contextlib.suppress(UpError):
-            _choose_replica_login(options, config, given.text("masteruser"))
+            _choose_replica_login(options, config, shared.text("masteruser"))
     return config
 
 
 def inherited_config(options: UpOptions, node: NodePlan) -> Config:
-    """Return the configuration of a server without its own redis.conf. Raises UpError."""
+    """Build the configuration of a server from all layers except its own redis.conf. Raises UpError."""
     config = _load_for_node(options, node, None)
-    # No node may rewrite the user's file, which all of them share.
+    # CONFIG REWRITE must never write to the user's --config file, which all nodes share.
     has_own_file = options.directory is not None or not options.shape.is_cluster
     config.config_file = node.conf_file if has_own_file else ""
     if not config.data("masterauth"):
@@ -160,8 +176,8 @@ def _load_for_node(options: UpOptions, node: NodePlan, own_file: str | None) -> 
     if own_file is None:
         overrides.append(_NO_PRIMARY)
     config = _load_layers(options, own_file, b"\n".join(overrides))
-    for port in _PORTS:
-        config.put(port, 0)
+    for directive in _DERIVED_PORT_DIRECTIVES:
+        config.put(directive, 0)
     if options.shape.cluster_port:
         config.put("cluster-port", node.port + options.shape.bus_offset)
     if options.config_file or options.directives or own_file:
@@ -170,9 +186,10 @@ def _load_for_node(options: UpOptions, node: NodePlan, own_file: str | None) -> 
 
 
 def _choose_replica_login(options: UpOptions, config: Config, user: str) -> None:
-    """Set `masterauth` and `masteruser`; `user` is the user's choice, or empty. Raises UpError.
+    """Set `masteruser` and `masterauth` in `config`, so that a replica can log in to its primary.
 
-    All nodes have the same users, so a replica finds user and password in its own configuration.
+    `user` is the `masteruser` that was configured explicitly, or empty to choose one. All nodes have the same
+    users, so the password can be looked up in the replica's own configuration. Raises UpError.
     """
     candidates = include_acl_file(config)
     if user and candidates.users:
@@ -193,9 +210,11 @@ def _copy_with_only_user(config: Config, name: bytes) -> Config:
 
 
 def fixed_lines(node: NodePlan) -> list[bytes]:
-    """Return the configuration lines that `up` sets for every server and sentinel."""
+    """Return the configuration lines that users cannot override, such as the node's port and `dir`."""
+    plain_port, tls_port = (0, node.port) if node.tls else (node.port, 0)
     return [
-        *((b"port 0", b"tls-port %d" % node.port) if node.tls else (b"port %d" % node.port, b"tls-port 0")),
+        b"port %d" % plain_port,
+        b"tls-port %d" % tls_port,
         b"dir " + quote_word(os.fsencode(node.directory)),
         *(name + b' ""' for name in (b"pidfile", b"logfile", b"unixsocket")),
         b"daemonize no",
@@ -208,26 +227,33 @@ def sentinel_lines(options: UpOptions) -> list[bytes]:
     config = shared_config(options)
     names = [directive.name for section in _SENTINEL_SECTIONS for directive in SECTIONS[section]]
     # A sentinel refuses to start if its file has a directive that its version does not know.
-    known = names_of(config.version)
-    lines = [
-        line.text
-        for name in (*names, *_OTHERS_FOR_SENTINELS)
-        if name in known and config.name_in_file(name) and name not in SET_BY_UP and name != "databases"
-        for line in known[name].kind.rewritten(name.encode(), config.value(name), config.default(name))
-    ]
+    supported = names_of(config.version)
+    lines: list[bytes] = []
+    for name in (*names, *_OTHER_SENTINEL_DIRECTIVES):
+        if name in SET_BY_UP or name == "databases":
+            continue
+        if name in supported and config.name_in_file(name):
+            rewritten = supported[name].kind.rewritten(
+                name.encode(), config.value(name), config.default(name)
+            )
+            lines += [line.text for line in rewritten]
     return [*lines, b"bind " + " ".join(options.addresses).encode()]
 
 
 def _load_layers(
     options: UpOptions, own_file: str | None, overrides: bytes, defaults: bytes | None = None
 ) -> Config:
-    """Load `defaults`, the --config file, `own_file` and `overrides`, in this order. Raises UpError."""
+    """Load `defaults`, the --config file, the node's `own_file` and `overrides`, in this order.
+
+    Later lines override earlier ones. If `defaults` is None, the defaults of `up` are used. Raises UpError.
+    """
     if defaults is None:
         defaults = _default_lines(options)
     config_file = options.config_file or None
     if own_file is not None:
         if config_file is not None:
-            # Only the node's own file says whose replica it is.
+            # The loader accepts only one file, so the --config file is included by the defaults. Its
+            # `replicaof` is cancelled, because only the node's own file may name the node's primary.
             defaults += b"\ninclude %b\n%b" % (
                 quote_word(os.fsencode(os.path.abspath(config_file))),
                 _NO_PRIMARY,
@@ -282,22 +308,22 @@ def _default_lines(options: UpOptions) -> bytes:
 
 
 def announce_rules(options: UpOptions) -> str:
-    """Return the default for `cluster-announce-to-clients`, based on --announce and --bind.
+    """Return the default value of `cluster-announce-to-clients`, based on --announce and --bind.
 
-    That directive decides which node addresses clients are told.
+    That directive decides which node addresses a client is told, for example in CLUSTER SLOTS and MOVED.
     """
     if options.announce:
-        shift = options.announce_port - options.shape.port if options.announce_port else 0
-        announced = options.announce + (f":{shift:+}" if shift else "")
+        port_offset = options.announce_port - options.shape.port if options.announce_port else 0
+        announced = options.announce + (f":{port_offset:+}" if port_offset else "")
         return f"127.0.0.1 same ::1 same * {announced}"
-    has_one = len(options.bind) <= 1 and options.addresses[0] not in ALL_ADDRESSES
-    return '""' if has_one else "* same"
+    has_single_address = len(options.bind) <= 1 and options.addresses[0] not in ALL_ADDRESSES
+    return '""' if has_single_address else "* same"
 
 
 def foreign_address_notes(options: UpOptions) -> list[str]:
-    """Return a note for each line that makes the nodes use an address on which they do not listen.
+    """Return a hint for each directive that makes the nodes contact each other at a wrong address.
 
-    Raises UpError.
+    An example is a `cluster-announce-ip` on which the nodes do not listen. Raises UpError.
     """
     config = shared_config(options)
     names = ("cluster-announce-ip" if options.shape.is_cluster else "replica-announce-ip", "bind-source-addr")

@@ -41,32 +41,37 @@ class Login(NamedTuple):
 
 
 def choose_login(config: Config, commands: Sequence[str], needed_by: str = "") -> Login:
-    """Choose the user who may run the most of `commands`, among the users whose password is known.
+    """Return the login of the user who may run the most of `commands`.
 
-    In a tie, the default user is preferred, then the first in the configuration. `needed_by` names the nodes,
-    such as "replicas", that cannot work unless the user may run all `commands`. Raises UpError if `needed_by`
-    is given and nobody may run them all, or if the default user is enabled but only a hash of its password is
-    known.
+    Only users whose plain-text password is in the configuration are considered. In a tie, the default user
+    wins, and then the first user in the configuration.
+
+    If all `commands` are required, pass the kind of node that needs them as `needed_by`, such as "replicas".
+    UpError is then raised if no user may run them all. UpError is also raised if the default user is enabled,
+    but only a hash of its password is known.
     """
     config = include_acl_file(config)
     if not config.users:
         return Login("", config.text("requirepass"))
-    best, most = Login(), 0
-    for login, user in _known_users(config):
-        allowed = sum([_may_run(user, command) for command in commands])
-        if allowed > most:
-            best, most = login, allowed
-    if needed_by and most < len(commands):
+    best_login = Login()
+    best_count = 0
+    for login, user in _users_with_known_password(config):
+        allowed_count = sum([_may_run(user, command) for command in commands])
+        if allowed_count > best_count:
+            best_login, best_count = login, allowed_count
+    if needed_by and best_count < len(commands):
         raise UpError(f"The {needed_by} need a user with a known password who may run {', '.join(commands)}.")
-    return best
+    return best_login
 
 
 def choose_login_after_rewrite(
     config: Config, inherited: Config, commands: Sequence[str], needed_by: str = ""
 ) -> Login:
-    """Choose a user like `choose_login`, for a node whose own file has only password hashes.
+    """Choose a login like `choose_login`, for a node that may have run CONFIG REWRITE.
 
-    If no user of `config` qualifies, choose one from `inherited`, the configuration without that file.
+    CONFIG REWRITE stores only hashes of passwords in the node's own file. So if `config` has no user with a
+    known password who may run all `commands`, the login is chosen from `inherited`, the configuration without
+    that file.
     """
     try:
         return choose_login(config, commands, "clients")
@@ -75,9 +80,10 @@ def choose_login_after_rewrite(
 
 
 def include_acl_file(config: Config) -> Config:
-    """Return `config`, or if it has an `aclfile`, a copy with that file's users as `user` lines.
+    """Return a copy of `config` in which the users of its `aclfile` are listed as `user` lines.
 
-    A file that cannot be read counts as empty: the start of the server reports it.
+    Without an `aclfile`, return `config` itself. An unreadable file is treated as empty, because the server
+    reports that error when it starts.
     """
     if not config.text("aclfile"):
         return config
@@ -93,8 +99,8 @@ def include_acl_file(config: Config) -> Config:
     return copy
 
 
-def _known_users(config: Config) -> Iterator[tuple[Login, User]]:
-    """Yield the enabled users whose passwords are known, the default user first."""
+def _users_with_known_password(config: Config) -> Iterator[tuple[Login, User]]:
+    """Yield (login, user) for each enabled user whose password is known, the default user first."""
     users = _users_by_name(config)
     if users[_DEFAULT].is_enabled:
         yield Login("", default_user_password(config)), users.pop(_DEFAULT)
@@ -105,9 +111,9 @@ def _known_users(config: Config) -> Iterator[tuple[Login, User]]:
 
 
 def _users_by_name(config: Config) -> dict[bytes, User]:
-    """Return all users that a server has at its start, by name.
+    """Return all ACL users that a server with this configuration has at its start, by name.
 
-    Ignores invalid rules: the server refuses them.
+    Invalid ACL rules are skipped here. The server reports them when it starts.
     """
     # Imported here, because few configurations have `user` lines.
     from pyredis_cluster.commands.acl.user_lines import configured_users
@@ -116,19 +122,20 @@ def _users_by_name(config: Config) -> dict[bytes, User]:
 
 
 def _find_password(config: Config, user: User) -> str | None:
-    """Return a password that `user` accepts, empty if none is needed.
+    """Search the configuration for a password that `user` accepts. Return "" if the user needs none.
 
-    None if the user is off, or if only a hash of the password is known.
+    Return None if the user is disabled, or if only a hash of the password is known.
     """
     rules = [rule for name, *rules in config.users if name == user.name for rule in rules]
-    known = [rule[1:] for rule in rules if rule.startswith(b">")]
-    for password in (b"", *known, config.data("masterauth"), config.data("requirepass")):
+    plain_passwords = [rule[1:] for rule in rules if rule.startswith(b">")]
+    for password in (b"", *plain_passwords, config.data("masterauth"), config.data("requirepass")):
         if user.accepts(password):
             return password.decode("utf-8", "surrogateescape")
     return None
 
 
 def _may_run(user: User, command: str) -> bool:
+    """Whether the ACL rules of `user` allow `command`, such as "CLUSTER SLOTS"."""
     from pyredis_cluster.commands.registry import COMMANDS
 
     argv = command.encode().split(b" ")
@@ -139,7 +146,7 @@ def _may_run(user: User, command: str) -> bool:
 
 
 def default_user_password(config: Config) -> str:
-    """Return the password of the default user; empty if it needs none or is off.
+    """Return the password of the default user, or "" if that user needs none or is disabled.
 
     A `user default` line overrides `requirepass`. If that line has only a hash, the password is taken from
     `masterauth` or `requirepass`. Raises UpError if neither matches the hash.
@@ -155,6 +162,6 @@ def default_user_password(config: Config) -> str:
 
 
 def needs_no_password(config: Config) -> bool:
-    """Whether clients need no password."""
+    """Whether clients can run commands without logging in."""
     config = include_acl_file(config)
     return _users_by_name(config)[_DEFAULT].is_anonymous if config.users else not config.text("requirepass")

@@ -19,7 +19,11 @@ _HEADING: Final = b"# The settings of this node that differ from the options of 
 
 
 def keep_only_changes(content: bytes, config: Config, users: Sequence[bytes], inherited: Config) -> bytes:
-    """Reduce a rewritten file to the directives and `users` that differ from `inherited`."""
+    """Return the `content` from CONFIG REWRITE without the settings that the node inherits anyway.
+
+    `config` is the node's current configuration, and `users` has the configuration lines of its ACL users.
+    `inherited` is the configuration that the node would have without its own file.
+    """
     # Imported here, because it needs all commands, which a server otherwise imports on first use.
     from pyredis_cluster.commands.acl.user_lines import configured_users
 
@@ -30,6 +34,9 @@ def keep_only_changes(content: bytes, config: Config, users: Sequence[bytes], in
 
 
 def has_only_changes(path: str) -> bool:
-    """Whether `keep_only_changes` wrote this file. Earlier versions saved all settings. Raises OSError."""
+    """Whether this redis.conf has only the settings that differ from the inherited ones. Raises OSError.
+
+    That is so if `keep_only_changes` wrote it. Earlier versions of `up` saved all settings.
+    """
     with open(path, "rb") as file:
         return _HEADING in file.read()

@@ -31,23 +31,24 @@ if TYPE_CHECKING:
 
 _FAILOVER_TIMEOUT_MS = 60_000
 _ID_COUNT = 16**40
+"""The number of possible sentinel ids, which have 40 hexadecimal digits."""
 _MONITOR = ("sentinel", "monitor")
 
 
 def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
-    """Create or update the configuration file of each server and sentinel.
+    """Create or update the configuration files of a primary, its replicas and its sentinels.
 
-    In existing files, sentinels get the present user and password, and servers get their roles from the
-    primary that the sentinels agreed on last. Raises OSError and UpError.
+    If the files exist from an earlier start, the sentinels get the current options and login. The servers'
+    `replicaof` lines are set to the primary that the sentinels chose last. Raises OSError and UpError.
     """
     servers = [node for node in plans if not node.is_sentinel]
     sentinels = [node for node in plans if node.is_sentinel]
-    is_agreed = bool(_read_agreed_primary_port(sentinels, options.monitoring.master_name))
+    sentinels_know_primary = bool(_read_agreed_primary_port(sentinels, options.monitoring.master_name))
     primary_port = read_primary_port(options, plans)
     for node in servers:
-        # Correct the role in each file: if a failover happened just before the nodes ended, the file of the
-        # old primary may still lack its `replicaof` line.
-        if is_agreed or not exists(node.conf_file):
+        # Correct the role in each file: if a failover happened just before the nodes stopped, the file of
+        # the old primary may still lack its `replicaof` line.
+        if sentinels_know_primary or not exists(node.conf_file):
             is_primary = node.port == primary_port
             _set_line(node.conf_file, ("replicaof",), "" if is_primary else f"{options.host} {primary_port}")
     if not sentinels:
@@ -57,18 +58,25 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     ids = {node.port: f"{random.randrange(_ID_COUNT):040x}" for node in sentinels}
     for node in sentinels:
         if not exists(node.conf_file):
-            _write_new_file(options, node, primary_port, ids)
+            _create_sentinel_file(options, node, primary_port, ids)
         _apply_options(options, node.conf_file, login)
 
 
-def _write_new_file(options: UpOptions, node: NodePlan, primary_port: int, ids: Mapping[int, str]) -> None:
-    """Write the file of a sentinel that knows all nodes. `ids` has the id of each sentinel, by port."""
+def _create_sentinel_file(
+    options: UpOptions, node: NodePlan, primary_port: int, ids: Mapping[int, str]
+) -> None:
+    """Write a sentinel.conf that already lists the primary, the replicas and the other sentinels.
+
+    `ids` has the id of each sentinel, by port.
+    """
     name = options.monitoring.master_name
     majority = len(ids) // 2 + 1
     replica_ports = [port for port in options.shape.server_ports if port != primary_port]
-    others = [(its_id, port) for port, its_id in ids.items() if port != node.port]
+    other_sentinels = [(sentinel_id, port) for port, sentinel_id in ids.items() if port != node.port]
     lines = [
-        *known_lines(name, options.host, primary_port, majority, replica_ports, others, ids[node.port]),
+        *known_lines(
+            name, options.host, primary_port, majority, replica_ports, other_sentinels, ids[node.port]
+        ),
         f"sentinel down-after-milliseconds {name} {DOWN_AFTER_MS}",
         f"sentinel failover-timeout {name} {_FAILOVER_TIMEOUT_MS}",
     ]
@@ -76,23 +84,26 @@ def _write_new_file(options: UpOptions, node: NodePlan, primary_port: int, ids: 
 
 
 def _apply_options(options: UpOptions, path: str, login: Login) -> None:
-    """Put the options of this start into the file of a sentinel. `login` is for the servers."""
-    wanted = options.monitoring
-    name = wanted.master_name
+    """Write the options of this start into the sentinel.conf at `path`.
+
+    `login` is the user and password with which the sentinel logs in to the servers.
+    """
+    monitoring = options.monitoring
+    name = monitoring.master_name
     if options.own_host:
         _set_line(path, ("sentinel", "announce-ip"), options.own_host)
     if not _is_ip_address(options.host):
         _set_line(path, ("sentinel", "resolve-hostnames"), "yes")
-    if wanted.sentinel_password is not None:
-        _set_line(path, ("requirepass",), _quote(wanted.sentinel_password))
+    if monitoring.sentinel_password is not None:
+        _set_line(path, ("requirepass",), _quote(monitoring.sentinel_password))
         _set_line(path, ("user", "default"), "")  # That line has the hash of the previous password.
     monitored = _read_values(path, (*_MONITOR, name))
-    if not monitored:  # after SENTINEL REMOVE
+    if not monitored:  # SENTINEL REMOVE has deleted the line `sentinel monitor NAME HOST PORT QUORUM`.
         return
-    if wanted.quorum is not None:
-        _set_line(path, (*_MONITOR, name), " ".join([*monitored[:2], str(wanted.quorum)]))
-    if wanted.down_after_ms is not None:
-        _set_line(path, ("sentinel", "down-after-milliseconds", name), str(wanted.down_after_ms))
+    if monitoring.quorum is not None:
+        _set_line(path, (*_MONITOR, name), " ".join([*monitored[:2], str(monitoring.quorum)]))
+    if monitoring.down_after_ms is not None:
+        _set_line(path, ("sentinel", "down-after-milliseconds", name), str(monitoring.down_after_ms))
     _set_line(path, ("sentinel", "auth-user", name), _quote(login.user))
     _set_line(path, ("sentinel", "auth-pass", name), _quote(login.password))
 
@@ -107,36 +118,45 @@ def _is_ip_address(host: str) -> bool:
 
 def rename_master(plans: Sequence[NodePlan], old: str, new: str) -> None:
     """Replace the master name in the files of the sentinels. Raises OSError and UpError."""
-    with_old_name = re.compile(rf"^(sentinel \S+ ){re.escape(old)}(?= )", re.MULTILINE)
+    old_name_pattern = re.compile(rf"^(sentinel \S+ ){re.escape(old)}(?= )", re.MULTILINE)
     for node in plans:
         if node.is_sentinel and exists(node.conf_file):
             text = "".join(_read_lines(node.conf_file))
-            write_privately(node.conf_file, with_old_name.sub(lambda found: found[1] + new, text))
+            write_privately(node.conf_file, old_name_pattern.sub(lambda match: match[1] + new, text))
 
 
 def read_primary_port(options: UpOptions, plans: Sequence[NodePlan]) -> int:
-    """Read the primary's port from the nodes' files. Without files, return the first server's port."""
+    """Return the port of the primary, according to the configuration files of the last start.
+
+    The sentinels' files take precedence over the `replicaof` lines of the servers. Without any files, return
+    the port of the first server.
+    """
     sentinels = [node for node in plans if node.is_sentinel]
     if port := _read_agreed_primary_port(sentinels, options.monitoring.master_name):
         return port
-    saved = [node for node in plans if not node.is_sentinel and exists(node.conf_file)]
-    followed = {node.port: _read_values(node.conf_file, ("replicaof",)) for node in saved}
-    ports = [port for port, address in followed.items() if not address]
-    ports += [int(address[-1]) for address in followed.values() if address and address[-1].isdecimal()]
+    servers_with_file = [node for node in plans if not node.is_sentinel and exists(node.conf_file)]
+    replicaof_by_port = {
+        node.port: _read_values(node.conf_file, ("replicaof",)) for node in servers_with_file
+    }
+    # Prefer a server that has no `replicaof` line. Otherwise take the port that a replica's line names.
+    ports = [port for port, address in replicaof_by_port.items() if not address]
+    ports += [
+        int(address[-1]) for address in replicaof_by_port.values() if address and address[-1].isdecimal()
+    ]
     return ports[0] if ports else options.shape.server_ports[0]
 
 
 def _read_agreed_primary_port(sentinels: Sequence[NodePlan], name: str) -> int:
-    """Return the port of the primary that the sentinels have agreed on last; 0 if they have no files yet.
+    """Return the port of the primary that the sentinels chose last, or 0 if their files name none.
 
-    Each sentinel's configuration file names a primary. The file with the highest epoch is the newest.
+    `name` is the master name. If the files disagree, the one with the highest epoch is the newest, and wins.
     """
-    newest, port = -1, 0
+    highest_epoch, port = -1, 0
     for node in sentinels:
         monitored = _read_values(node.conf_file, (*_MONITOR, name))
         epoch, *_ = _read_values(node.conf_file, ("sentinel", "config-epoch", name)) or ["0"]
-        if monitored and int(epoch) > newest:
-            newest, port = int(epoch), int(monitored[1])
+        if monitored and int(epoch) > highest_epoch:
+            highest_epoch, port = int(epoch), int(monitored[1])
     return port
 
 
@@ -151,9 +171,9 @@ def sentinel_config(options: UpOptions, node: NodePlan) -> Config:
 
 
 def _read_values(path: str, name: tuple[str, ...]) -> list[str]:
-    """Return the remaining words of the last line in a file that starts with the words `name`.
+    """Return the arguments of the directive `name` in a configuration file, or [] if it is not there.
 
-    Returns an empty list if there is no such line.
+    `name` can have several words, such as `("sentinel", "monitor", "mymaster")`. The last such line counts.
     """
     for words in map(_split_line, reversed(_read_lines(path))):
         if tuple(words[: len(name)]) == name:
@@ -162,9 +182,9 @@ def _read_values(path: str, name: tuple[str, ...]) -> list[str]:
 
 
 def _set_line(path: str, name: tuple[str, ...], value: str) -> None:
-    """In a file, replace all lines of the directive `name` by `name value`, or by none if `value` is empty.
+    """Set the directive `name` to `value` in a configuration file, replacing all its earlier lines.
 
-    Raises OSError.
+    An empty `value` removes the directive. A missing file is created. Raises OSError.
     """
     old = _read_lines(path)
     lines = [line for line in old if tuple(_split_line(line)[: len(name)]) != name]
@@ -175,11 +195,12 @@ def _set_line(path: str, name: tuple[str, ...], value: str) -> None:
 
 
 def _quote(word: str) -> str:
+    """Quote `word` for a configuration file. An empty word stays empty, so `_set_line` removes its line."""
     return quote_word(word.encode("utf-8", "surrogateescape")).decode("ascii") if word else ""
 
 
 def _read_lines(path: str) -> list[str]:
-    """Return the lines of a file with their line ends; none if there is no file.
+    """Return the lines of a file with their line endings, or an empty list if the file does not exist.
 
     Raises OSError if the file cannot be read, and UpError if its text is not in the encoding that its
     byte-order mark names.

@@ -16,28 +16,32 @@ from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
 
-_MARK: Final = "load-is-unfinished"
-"""This file lists the nodes' ports, and the paths in their folders that existed before the load."""
-_LOCK: Final = "load.lock"
-"""The process that has begun a load holds this lock, so that another does not take it for dead."""
+_MARK_FILE: Final = "load-is-unfinished"
+"""Exists while a load is unfinished. Lists the nodes' ports, and the paths that existed before the load."""
+_LOCK_FILE: Final = "load.lock"
+"""The loading process holds this lock, so that other processes can tell that it has not been killed."""
 
 
 def has_no_data(options: UpOptions) -> bool:
-    """Whether the nodes have no data yet. A failed start may have left logs and configuration files."""
+    """Whether --load may fill the nodes: there is no --dir, or it has no data of an earlier start.
+
+    Logs and configuration files, which a failed start may have left, do not count as data.
+    """
     if options.directory is None:
         return True
     if read_last_start(options.directory) is not None:
         return False
     root = Path(options.directory)
     files = [path for port in options.shape.ports for path in (root / str(port)).rglob("*")]
-    return all(each.is_dir() or each.suffix in (".log", ".conf") for each in files)
+    return all(file.is_dir() or file.suffix in (".log", ".conf") for file in files)
 
 
 @contextlib.contextmanager
 def undo_load_on_failure(options: UpOptions) -> Iterator[None]:
-    """Lock --dir during the block, and delete the new files unless `finish_load` was called.
+    """Lock --dir during the block, and afterwards delete the files of a --load that did not finish.
 
-    Does nothing without --dir or --load. Raises OSError and UpError.
+    Call `finish_load` in the block to keep the files. This only acts if both --dir and --load are given.
+    Raises OSError and UpError.
     """
     if options.directory is None or not options.load:
         yield
@@ -48,9 +52,8 @@ def undo_load_on_failure(options: UpOptions) -> Iterator[None]:
     try:
         with _hold_load_lock(root):
             ports = list(options.shape.ports)
-            write_privately(
-                str(root / _MARK), json.dumps({"ports": ports, "kept": _list_node_paths(root, ports)})
-            )
+            mark = {"ports": ports, "kept": _list_node_paths(root, ports)}
+            write_privately(str(root / _MARK_FILE), json.dumps(mark))
             try:
                 yield
             finally:
@@ -63,38 +66,38 @@ def undo_load_on_failure(options: UpOptions) -> Iterator[None]:
 
 def finish_load(directory: str) -> None:
     """Mark the load as complete, so that the nodes' files are kept. Raises OSError."""
-    Path(directory, _MARK).unlink(missing_ok=True)
+    Path(directory, _MARK_FILE).unlink(missing_ok=True)
 
 
 def undo_unfinished_load(directory: str) -> None:
-    """Delete the files of a load that was killed, if there was one. Raises OSError and UpError."""
+    """If an earlier `up` was killed during --load, delete its new files. Raises OSError and UpError."""
     root = Path(directory)
-    if (root / _MARK).exists():
+    if (root / _MARK_FILE).exists():
         with _hold_load_lock(root):
             _delete_loaded_files(root)
 
 
 @contextlib.contextmanager
 def _hold_load_lock(root: Path) -> Iterator[None]:
+    """Hold the lock for loading into `root` during the block. Raise UpError if another process has it."""
     try:
-        lock = SystemLockedFile(str(root / _LOCK), lambda function: function())
+        lock = SystemLockedFile(str(root / _LOCK_FILE), lambda function: function())
     except BlockingIOError:
         raise UpError(f"Another process is loading data into {root}.") from None
     try:
         yield
     finally:
         lock.close()
-        (root / _LOCK).unlink(missing_ok=True)
+        (root / _LOCK_FILE).unlink(missing_ok=True)
 
 
 def _delete_loaded_files(root: Path) -> None:
     """Delete the files that an unfinished load has created, if there was one."""
-    if not (root / _MARK).exists():
+    if not (root / _MARK_FILE).exists():
         return
-    mark = json.loads((root / _MARK).read_bytes())
-    for name in sorted(
-        set(_list_node_paths(root, map(int, mark["ports"]))) - set(mark["kept"]), reverse=True
-    ):
+    mark = json.loads((root / _MARK_FILE).read_bytes())
+    new_paths = set(_list_node_paths(root, map(int, mark["ports"]))) - set(mark["kept"])
+    for name in sorted(new_paths, reverse=True):  # In reverse order, a directory comes after its content.
         if (root / name).is_dir():
             (root / name).rmdir()
         else:
@@ -104,7 +107,10 @@ def _delete_loaded_files(root: Path) -> None:
 
 
 def unused_dump_notes(options: UpOptions) -> list[str]:
-    """Return a note for each dump at the top of a new --dir, where no node would find it."""
+    """Return a note for each RDB file or AOF that the user has put directly into a new --dir.
+
+    Such files are not loaded, because each node only looks in its own subdirectory.
+    """
     if options.directory is None or read_last_start(options.directory) is not None:
         return []
     root = Path(options.directory)
@@ -115,7 +121,7 @@ def unused_dump_notes(options: UpOptions) -> list[str]:
 
 
 def _list_node_paths(root: Path, ports: Iterable[int]) -> list[str]:
-    """List the directories of these nodes and of their certificates, with all their content."""
+    """List the directories of these nodes and the `tls` directory recursively, relative to `root`."""
     folders = [*map(str, ports), "tls"]
     existing = [root / name for name in folders if (root / name).exists()]
     return [os.path.relpath(path, root) for folder in existing for path in (folder, *folder.rglob("*"))]

@@ -39,7 +39,10 @@ class LastStart:
 
 
 def read_last_start(directory: str | None) -> LastStart | None:
-    """Read the options of the last start from a directory; None for a new directory. Raises UpError."""
+    """Read the options that the last start saved in `directory`. Raises UpError.
+
+    Return None if `directory` is None, or if no start has succeeded in it yet.
+    """
     if directory is None:
         return None
     path = os.path.join(directory, LAST_START_FILE)
@@ -55,24 +58,24 @@ def read_last_start(directory: str | None) -> LastStart | None:
         raise UpError(f"{path} does not say what nodes there are; it was not written by `up`.") from None
 
 
-def _parse_last_start(found: Any) -> LastStart:
+def _parse_last_start(stored: Any) -> LastStart:
     """Build a `LastStart` from the parsed cluster.json of any release."""
     primaries, replicas, sentinels, port = map(
-        int, itemgetter("primaries", "replicas", "sentinels", "port")(found)
+        int, itemgetter("primaries", "replicas", "sentinels", "port")(stored)
     )
-    standalone = bool(found.get("standalone"))
+    standalone = bool(stored.get("standalone"))
     shape = Shape(
         primaries,
         replicas,
         sentinels,
         port,
         standalone,
-        found.get("endpoint"),
-        found.get("hosted"),
-        found.get("sentinel_port"),
-        found.get("cluster_port"),
+        stored.get("endpoint"),
+        stored.get("hosted"),
+        stored.get("sentinel_port"),
+        stored.get("cluster_port"),
     )
-    options = dict(found.get("options", {}))
+    options = dict(stored.get("options", {}))
     if options:
         options["bind"] = tuple(options["bind"])
         options["directives"] = options["directives"].encode(_ENCODING)
@@ -93,18 +96,20 @@ def save_last_start(directory: str | None, start: LastStart) -> None:
 
 
 def require_same_shape(shape: Shape, before: Shape, given: Collection[str]) -> Shape:
-    """Check the requested node counts and port (`shape`) against the last start, and return `before`.
+    """Raise UpError if the command line asks for other node counts or ports than the last start had.
 
-    `before` has the values of that start. Only the options named in `given`, which were set on the command
-    line, are compared. Raises UpError if one differs.
+    `shape` has the requested values, and `before` those of the last start. Only the options in `given`, which
+    were set on the command line, are compared. Return `before`.
     """
     for name in sorted(given):
         if getattr(shape, name) != getattr(before, name):
             value = getattr(before, name)
             option = option_name(name)
-            how = f"without {option}" if value is None or value is False else f"with {option} {value}"
+            with_or_without = (
+                f"without {option}" if value is None or value is False else f"with {option} {value}"
+            )
             raise UpError(
-                f"The directory holds nodes that were started {how}: leave {option} out, or give"
+                f"The directory holds nodes that were started {with_or_without}: leave {option} out, or give"
                 " another --dir."
             )
     return before

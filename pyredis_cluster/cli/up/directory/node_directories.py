@@ -9,9 +9,9 @@ from pyredis_cluster.cli.up.options import LOG_FILE, NodePlan, UpOptions
 
 
 def create_node_directories(options: UpOptions, directory: str, ports: Sequence[int] = ()) -> list[NodePlan]:
-    """Create the directory of each node on `ports` (by default all), and return the nodes' plans.
+    """Create a subdirectory of `directory` for each node, named after its port. Return the nodes' plans.
 
-    Raises OSError if a directory is not writable.
+    `ports` selects the nodes; by default, all are included. Raises OSError if a directory is not writable.
     """
     plans = []
     for port in ports or options.shape.ports:

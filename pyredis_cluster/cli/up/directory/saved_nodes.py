@@ -16,7 +16,7 @@ from pyredis_cluster.server.storage.files import exists
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
-_FOUNDING = "first-start-is-unfinished"
+_FIRST_START_MARK = "first-start-is-unfinished"
 
 
 class SavedNodes(NamedTuple):
@@ -27,14 +27,16 @@ class SavedNodes(NamedTuple):
 
 
 def find_saved_nodes(options: UpOptions, directory: str, config: Config) -> SavedNodes:
-    """Find the nodes that `directory` has. `config` is their shared configuration.
+    """Decide which nodes to restart from `directory`. `config` is their shared configuration.
 
-    Raises OSError and UpError.
+    These are the nodes of the first start, plus cluster nodes that were added later. A cluster node or a
+    primary is left out if its subdirectory was deleted. If the subdirectories of all servers were deleted,
+    all start as new nodes. Raises OSError and UpError.
     """
-    first_ports = options.shape.ports
-    deleted = [port for port in first_ports if not exists(os.path.join(directory, str(port)))]
+    original_ports = options.shape.ports
+    deleted = [port for port in original_ports if not exists(os.path.join(directory, str(port)))]
     if set(deleted).issuperset(options.shape.server_ports):  # No data is left, so all start as new nodes.
-        return SavedNodes(list(first_ports), [])
+        return SavedNodes(list(original_ports), [])
     if options.shape.is_cluster:
         added = _find_added_ports(options, directory, config.text("cluster-config-file"))
         left_out = deleted
@@ -43,21 +45,25 @@ def find_saved_nodes(options: UpOptions, directory: str, config: Config) -> Save
         added = []
         advice = " It was the primary: restore its folder, or make one with the data files of a replica."
         # Replicas and sentinels get their state from the others. An empty primary would empty its replicas.
-        left_out = [port for port in deleted if port == _primary_port(options, directory)]
+        left_out = [port for port in deleted if port == _saved_primary_port(options, directory)]
     notes = [
         f"Node {options.host}:{port} is not started, as its folder in {options.directory} was deleted."
         + advice
         for port in left_out
     ]
-    return SavedNodes([port for port in first_ports if port not in left_out] + added, notes)
+    return SavedNodes([port for port in original_ports if port not in left_out] + added, notes)
 
 
 def _find_added_ports(options: UpOptions, directory: str, nodes_conf: str) -> list[int]:
-    """Find the ports of nodes that were added to the cluster later, and are not running already."""
+    """Return the ports of the nodes that were added to the cluster after its first start.
+
+    `nodes_conf` is the name of each node's cluster configuration file. Ports that are in use are left out,
+    because their nodes are probably running already.
+    """
     ports = [
         int(name)
         for name in os.listdir(directory)
-        if name.isdecimal() and _was_written_by_port(Path(directory, name, nodes_conf), name)
+        if name.isdecimal() and _belongs_to_port(Path(directory, name, nodes_conf), name)
     ]
     added = {port for port in ports if 0 < port <= HIGHEST_PORT and port not in options.shape.ports}
     if not added:
@@ -67,8 +73,8 @@ def _find_added_ports(options: UpOptions, directory: str, nodes_conf: str) -> li
     return sorted(added.difference(taken(options.host, added)))
 
 
-def _was_written_by_port(nodes_conf: Path, port: str) -> bool:
-    """Return whether this nodes.conf names `port` as its own, and so is not a copy of another node's file."""
+def _belongs_to_port(nodes_conf: Path, port: str) -> bool:
+    """Whether the `myself` line of this nodes.conf has `port`. If not, the file is a copy or is unusable."""
     with contextlib.suppress(OSError):
         for line in nodes_conf.read_text("latin-1").splitlines():
             if " myself," in line:
@@ -82,22 +88,23 @@ def begin_first_start(directory: str, plans: Sequence[NodePlan], nodes_conf: str
     If an earlier first start was killed, only some nodes may have a nodes.conf. Delete those files, so that
     all nodes form a new cluster.
     """
-    mark = Path(directory, _FOUNDING)
+    mark = Path(directory, _FIRST_START_MARK)
     files = [Path(node.directory, nodes_conf) for node in plans]
-    written = [file.exists() and file.stat().st_size > 0 for file in files]
-    if not any(written):
+    has_content = [file.exists() and file.stat().st_size > 0 for file in files]
+    if not any(has_content):
         mark.touch()
-    elif mark.exists() and not all(written):
+    elif mark.exists() and not all(has_content):
         for file in files:
             file.unlink(missing_ok=True)
 
 
 def end_first_start(directory: str) -> None:
     """Remove the mark of `begin_first_start`, if there is one. Raises OSError."""
-    Path(directory, _FOUNDING).unlink(missing_ok=True)
+    Path(directory, _FIRST_START_MARK).unlink(missing_ok=True)
 
 
-def _primary_port(options: UpOptions, directory: str) -> int:
+def _saved_primary_port(options: UpOptions, directory: str) -> int:
+    """Return the port of the primary, according to the configuration files in `directory`."""
     shape = options.shape
     plans = [
         NodePlan(port, os.path.join(directory, str(port)), "", is_sentinel=port in shape.sentinel_ports)

@@ -1,8 +1,10 @@
-"""The directory for the files of nodes that were started without `--dir`.
+"""The temporary directory for the files of nodes that were started without `--dir`.
 
-A node ends if it cannot write its nodes.conf, and systems clean their folder for temporary files while
-programs run. So the directory is among the user's own files. Its owner locks a file beside it. If the owner
-is killed, the next start finds that lock free, and deletes the directory.
+It is created among the user's own files, not in /tmp. Systems clean /tmp while programs run, and a node exits
+if it cannot write its nodes.conf.
+
+The process that uses the directory locks a file next to it. If that process is killed, the next start finds
+the lock free, and deletes the directory.
 """
 
 from __future__ import annotations
@@ -25,15 +27,16 @@ _NAME = "pyredis-cluster-nodes"
 @contextlib.contextmanager
 def scratch_directory() -> Iterator[str]:
     """Yield a new directory, and delete it when the block exits. Raises OSError."""
-    with contextlib.ExitStack() as held:
+    with contextlib.ExitStack() as cleanup:
         try:
-            directory = _create_locked_directory(_root_directory(), held)
+            directory = _create_locked_directory(_root_directory(), cleanup)
         except (OSError, RuntimeError):  # The user has no home directory, or cannot write to it.
-            directory = held.enter_context(tempfile.TemporaryDirectory(prefix="pyredis-cluster-"))
+            directory = cleanup.enter_context(tempfile.TemporaryDirectory(prefix="pyredis-cluster-"))
         yield directory
 
 
 def _root_directory() -> Path:
+    """Return the directory in which the temporary directories of this user are created."""
     if state := os.environ.get("XDG_STATE_HOME"):
         return Path(state, _NAME).absolute()
     if sys.platform in ("win32", "darwin"):
@@ -41,8 +44,8 @@ def _root_directory() -> Path:
     return Path.home() / ".local" / "state" / _NAME
 
 
-def _create_locked_directory(root: Path, held: contextlib.ExitStack) -> str:
-    """Create a directory in `root` that is deleted when `held` is closed, and return its path.
+def _create_locked_directory(root: Path, cleanup: contextlib.ExitStack) -> str:
+    """Create a directory in `root` that is deleted when `cleanup` is closed, and return its path.
 
     Directories that dead processes have left in `root` are deleted first.
     """
@@ -52,14 +55,15 @@ def _create_locked_directory(root: Path, held: contextlib.ExitStack) -> str:
             _delete(_lock(path))
     while True:
         directory = root / os.urandom(6).hex()
-        # Another start may find the new file before it is locked here, and take it for a leftover.
+        # Another process may mistake the new lock file for a leftover, and lock it first. Then try again.
         with contextlib.suppress(BlockingIOError):
-            held.callback(_delete, _lock(directory.with_suffix(".lock")))
+            cleanup.callback(_delete, _lock(directory.with_suffix(".lock")))
             directory.mkdir()
             return str(directory)
 
 
 def _lock(path: Path) -> SystemLockedFile:
+    """Lock the file at `path`. Raises BlockingIOError if another process holds the lock."""
     return SystemLockedFile(str(path), lambda function: function())
 
 

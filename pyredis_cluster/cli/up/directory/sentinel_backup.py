@@ -1,6 +1,7 @@
-"""Undoes the changes to the sentinels' files if a start with other options does not finish.
+"""Restores the sentinels' configuration files if a start with changed options does not finish.
 
-The files get the new options before the start, but `up` remembers these only after it.
+The new options are written to these files before the start, but to cluster.json only after it. Without the
+backup, the files would disagree after a failed start.
 """
 
 from __future__ import annotations
@@ -17,12 +18,15 @@ from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.server.storage.files import exists
 
 _BACKUP: Final = "sentinels-before-start.json"
-"""Has the text of the file with the remembered options, and of each sentinel's file, by relative path."""
+"""The backup file. It maps the relative paths of cluster.json and of each sentinel.conf to their texts."""
 
 
 @contextlib.contextmanager
 def back_up_sentinels(directory: str, plans: Sequence[NodePlan]) -> Iterator[None]:
-    """Back up the sentinels' files, and restore them after the block unless the start succeeded."""
+    """Back up the sentinels' files, and restore them after the block.
+
+    After a successful start, call `discard_sentinel_backup` in the block to keep the new files.
+    """
     root = Path(directory)
     paths = [Path(node.conf_file) for node in plans if node.is_sentinel and exists(node.conf_file)]
     if paths:
@@ -35,11 +39,12 @@ def back_up_sentinels(directory: str, plans: Sequence[NodePlan]) -> Iterator[Non
 
 
 def restore_sentinels(directory: str) -> None:
-    """Restore the files from before an unfinished start, if there was one. Raises OSError."""
+    """If an unfinished start has left a backup, restore the sentinels' files from it. Raises OSError."""
     root = Path(directory)
     if not exists(str(root / _BACKUP)):
         return
     texts = json.loads(_read(root / _BACKUP))
+    # If cluster.json has changed, the start did succeed, and was killed before it could delete the backup.
     if texts.pop(LAST_START_FILE) == _read(root / LAST_START_FILE):
         for name, text in texts.items():
             if exists(str(root / name)):

@@ -15,14 +15,17 @@ from pyredis_cluster.diagnosis.survey import Survey
 
 
 class ReadinessMessages(NamedTuple):
-    """Messages for the user: `problems` keep the nodes from being ready, and `notes` do not."""
+    """Messages for the user. `problems` say why the nodes are not ready, and `notes` are only information."""
 
     problems: list[str]
     notes: list[str]
 
 
 async def check_completeness(nodes: Sequence[Any]) -> ReadinessMessages:
-    """Check whether the running nodes form a complete cluster or group. O(nodes²)."""
+    """Check whether the running nodes form a complete cluster or replication group. O(nodes²).
+
+    A cluster is incomplete if, for example, the primary of some slots is missing.
+    """
     states = exclude_removed_nodes(await collect_states(nodes))
     if not states:
         return ReadinessMessages(["No node answers."], [])
@@ -30,11 +33,13 @@ async def check_completeness(nodes: Sequence[Any]) -> ReadinessMessages:
     members = [node for node in nodes if node.port in ports]
     problems: list[str] = []
     notes: list[str] = []
-    if states[0].view:
+    if states[0].view:  # Only cluster nodes have a view of the cluster.
         survey = Survey([facts for node in members if (facts := await node.query(collect_node_facts))])
-        heard = {node_id for node in members for node_id in await node.query(_connected_node_ids) or ()}
-        problems += gaps(survey, heard)
-        notes += remarks(survey, heard)
+        connected_ids = {
+            node_id for node in members for node_id in await node.query(_connected_node_ids) or ()
+        }
+        problems += gaps(survey, connected_ids)
+        notes += remarks(survey, connected_ids)
     if not problems and not are_serving(states):
         problems = await _explain_not_serving(members)
     return ReadinessMessages(problems, notes)
@@ -42,15 +47,15 @@ async def check_completeness(nodes: Sequence[Any]) -> ReadinessMessages:
 
 def _connected_node_ids(node: UpNode) -> list[str]:
     """Return the ids of the nodes that have connected to this one over the cluster bus."""
-    known = get_cluster_driver(node).core.state.nodes.values()
-    return [each.node_id for each in known if each.inbound_link is not None]
+    known_nodes = get_cluster_driver(node).core.state.nodes.values()
+    return [other.node_id for other in known_nodes if other.inbound_link is not None]
 
 
 async def _explain_not_serving(nodes: Sequence[Any]) -> list[str]:
     """Return at least one reason why these nodes do not serve clients."""
-    hindered = []
+    messages = []
     for node in nodes:
         status = await node.query(UpNode.status)
         if status is not None and status.obstacle and not status.is_serving:
-            hindered.append(obstacle_message(f"{node.host}:{node.port}", status))
-    return hindered or await describe_problems(nodes) or ["The nodes do not agree on their roles yet."]
+            messages.append(obstacle_message(f"{node.host}:{node.port}", status))
+    return messages or await describe_problems(nodes) or ["The nodes do not agree on their roles yet."]

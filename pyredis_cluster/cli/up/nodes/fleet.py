@@ -1,4 +1,4 @@
-"""The nodes of one `up` or `run`: where they run, and how they end."""
+"""`Fleet` starts, watches and stops all nodes of one `up` or `run` command."""
 
 from __future__ import annotations
 
@@ -40,11 +40,14 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
     from pyredis_cluster.execution.interfaces.control import Operation
 
-_CHECK_PAUSE_S: Final = 0.5
+_READINESS_POLL_S: Final = 0.5
 
 
 class Fleet(NodeHost[Any]):
-    """All nodes of one `up` or `run`. Subclasses run them in this process, or each in its own."""
+    """Starts, watches and stops all nodes of one `up` or `run` command.
+
+    `LocalFleet` runs the nodes in this process, and `ProcessFleet` runs each in a process of its own.
+    """
 
     def __init__(self, options: UpOptions, plans: Sequence[NodePlan], timeline: Timeline) -> None:
         self.options = options
@@ -56,37 +59,38 @@ class Fleet(NodeHost[Any]):
         self.is_kept = options.directory is not None
         self.start_limit_s = math.inf  # `supervise` decides when to give up.
         self.is_restart = False
-        """Whether the nodes have the files of an earlier start. Then they keep running even if not ready."""
-        self.tell_progress: Callable[[str], None] = complain
-        """Gets the lines that show the progress of a slow start."""
+        """Whether the nodes restart from an earlier --dir. If so, they keep running even if not ready."""
+        self.print_progress: Callable[[str], None] = complain
+        """Called with each line that shows the progress of a slow start."""
         self.problems: list[str] = []
         """Why the nodes are not ready after a restart."""
         self.notes: list[str] = []
-        """What else is unusual about the nodes after a restart."""
+        """Remarks for the user about a restart that do not keep the nodes from being ready."""
         self.load_summary = ""
-        """How many keys --load has brought."""
+        """A message that says how many keys --load has loaded. Empty without --load."""
         self.dropped_notes: list[str] = []
-        """Which saved keys the start has dropped, and where copies are."""
+        """Messages about keys that were dropped at the start because their slots had moved."""
         self._stop_progress: StopProgress | None = None
         self.is_stopped = False
+        """Whether `stop` was called. The nodes may still be saving their data."""
         self.keeps_running = False
         """Whether a node still runs after `stop` because it cannot save its data."""
-        self._refusals: list[str] = []
-        """The messages of such nodes, while others are still saving."""
+        self._cannot_save_messages: list[str] = []
+        """A message for each such node. They are printed when the other nodes have finished saving."""
         self._is_data_lost = False
         self.reports: list[NodeReport] = []
         """The role and slots that each node had at the start."""
         self._is_starting = True
-        """Whether all nodes are starting together. They say nothing until all are ready."""
+        """Whether all nodes are starting together. Their logs and events are withheld until all are ready."""
         self._is_loading = bool(options.load)
-        """Whether the start with --load is unfinished. If it ends now, the nodes' files are deleted."""
-        self._reserved = contextlib.ExitStack()
+        """Whether a start with --load is unfinished. If the nodes stop now, their files are deleted."""
+        self._port_reservation = contextlib.ExitStack()
         self.deployment = self._create_deployment(list(map(self._create_node, plans)))
         if (shape := options.shape).endpoint:
             down_after_ms = options.monitoring.down_after_ms or DOWN_AFTER_MS
             self.deployment.endpoint = Endpoint(self, shape.port, shape.endpoint, down_after_ms / 1000)
         self._operations = FaultOperations(self.deployment)
-        self._operations_under_way = 0
+        self._running_fault_operations = 0
 
     @abstractmethod
     def _create_node(self, plan: NodePlan) -> Any:
@@ -94,12 +98,16 @@ class Fleet(NodeHost[Any]):
 
     @abstractmethod
     def _stop_all(self, signal_name: str, force: bool) -> None:
-        """Begin to stop all nodes with `_shut_down`. Call `_report_refusals` after the last one."""
+        """Begin to stop all nodes.
+
+        Subclasses call `_shut_down` for each node, and then `_report_nodes_still_running`.
+        """
 
     def kill(self) -> None:
         """Kill the nodes without saving, if they run in other processes."""
 
     def _create_deployment(self, nodes: list[Any]) -> Deployment[Any]:
+        """Group the nodes as a cluster, a single server, or a primary with replicas and sentinels."""
         shape = self.options.shape
         if shape.is_cluster:
             return ClusterDeployment(self, nodes, shape.primaries)
@@ -109,7 +117,8 @@ class Fleet(NodeHost[Any]):
         return ReplicatedDeployment(self, [node for node in nodes if node not in sentinels], sentinels)
 
     def new_node(self) -> Any:
-        self._reserved.close()
+        """Create another node, with a free port and an empty directory, without starting it."""
+        self._port_reservation.close()
         shape = self.options.shape
         reservation = PortReservation(
             1,
@@ -118,7 +127,7 @@ class Fleet(NodeHost[Any]):
             in_order=True,
             bus_offset=shape.bus_offset,
         )
-        port = self._reserved.enter_context(contextlib.closing(reservation)).ports[0]
+        port = self._port_reservation.enter_context(contextlib.closing(reservation)).ports[0]
         node_directory = os.path.join(os.path.dirname(self._plans[0].directory), str(port))
         shutil.rmtree(node_directory, ignore_errors=True)  # An earlier node may have had this port.
         os.makedirs(node_directory)
@@ -130,8 +139,8 @@ class Fleet(NodeHost[Any]):
     def _spare_ports(self) -> range:
         """Return the range of ports in which to look for a new node's port.
 
-        It starts at the first port above all client ports that clashes with no node's client or bus port.
-        Stopped nodes count, because they may be started again.
+        The range starts above the client ports of all nodes, at the first port for which neither it nor its
+        bus port belongs to a node. Stopped nodes count too, because they may be started again.
         """
         offset = self.options.shape.bus_offset
         ports = {node.port for node in self.deployment.nodes}
@@ -146,26 +155,34 @@ class Fleet(NodeHost[Any]):
             write_group_files(self.options, self._plans)
 
     async def perform(self, operation: Operation, arguments: Sequence[object]) -> Any:
-        """Carry out an operation of FAULT. Raises CommandError."""
-        self._operations_under_way += 1
+        """Carry out an operation of the FAULT command, such as a reset or a failover, and return its result.
+
+        Raises CommandError.
+        """
+        self._running_fault_operations += 1
         try:
             return await self._operations.perform(operation, arguments)
         except UpError as error:
             raise CommandError(f"ERR the nodes cannot be started: {' '.join(str(error).split())}") from None
         finally:
-            self._operations_under_way -= 1
+            self._running_fault_operations -= 1
 
     def note(self, event: Event) -> None:
-        """Add an event from the process of a node."""
+        """Add an event to the timeline. With --processes, each node's process calls this remotely."""
         self.timeline.add(event.node, event.kind, **event.fields)
 
     async def start(self) -> None:
-        """Start all nodes; wait until they are ready or have `problems`. Raises StartError and UpError."""
+        """Start all nodes, load the data of --load, and wait until the nodes are ready.
+
+        After a restart from --dir, this also returns if they do not become ready; `problems` then says why.
+        Raises StartError and UpError.
+        """
         if self.options.load:
             await self._read_initial_data()
         await self.deployment.start()
         if self.options.load and self.is_kept:
-            for node in self.deployment.nodes:  # No later start will load the files again.
+            # Save the loaded data now, because no later start will read the files of --load again.
+            for node in self.deployment.nodes:
                 await node.call(UpNode.save_initial_data)
         if self.is_kept and self.options.shape.is_cluster:
             from pyredis_cluster.cli.up.nodes.moved_keys import review_moved_keys
@@ -176,6 +193,7 @@ class Fleet(NodeHost[Any]):
         self._is_loading = False
 
     async def _read_initial_data(self) -> None:
+        """Read the files of --load. The deployment distributes their data when it starts the nodes."""
         from pyredis_cluster.deployment.data_distribution import read_initial_data
 
         config = node_config(self.options, self._plans[0])
@@ -184,14 +202,14 @@ class Fleet(NodeHost[Any]):
             config,
             self.options.load_choices,
             time.time_ns() // 1_000_000,
-            show_progress=StartProgress(self.tell_progress).show_loading,
+            show_progress=StartProgress(self.print_progress).show_loading,
             may_be_reset=not self.is_kept and config.text("enable-fault-command") != "no",
         )
 
     async def wait_until_ready(self) -> None:
-        """Wait until the `problems` are gone."""
+        """Check the nodes repeatedly until `problems` is empty."""
         while self.problems:
-            await asyncio.sleep(_CHECK_PAUSE_S)
+            await asyncio.sleep(_READINESS_POLL_S)
             with contextlib.suppress(StateError):  # A node has just ended.
                 await self._update_reports()
 
@@ -205,22 +223,30 @@ class Fleet(NodeHost[Any]):
             self.problems, self.notes = await check_completeness(nodes)
 
     async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
-        self._reserved.close()
+        """Await `start()`, which starts all nodes, and show the progress. Withhold the nodes' logs meanwhile.
+
+        Also wait until the nodes have written their first AOF. Raise NotReadyError if the start is stuck.
+        After a restart from --dir, keep the nodes running instead, so that the user can repair them.
+        """
+        self._port_reservation.close()
         nodes = self.deployment.nodes
         self._is_starting = True
         reachable = nodes if self.is_local else self.deployment.running
         for node in reachable:
             await node.call(UpNode.hold_output)
 
-        async def start_and_keep() -> None:
+        async def start_and_wait_for_aof() -> None:
             await start()
             for node in nodes:
-                # After a restart, the AOF of a replica may take long, and its primary has the same data.
+                # After a restart, do not wait for a replica's AOF: writing it may take long, and the primary
+                # has the same data.
                 if not (self.is_restart and await node.call(is_replica)):
                     await until(partial(node.call, UpNode.can_keep_all_data), math.inf, "the AOF is complete")
 
         try:
-            await StartWatch(StartProgress(self.tell_progress)).wait(start_and_keep(), self._poll_statuses)
+            await StartWatch(StartProgress(self.print_progress)).wait(
+                start_and_wait_for_aof(), self._poll_statuses
+            )
         except NotReadyError:
             if not self.is_restart:
                 raise
@@ -231,6 +257,7 @@ class Fleet(NodeHost[Any]):
             await node.call(UpNode.release_output)
 
     async def _poll_statuses(self) -> dict[str, StartStatus]:
+        """Return how far each node is with its start, by address. Nodes that are not running are left out."""
         statuses = {}
         for node in self.deployment.nodes:
             if (status := await node.query(UpNode.status)) is not None:
@@ -238,10 +265,11 @@ class Fleet(NodeHost[Any]):
         return statuses
 
     def stop(self, signal_name: str = "", *, force: bool = False) -> None:
-        """Save the data and end all nodes, as `shutdown-on-sigint` or `-sigterm` says for that signal.
+        """Begin to save the data and stop all nodes. Use `wait_until_stopped` to wait for the result.
 
-        A node that cannot save its data keeps running, and a message says so, unless `force` is set. Once
-        `keeps_running` is set, another call tries again.
+        If `signal_name` is SIGINT or SIGTERM, the directive `shutdown-on-sigint` or `shutdown-on-sigterm`
+        applies. A node that cannot save its data keeps running: a message says so, and `keeps_running` is
+        set. Call `stop` again to retry. With `force`, such a node stops anyway.
         """
         self.is_stopped = True
         self.keeps_running = False
@@ -253,8 +281,8 @@ class Fleet(NodeHost[Any]):
         """Return the sentinels, primaries and replicas as three lists, in the order in which to stop them.
 
         Sentinels stop first, so that they start no failover. With --dir, primaries stop next, so that their
-        data is saved first in case the process is killed. Without it they stop last, or the replicas would
-        log the lost connection.
+        data is saved first in case the process is killed. Without --dir, primaries stop last, because the
+        replicas would otherwise log the lost connection.
         """
         sentinels, primaries, replicas = [], [], []
         for node in self.deployment.nodes:
@@ -267,7 +295,7 @@ class Fleet(NodeHost[Any]):
         return [sentinels, primaries, replicas] if self.is_kept else [sentinels, replicas, primaries]
 
     async def _announce_saving(self, signal_name: str) -> None:
-        """If there is data to save, warn against interrupting, and start to show the progress."""
+        """If any node will save a snapshot, warn the user not to interrupt it, and start showing progress."""
         if not self.is_kept or self._is_loading:
             return
         nodes = self.deployment.nodes
@@ -289,40 +317,46 @@ class Fleet(NodeHost[Any]):
         if failure is None:
             return True
         if failure.keeps_running:
-            self._refusals.append(failure.text)
+            self._cannot_save_messages.append(failure.text)
             return False
         self._is_data_lost = True
         complain(failure.text)
         return True
 
-    def _report_refusals(self) -> None:
-        """Print which nodes keep running because they cannot save. Call this after the others have saved."""
-        if self._refusals:
+    def _report_nodes_still_running(self) -> None:
+        """Print which nodes keep running because they cannot save their data, and set `keeps_running`.
+
+        Call this after the other nodes have saved. It does nothing if all nodes have stopped.
+        """
+        if self._cannot_save_messages:
             self._end_progress()
-            text = "\n".join(self._refusals)
-            self._refusals.clear()
+            text = "\n".join(self._cannot_save_messages)
+            self._cannot_save_messages.clear()
             self.keeps_running = True
             complain(text)
 
     async def wait_until_stopped(self) -> int:
-        """Wait until all nodes have stopped and no FAULT operation could restart one.
+        """Wait until all nodes have stopped and no FAULT operation could restart one. Then clean up.
 
-        Return the exit code.
+        Return the exit code: 1 if data was lost or if a node failed without a call of `stop`, and otherwise
+        0.
         """
         deployment = self.deployment
         while True:
-            codes = [await node.wait_until_ended() for node in deployment.nodes]
+            exit_codes = [await node.wait_until_ended() for node in deployment.nodes]
             await until(
-                lambda: self.is_stopped or not self._operations_under_way, math.inf, "FAULT has ended"
+                lambda: self.is_stopped or not self._running_fault_operations, math.inf, "FAULT has ended"
             )
             if all(node.has_ended for node in deployment.nodes):
                 break
         deployment.end()
         self._end_progress()
         self._directory.close()
-        self._reserved.close()
+        self._port_reservation.close()
         if isinstance(deployment, ClusterDeployment) and deployment.is_half_founded:
-            for plan in self._plans:  # The next start may use other ports.
+            # The new cluster was never complete. Empty each nodes.conf: the next start may use other ports.
+            for plan in self._plans:
                 with contextlib.suppress(OSError):
                     os.truncate(node_config(self.options, plan).path("cluster-config-file"), 0)
-        return int(self._is_data_lost or (any(codes) and not self.is_stopped))
+        has_node_failed = any(exit_codes) and not self.is_stopped
+        return 1 if self._is_data_lost or has_node_failed else 0

@@ -34,8 +34,10 @@ def import_all() -> None:
 def launch_all(names: Sequence[str], *, has_secrets: bool = False) -> list[Launched]:
     """Start a node process for each name. `ps` and similar tools show it under this name.
 
-    `has_secrets` tells that the arguments of this program contain a password. Forks would show them, too.
-    Only allowed while there are no threads and no event loop. Raises OSError.
+    Set `has_secrets` if the command line of this program contains a password. The nodes are then not forked,
+    because `ps` would show that command line for each fork.
+
+    Call this only before any thread or event loop exists. Raises OSError.
     """
     if has_secrets or not CAN_FORK:
         return [spawn(name) for name in names]
@@ -64,13 +66,15 @@ def start_background_process(
         # The python.exe of a virtual environment only starts another process, whose id would be unknown here.
         # `multiprocessing` avoids it in the same way.
         python = getattr(sys, "_base_executable", python)
-        # A process that prints nothing on this console gets a hidden one, and so outlives this one.
+        # If its stderr is redirected, the process needs no terminal. Give it a hidden console of its own, so
+        # that it survives the closing of this console.
         console = subprocess.CREATE_NO_WINDOW if "stderr" in streams else 0
         options = {
             "creationflags": subprocess.CREATE_NEW_PROCESS_GROUP | console,
             "env": {**os.environ, "__PYVENV_LAUNCHER__": sys.executable},
         }
     # Without -P, a file of the user's project, such as `redis.py`, would hide the module of that name.
+    # The exception is a source checkout, where this package itself is in the working directory.
     safe_path = ["-P"]
     with contextlib.suppress(FileNotFoundError):  # The working directory was deleted.
         if Path(__file__).resolve().parents[4] == Path.cwd():
@@ -79,10 +83,10 @@ def start_background_process(
 
 
 def spawn(name: str) -> Launched:
-    """Start a process that runs `process_main.py`, as a new program. Raises OSError."""
+    """Start a node's process as a new Python interpreter, without forking. Raises OSError."""
     from pyredis_cluster.deployment.processes.node import Launched
 
-    # Do not let Ctrl-C reach the nodes: the process that started them handles it, and ends them in order.
+    # Do not let Ctrl-C reach the nodes: the parent process handles it, and stops them in the right order.
     process = start_background_process(
         "pyredis_cluster.cli.up.nodes.process_main", [name], stdin=subprocess.PIPE, stdout=subprocess.PIPE
     )
@@ -116,7 +120,10 @@ def _fork(name: str, others: Sequence[Launched]) -> Launched:
 
 
 def _run_forked_node(name: str, requests: tuple[int, int], answers: tuple[int, int]) -> NoReturn:
-    """Run a node in a forked process, with the pipes as its standard streams, and exit."""
+    """Run a node in a forked process, and exit.
+
+    `requests` and `answers` are pipes as `os.pipe` returns them. They become standard input and output.
+    """
     code = 1
     try:
         os.setsid()

@@ -32,7 +32,10 @@ if TYPE_CHECKING:
 
 
 class LocalFleet(Fleet):
-    """Nodes that share this process and its event loop. They are not started yet. Raises UpError."""
+    """Runs all nodes in this process, in one event loop.
+
+    The constructor creates the nodes without starting them. It raises UpError for an invalid configuration.
+    """
 
     def __init__(
         self, loop: asyncio.AbstractEventLoop, options: UpOptions, plans: Sequence[NodePlan]
@@ -47,9 +50,9 @@ class LocalFleet(Fleet):
         if node_config(options, plans[0]).text("enable-fault-command") != "no":
             self._install_movable_clock(loop)
         super().__init__(options, plans, Timeline(self._network.loop.time))
-        self._requests = ControlRequests(self.perform, lambda: self.deployment.nodes, is_local=True)
-        self._collections = ShortCollections(loop, self._servers)
-        self._collections.begin()
+        self._fault_requests = ControlRequests(self.perform, lambda: self.deployment.nodes, is_local=True)
+        self._garbage_collection = ShortCollections(loop, self._servers)
+        self._garbage_collection.begin()
 
     def _install_movable_clock(self, loop: asyncio.AbstractEventLoop) -> None:
         """Give the nodes a clock and an event loop whose time FAULT CLOCK can change."""
@@ -63,7 +66,10 @@ class LocalFleet(Fleet):
         self.clock = Clock(self.movable, self._server_clock, self._servers)
 
     def set_interceptors(self, interceptors: tuple[Interceptor, ...]) -> None:
-        """Pass the requests of all nodes to `interceptors`, including nodes that restart later."""
+        """Let `interceptors` see the client requests on all nodes, including nodes that start later.
+
+        The bug finders use this to record requests and to inject faults.
+        """
         self._interceptors = interceptors
         for server in self._servers:
             server.state.set_interceptors(interceptors)
@@ -87,19 +93,20 @@ class LocalFleet(Fleet):
         server = UpServer(
             config, network.loop, network=network, log=log, clock=self._server_clock, may_fail=may_fail
         )
-        self._servers[:] = [*(each for each in self._servers if not each.stopped.is_set()), server]
-        self._collections.watch_server(server)
+        still_running = [other for other in self._servers if not other.stopped.is_set()]
+        self._servers[:] = [*still_running, server]  # In place, because other objects share this list.
+        self._garbage_collection.watch_server(server)
         preload_soon(server)
         server.cron.every(1000, lambda now_ms: follow_installation())
         server.state.set_interceptors(self._interceptors)
         if server.state.faults is not None:
-            server.state.faults.control = self._requests
+            server.state.faults.control = self._fault_requests
         return server
 
     def _stop_all(self, signal_name: str, force: bool) -> None:
-        self._requests.cancel()
+        self._fault_requests.cancel()
         at_once(self._announce_saving(signal_name))
         for group in at_once(self._groups_in_stop_order()):
             for node in group:
                 at_once(self._shut_down(node, signal_name, force))
-        self._report_refusals()
+        self._report_nodes_still_running()

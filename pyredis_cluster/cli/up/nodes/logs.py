@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.system import Clock as ServerClock
 
-_MOST_WARNINGS = 5
-_OF_ANY_FAILOVER: Final = re.compile(
+_MAX_WARNINGS = 5
+_FAILOVER_WARNING: Final = re.compile(
     rb" # (?:[+-][a-z-]+ |Cluster state changed|Failover auth denied|Manual failover requested"
     rb"|Error condition on socket for SYNC|Timeout connecting to the MASTER|Error reply to PING from master"
     rb"|Failed to read response from the server|Master did not re)"
@@ -29,15 +29,15 @@ _OF_ANY_FAILOVER: Final = re.compile(
 
 
 class LogBuffer:
-    """The log lines of nodes without a log file: held back while the nodes start, then printed to stderr."""
+    """Prints the log of a node that has no log file to stderr, but buffers it while the nodes start."""
 
     def __init__(self) -> None:
-        self._kept: list[bytes] | None = []
+        self._buffered: list[bytes] | None = []
 
     def write(self, data: bytes) -> None:
-        """Print these log lines, or keep them until `release` is called."""
-        if self._kept is not None:
-            self._kept.append(data)
+        """Print these log lines, or buffer them if `release` has not been called yet."""
+        if self._buffered is not None:
+            self._buffered.append(data)
         else:
             # The terminal or the reader of the pipe may be gone.
             with contextlib.suppress(OSError, ValueError):
@@ -45,23 +45,23 @@ class LogBuffer:
                 sys.stderr.buffer.flush()
 
     def hold(self) -> None:
-        """Keep further log lines until `release` is called, as the nodes start again."""
-        self._kept = []
+        """Buffer further log lines until `release` is called. This is used when all nodes restart."""
+        self._buffered = []
 
     def release(self) -> None:
-        """Print the log lines kept while the nodes started. From now on, print each line at once."""
-        kept, self._kept = self._kept, None
-        for data in kept or ():
+        """Print the buffered log lines. From now on, print each line immediately."""
+        buffered, self._buffered = self._buffered, None
+        for data in buffered or ():
             self.write(data)
 
     def keep_only(self, count: int) -> None:
         """Discard all buffered log lines except the first `count`."""
-        if self._kept is not None:
-            del self._kept[count:]
+        if self._buffered is not None:
+            del self._buffered[count:]
 
     def text(self) -> str:
         """Return the buffered log lines as one text."""
-        return b"".join(self._kept or ()).decode(errors="replace").rstrip()
+        return b"".join(self._buffered or ()).decode(errors="replace").rstrip()
 
 
 class RecentWarnings:
@@ -72,7 +72,7 @@ class RecentWarnings:
 
     def __init__(self, system_logger: SystemLogger | None = None) -> None:
         self._system_logger = system_logger
-        self._recent: deque[str] = deque(maxlen=_MOST_WARNINGS)
+        self._recent: deque[str] = deque(maxlen=_MAX_WARNINGS)
 
     def write(self, level: int, message: str) -> None:
         """Keep the message if it is a warning, and pass every message on to the system log."""
@@ -83,7 +83,7 @@ class RecentWarnings:
 
     @property
     def recent(self) -> list[str]:
-        """The different warnings since the last call of `take`, the oldest first."""
+        """The latest warnings since the last call of `take`, oldest first and without duplicates."""
         return list(dict.fromkeys(self._recent))
 
     def take(self) -> list[str]:
@@ -94,13 +94,16 @@ class RecentWarnings:
 
 
 def start_log(config: Config, node: NodePlan, lines: LogBuffer, clock: ServerClock | None = None) -> NodeLog:
-    """Open the log of one node. Raises UpError if syslog is enabled but not available."""
+    """Open the log of one node. It writes to the node's log file if there is one, or else to `lines`.
+
+    Raises UpError if syslog is enabled but not available.
+    """
     # All nodes have the same process id, so each log line starts with the port of its node.
-    mark = b"%d " % node.port
+    prefix = b"%d " % node.port
 
     def write(line: bytes) -> None:
-        if config.text("loglevel") != "warning" or not _OF_ANY_FAILOVER.search(line):
-            lines.write(mark + line)
+        if config.text("loglevel") != "warning" or not _FAILOVER_WARNING.search(line):
+            lines.write(prefix + line)
 
     log = Log(clock or SystemClock(), write)
     if node.log_file:

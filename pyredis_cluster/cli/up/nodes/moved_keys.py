@@ -1,8 +1,11 @@
 """Recovers migrated keys when a cluster restarts after a reshard followed by `kill -9`.
 
-A node saves its slots at once, but its keys only at the next save point. So the new owner of a slot restores
-the keys from its `ImportLog`, and the old owner sets its outdated copies aside in a file. Once all nodes run,
-only the copies of keys that no node has are kept, and the user is told about them.
+A node saves the owners of the slots immediately, but its keys only at the next save point. After a kill, the
+new owner of a slot may therefore lack the migrated keys, while the old owner still has them.
+
+So the new owner restores the keys from its `ImportLog`, and the old owner "sets aside" its outdated copies:
+it moves them to a file. Once all nodes run, a copy is kept only if no primary has that key, and the user is
+told about it.
 """
 
 from __future__ import annotations
@@ -24,11 +27,14 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.node import LocalNode, Member
     from pyredis_cluster.server.server import Server
 
-_SET_ASIDE: Final = "moved-keys.aof"
+_SET_ASIDE_FILE: Final = "moved-keys.aof"
 
 
 def protect_moved_keys(server: Server) -> None:
-    """Make a cluster node that is not started yet log the keys it imports, and recover from its log."""
+    """Make a cluster node log the keys that migrate to it, and restore them from that log at its start.
+
+    The start also sets aside the keys in slots that the node no longer owns. Call this before the start.
+    """
     import_log = server.import_log = ImportLog(server)
     server.state.log_import = import_log.add
 
@@ -46,23 +52,24 @@ def protect_moved_keys(server: Server) -> None:
 
 
 def _set_foreign_keys_aside(server: Server) -> None:
-    """Move the keys in the slots of other nodes from the keyspace to a file."""
+    """Move the keys whose slots now belong to other nodes out of the keyspace, into moved-keys.aof."""
     assert server.cluster is not None
     cluster, keyspace = server.cluster.core.state, server.state.keyspace
-    foreign = tuple(
+    foreign_slots = tuple(
         slot
         for slot in keyspace.occupied_slots()
         if cluster.slots[slot] not in (None, cluster.myself) and slot not in cluster.importing_from
     )
-    if foreign:
-        keys = [*_read_set_aside(server), *dump_slots(keyspace, foreign)]
-        server.disk.replace_content(server.config.in_directory(_SET_ASIDE), encode_keys(keys))
-        delete_keys(server.state, foreign)
+    if foreign_slots:
+        keys = [*_read_set_aside(server), *dump_slots(keyspace, foreign_slots)]
+        server.disk.replace_content(server.config.in_directory(_SET_ASIDE_FILE), encode_keys(keys))
+        delete_keys(server.state, foreign_slots)
 
 
 def _read_set_aside(server: Server) -> list[DumpedKey]:
+    """Return the keys in the server's moved-keys.aof, or an empty list if there is no such file."""
     try:
-        return decode_keys(server.disk.read(server.config.in_directory(_SET_ASIDE)))
+        return decode_keys(server.disk.read(server.config.in_directory(_SET_ASIDE_FILE)))
     except FileNotFoundError:
         return []
 
@@ -71,7 +78,7 @@ async def review_moved_keys(nodes: Sequence[Member]) -> list[str]:
     """Check the keys that nodes set aside at startup because their slots had moved to another node.
 
     Keys that some primary has are discarded. The others are saved in a file, and a note for the user is
-    returned for each such file. Raises OSError.
+    returned for dumped such file. Raises OSError.
     """
     notes = []
     for node in nodes:
@@ -89,13 +96,14 @@ async def review_moved_keys(nodes: Sequence[Member]) -> list[str]:
 
 
 def _list_set_aside(node: LocalNode) -> set[Location]:
-    return {(each.database, each.key) for each in _read_set_aside(node.server)}
+    """Return (database, key) for each key in the node's moved-keys.aof."""
+    return {(dumped.database, dumped.key) for dumped in _read_set_aside(node.server)}
 
 
 def _find_missing(node: LocalNode, locations: set[Location]) -> set[Location]:
-    """Return those of `locations` (database, key) that this node lacks.
+    """Return the (database, key) pairs in `locations` that this node does not have.
 
-    For a replica, return all of them, because its keys may be outdated.
+    For a replica, return all pairs, because its keys may be outdated.
     """
     if node.is_replica:
         return locations
@@ -112,7 +120,7 @@ def _archive_missing_keys(node: LocalNode, missing: set[Location]) -> str:
     path = ""
     if missing:
         path = server.config.in_directory(f"dropped-keys-{time.time_ns() // 1_000_000}.aof")
-        keys = [each for each in _read_set_aside(server) if (each.database, each.key) in missing]
+        keys = [dumped for dumped in _read_set_aside(server) if (dumped.database, dumped.key) in missing]
         server.disk.replace_content(path, encode_keys(keys))
-    server.disk.remove(server.config.in_directory(_SET_ASIDE))
+    server.disk.remove(server.config.in_directory(_SET_ASIDE_FILE))
     return path

@@ -1,7 +1,7 @@
 """One node of `pyredis-cluster up --processes`: the process that `processes.py` starts.
 
-Its standard input begins with its options. After that, its standard streams are a `Channel` to `up`. The end
-of the input ends the node, so that no node outlives `up`.
+The process first reads its pickled options from standard input. After that, its standard input and output are
+a `Channel` for remote calls to and from `up`. The node stops at EOF, so that it never outlives `up`.
 """
 
 from __future__ import annotations
@@ -43,6 +43,7 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
         return server
 
     def stop(signal_name: str = "") -> bool:
+        """Shut the node down. Return False if it keeps running because it cannot save its data."""
         if (failure := node.shut_down(signal_name)) is None:
             return True
         complain(failure.text)
@@ -50,7 +51,7 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
 
     timeline = Timeline(loop.time)
     node = UpNode(options, plan, timeline, new_server)
-    if is_joining:
+    if is_joining:  # The other nodes are already running, so there is no need to withhold the log.
         node.release_output()
     channel = Channel(loop, incoming, outgoing, node, lambda: "`up` has ended")
     timeline.listeners.append(lambda event: channel.tell(Fleet.note, event))
@@ -59,7 +60,7 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
     )
     ended = loop.create_task(node.wait_until_ended())
     await asyncio.wait((ended, channel.ended), return_when=asyncio.FIRST_COMPLETED)
-    # Without `up`, end even if the data cannot be saved: nobody can ask for another try.
+    # If `up` is gone, exit even if the data cannot be saved, because nobody can ask for another try.
     if ended.done() or stop():
         return await ended
     return 1

@@ -20,12 +20,15 @@ from pyredis_cluster.server.errors import StateError
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 
-_PATIENCE_S: Final = 5.0
+_EXIT_TIMEOUT_S: Final = 5.0
 """Seconds to wait for nodes to exit before killing them. With `--dir`, there is no such limit."""
 
 
 class ProcessFleet(Fleet):
-    """Nodes that run in a process each. `launched` has the first process of each node, by port."""
+    """Runs each node in a process of its own.
+
+    `launched` has a process for each node, by port, that was started in advance and waits for its options.
+    """
 
     is_local = False
 
@@ -38,9 +41,9 @@ class ProcessFleet(Fleet):
     ) -> None:
         self._loop = loop
         self._launched = dict(launched)
-        self._ending: asyncio.Future[None] | None = None
+        self._stop_task: asyncio.Future[None] | None = None
         self._crashed: set[ProcessNode] = set()
-        """The nodes whose last process has died before `stop`, other than by FAULT."""
+        """The nodes whose latest process exited with an error before `stop`. Kills by FAULT do not count."""
         super().__init__(options, plans, Timeline(loop.time))
 
     def _create_node(self, plan: NodePlan) -> ProcessNode:
@@ -49,38 +52,46 @@ class ProcessFleet(Fleet):
         )
 
     def _launch(self, plan: NodePlan) -> Launched:
-        """Take the node's waiting process, or spawn a new one, and send it the options."""
+        """Return a process for the node, after sending it the options.
+
+        The first start uses the process that was launched in advance. A restart spawns a new one.
+        """
         if self.is_stopped:
             raise StateError("the nodes are ending")
         process = self._launched.pop(plan.port, None) or spawn(f"{self.options.host}:{plan.port}")
         options, plan = relocate_paths(self.options, plan, self._directory.locate)
+        is_joining = not self._is_starting
         with contextlib.suppress(OSError):  # If the process has ended, its channel reports that.
-            process.requests.write(pickle.dumps((options, plan, not self._is_starting)))
+            process.requests.write(pickle.dumps((options, plan, is_joining)))
             process.requests.flush()
         return process
 
     def _report_exit(self, node: ProcessNode, is_killed: bool) -> None:
-        """Report that the process of a node has exited."""
+        """Report that the process of a node has exited. `is_killed` says whether it was killed on purpose.
+
+        After `stop`, only report an exit that has lost data.
+        """
         self._crashed.discard(node)
         if self.is_stopped:
             if self.is_kept and node.exit_code != 0:
                 self._report_loss(node)
         elif is_killed:
             self.timeline.add(f"{node.host}:{node.port}", "killed")
-        elif self.reports:
+        elif self.reports:  # The start has finished. Before that, the start itself reports a failure.
             complain(f"Node {node.host}:{node.port} (pid {node.pid}) has ended: {node.end_text}.")
             if node.exit_code != 0:
                 self._crashed.add(node)
 
     def _report_loss(self, node: ProcessNode) -> None:
+        """Tell the user that a node's unsaved data is lost, and make the exit code of `up` 1."""
         self._is_data_lost = True
         complain(f"Node {node.host}:{node.port} has ended without saving its data: {node.end_text}.")
 
     def _report_crashes(self, non_replicas: Sequence[ProcessNode]) -> None:
         """At shutdown, report data loss for primaries that crashed earlier.
 
-        Nothing is reported if as many primaries run as there are shards, because replicas have then taken
-        over.
+        `non_replicas` has the running primaries and the servers that are down. Nothing is reported if as many
+        primaries run as there are shards, because replicas have then taken over.
         """
         if sum(node.is_up for node in non_replicas) < self.options.shape.primaries:
             for node in non_replicas:
@@ -93,23 +104,26 @@ class ProcessFleet(Fleet):
             node.kill()
 
     def _stop_all(self, signal_name: str, force: bool) -> None:
-        self._ending = asyncio.ensure_future(self._stop_in_order(signal_name, force))
+        self._stop_task = asyncio.ensure_future(self._stop_in_order(signal_name, force))
 
     async def _stop_in_order(self, signal_name: str, force: bool) -> None:
-        """Stop the nodes group by group, and report those that lose data or keep running."""
+        """Stop the sentinels, the primaries and the replicas, one kind after the other.
+
+        Report the nodes that lose data, or that keep running because they cannot save it.
+        """
         groups = await self._groups_in_stop_order()
         if self.is_kept:
-            _, non_replicas, _ = groups
+            _sentinels, non_replicas, _replicas = groups
             self._report_crashes(non_replicas)
         await self._announce_saving(signal_name)
         for group in groups:
             await asyncio.gather(*[self._stop_node(node, signal_name, force) for node in group if node.is_up])
-        self._report_refusals()
+        self._report_nodes_still_running()
 
     async def _stop_node(self, node: ProcessNode, signal_name: str, force: bool) -> None:
         """Stop one node. Without --dir, kill its process if that takes too long."""
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(None if self.is_kept else _PATIENCE_S):
+            async with asyncio.timeout(None if self.is_kept else _EXIT_TIMEOUT_S):
                 with contextlib.suppress(RuntimeError):  # The process has ended meanwhile.
                     if not await self._shut_down(node, signal_name, force):
                         return

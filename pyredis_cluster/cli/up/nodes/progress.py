@@ -1,4 +1,4 @@
-"""Tells the user how far the nodes of `up` are, while a start or a stop takes long."""
+"""Prints progress lines while the nodes of `up` take long to start or to stop."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from pyredis_cluster.diagnosis.wording import counted, shown_bytes
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
-_FIRST_LINE_S: Final = 1.5
-_PAUSE_S: Final = 2.0
+_FIRST_LINE_DELAY_S: Final = 1.5
+_LINE_INTERVAL_S: Final = 2.0
 _NODES_SHOWN: Final = 3
 _LOADING: Final = "is loading its data"
-_JOBS: Final = {
+_TEXT_BY_JOB_KIND: Final = {
     "rdb": "is writing a snapshot",
     "aof": "is writing its AOF",
     "replication": "is sending its data to a replica",
@@ -28,7 +28,11 @@ _JOBS: Final = {
 
 
 class DataProgress(NamedTuple):
-    """A node's progress with its data. `done` and `total` count bytes or keys. An unknown total is 0."""
+    """A node's progress in loading, saving or transferring data.
+
+    `text` names the activity, such as "is writing its AOF". `done` and `total` count bytes or keys. `total`
+    is 0 if it is unknown.
+    """
 
     text: str
     done: int
@@ -41,13 +45,14 @@ class DataProgress(NamedTuple):
 def current_work(server: Server) -> DataProgress | None:
     """Return the server's progress in loading, writing or receiving data, or None if it is idle."""
     if loading := server.loading.fields():
-        # A replica may load twice, and the second count begins at 0 again.
+        # A replica may load its own file and then its primary's data. The second count starts at 0 again, so
+        # it needs a different text to be recognized as progress.
         is_syncing = server.replication_roles.link_state == "sync"
         text = "is loading its primary's data" if is_syncing else _LOADING
         return DataProgress(text, int(loading["loading_loaded_bytes"]), int(loading["loading_total_bytes"]))
     jobs = server.background
     if jobs.kind is not None:
-        return DataProgress(_JOBS[jobs.kind], jobs.keys_done, jobs.keys_total)
+        return DataProgress(_TEXT_BY_JOB_KIND[jobs.kind], jobs.keys_done, jobs.keys_total)
     received = dict(server.replication_roles.info()).get("master_sync_read_bytes")
     if isinstance(received, int):
         return DataProgress("is receiving its primary's data", received, 0)
@@ -55,78 +60,82 @@ def current_work(server: Server) -> DataProgress | None:
 
 
 class StartProgress:
-    """Reports the progress of a slow start to `tell`, at most every two seconds."""
+    """Shows the progress of a slow start by calling `print_line`, at most every two seconds."""
 
-    def __init__(self, tell: Callable[[str], None], now_s: Callable[[], float] = time.monotonic) -> None:
-        self._tell = tell
+    def __init__(
+        self, print_line: Callable[[str], None], now_s: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._print_line = print_line
         self._now_s = now_s
-        self._due_s = now_s() + _FIRST_LINE_S
+        self._next_line_s = now_s() + _FIRST_LINE_DELAY_S
         self._last_line = ""
         self._has_advised = False
 
     def show_work(self, work: Mapping[str, DataProgress]) -> None:
-        """Show the work of the busy nodes, which is given by their addresses."""
-        parts = [f"{address} {each}" for address, each in work.items()]
+        """Show what the busy nodes are doing. `work` has the progress of each one, by address."""
+        parts = [f"{address} {progress}" for address, progress in work.items()]
         if len(parts) > _NODES_SHOWN:
             parts[_NODES_SHOWN:] = [f"{len(parts) - _NODES_SHOWN} more busy"]
         is_shown = self._show(", ".join(parts))
-        if is_shown and any(each.text == _LOADING for each in work.values()):
-            self._advise()
+        if is_shown and any(progress.text == _LOADING for progress in work.values()):
+            self._show_speed_advice()
 
     def show_loading(self, text: str) -> None:
-        """Show how far the files of --load are."""
+        """Show `text`, which describes the progress in reading the files of --load."""
         if self._show(text):
-            self._advise()
+            self._show_speed_advice()
 
     def show_waiting(self, serving: int, total: int) -> None:
-        """Show how many nodes serve clients."""
+        """Show that the start is still waiting, and how many of the nodes already serve clients."""
         self._show(f"waiting for the nodes to agree, {serving} of {total} serving")
 
     def _show(self, text: str) -> bool:
-        """Report a line unless it is too early or the same as the last. Return whether it was reported."""
+        """Print a progress line if it is due and differs from the last one. Return whether it was printed."""
         line = f"Starting: {text}."
-        if self._now_s() < self._due_s or line == self._last_line:
+        if self._now_s() < self._next_line_s or line == self._last_line:
             return False
-        self._due_s = self._now_s() + _PAUSE_S
+        self._next_line_s = self._now_s() + _LINE_INTERVAL_S
         self._last_line = line
-        self._tell(line)
+        self._print_line(line)
         return True
 
-    def _advise(self) -> None:
+    def _show_speed_advice(self) -> None:
         """Tell the user once how to speed up loading, if there is a way."""
         from pyredis_cluster.persistence.rdb.lzf import slow_load_advice
 
         if not self._has_advised and (advice := slow_load_advice()):
-            self._tell(f"Starting is slow. {advice}")
+            self._print_line(f"Starting is slow. {advice}")
         self._has_advised = True
 
 
 class StopProgress:
-    """Prints the progress of saving until `end`. Uses a thread, as saving blocks the event loop.
+    """Prints the progress of saving at shutdown, from its creation until `end` is called.
 
-    `directories` are the directories of the nodes, and `count_ended` returns how many of them have stopped.
+    It prints from a thread, because saving blocks the event loop. `directories` are the directories of the
+    nodes, and `count_ended` returns how many nodes have stopped.
     """
 
     def __init__(self, directories: Iterable[str], count_ended: Callable[[], int]) -> None:
         self._directories = list(directories)
         self._count_ended = count_ended
         self._is_over = threading.Event()
-        threading.Thread(target=self._run, daemon=True).start()
+        threading.Thread(target=self._print_periodically, daemon=True).start()
 
     def end(self) -> None:
-        """Print no further line."""
+        """Stop printing progress lines."""
         self._is_over.set()
 
-    def _run(self) -> None:
-        pause_s = _FIRST_LINE_S
+    def _print_periodically(self) -> None:
+        pause_s = _FIRST_LINE_DELAY_S
         while not self._is_over.wait(pause_s):
-            pause_s = _PAUSE_S
+            pause_s = _LINE_INTERVAL_S
             line = f"Saving: {self._count_ended()} of {counted(len(self._directories), 'node')} done"
             if written := self._unfinished_bytes():
                 line += f", and {shown_bytes(written)} more written"
             complain(f"{line}.")
 
     def _unfinished_bytes(self) -> int:
+        """Return the total size of the snapshots that are still being written."""
         total = 0
         for directory in self._directories:
             with contextlib.suppress(OSError):  # The file was completed and renamed meanwhile.

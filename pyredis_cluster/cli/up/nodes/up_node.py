@@ -1,4 +1,4 @@
-"""A node of `up` and `run`, in the process in which it runs. Its files are in a directory."""
+"""`UpNode` controls one node of `up` or `run`, from within the process in which that node runs."""
 
 from __future__ import annotations
 
@@ -36,14 +36,17 @@ class SaveFailure(NamedTuple):
 
 
 class UpNode(LocalNode):
-    """A node whose files are in a directory. At each start, `make` creates a new server for it."""
+    """One node of `up` or `run`, with its own directory and log.
+
+    The node outlives restarts of its server. Each start calls `create_server` for a new server.
+    """
 
     def __init__(
         self,
         options: UpOptions,
         plan: NodePlan,
         timeline: Timeline,
-        make: Callable[[Config, Log], UpServer],
+        create_server: Callable[[Config, Log], UpServer],
         clock: Clock | None = None,
     ) -> None:
         super().__init__(
@@ -52,29 +55,30 @@ class UpNode(LocalNode):
         self._options = options
         self._plan = plan
         self._event_sink = timeline
-        self._make = make
+        self._create_server = create_server
         self._clock = clock
         self.locate: Locate = unmoved
-        """Gives the present path of a file of the node."""
-        self._lines = LogBuffer()
+        """Translates the path of one of the node's files, in case its directory was renamed while it ran."""
+        self._log_buffer = LogBuffer()
         self._warnings = RecentWarnings()
         self._is_starting = True
-        """Whether the start of all nodes is unfinished."""
+        """Whether the nodes are still starting together."""
         self._may_save = True
 
     def _new_server(self) -> UpServer:
         """Load the node's configuration, open its log, and create its server."""
         options, plan = relocate_paths(self._options, self._plan, self.locate)
-        config = (sentinel_config if plan.is_sentinel else node_config)(options, plan)
-        log, self._warnings = start_log(config, plan, self._lines, self._clock)
-        wants_aof = config.flag("appendonly")
-        server = self._make(config, log)
+        config = sentinel_config(options, plan) if plan.is_sentinel else node_config(options, plan)
+        log, self._warnings = start_log(config, plan, self._log_buffer, self._clock)
+        wants_aof = config.flag("appendonly")  # Read it now: `UpServer` changes it while it loads its data.
+        server = self._create_server(config, log)
         if options.directory is not None and not config.is_sentinel:
             _protect_saved_keys(server)
         if config.config_file and not config.is_sentinel:
             server.inherited = inherited_config(options, plan)
             for name in {"masterauth", "masteruser"} - config.origins.keys():
-                server.inherited.put(name, config.text(name))  # Each start chooses these anew.
+                # `up` chooses these at each start. Treat them as inherited, so CONFIG REWRITE omits them.
+                server.inherited.put(name, config.text(name))
         self._settings = self._settings or {**config.values, "appendonly": wants_aof}
         return server
 
@@ -90,35 +94,36 @@ class UpNode(LocalNode):
         return start_failure_message(self.host, self.port, self._warnings.take())
 
     def hold_output(self) -> None:
-        """Hold back log lines, and report no events, while all nodes start."""
+        """Buffer the node's log lines and report no events, until `release_output` is called."""
         self._is_starting = True
-        self._lines.hold()
+        self._log_buffer.hold()
         self.report_to(None)
 
     def release_output(self) -> None:
-        """Print the log lines that were held back, and report events from now on."""
+        """Print the log lines that were buffered during the start, and report events from now on."""
         self._is_starting = False
         if self._plan.is_sentinel:
-            self._lines.keep_only(0)  # They name the servers, as the table of `up` does.
-        self._lines.release()
+            # Discard a sentinel's first lines. They list the servers, which the table of `up` shows anyway.
+            self._log_buffer.keep_only(0)
+        self._log_buffer.release()
         self.report_to(self._event_sink)
 
     def status(self) -> StartStatus:
-        """Return how far the node is with its start."""
+        """Return the state of the starting node: its progress, and why it is not ready yet."""
         server = self.server
         if server.loading.is_active:
             return StartStatus(work=current_work(server), is_loading=True)
         is_serving = are_serving([read_state(self)])
-        warnings = [each for each in self._warnings.recent if not each.startswith("+monitor ")]
+        warnings = [warning for warning in self._warnings.recent if not warning.startswith("+monitor ")]
         return StartStatus(is_serving, current_work(server), find_obstacle(server), warnings)
 
     async def start_if_waiting(self) -> None:
-        """Start the server if it was never started, like a sentinel whose servers were not ready."""
+        """Start the server if it was never started. A sentinel, for example, waits for its servers first."""
         if self._latest is None:
             await self.start()
 
     def will_save(self, signal_name: str) -> bool:
-        """Whether the server has keys that `shut_down` will write to a snapshot."""
+        """Whether `shut_down` will write a snapshot with at least one key after the signal `signal_name`."""
         server = self.server
         if not server.has_whole_dataset or not server.state.keyspace.key_count():
             return False
@@ -133,13 +138,13 @@ class UpNode(LocalNode):
         """Return the `save` and `force` arguments for `Server.shutdown` after the signal `signal_name`."""
         assert isinstance(self.server, UpServer)
         if not self._may_save or (self._is_starting and not self.server.has_changes):
-            return False, True  # An unfinished start leaves the files as they are.
+            return False, True  # Force a shutdown without saving: an unfinished start changes no files.
         return shutdown_options(self.server.config, signal_name, keeps=self._options.directory is not None)
 
     def save_initial_data(self) -> None:
-        """Save a snapshot after --load if this is a primary with save points and no AOF.
+        """Save the data from --load in a snapshot, so that it survives a crash. Raises StartError.
 
-        Raises StartError.
+        Only a primary with save points and without an AOF does so.
         """
         config = self.server.config
         if self.is_replica or config.is_sentinel or config.flag("appendonly") or not config.save_points:
@@ -148,30 +153,37 @@ class UpNode(LocalNode):
             raise StartError(self._explain_start())
 
     def can_keep_all_data(self) -> bool:
-        """Whether a normal shutdown keeps all data."""
+        """Whether a normal shutdown would lose no data. False while the first AOF is still being written."""
         return isinstance(self.server, UpServer) and self.server.can_keep_all_data
 
     def report(self) -> NodeReport:
-        """Return the present role and slots."""
+        """Return the node's current role, slots and client login, for the output of `up`."""
         assert isinstance(self.server, UpServer)
         return make_node_report(self.server, self.server.inherited)
 
     def shut_down(self, signal_name: str = "", force: bool = False) -> SaveFailure | None:
-        """Save the data and stop the server. If saving fails, keep it running unless `force` is set."""
+        """Save the data and stop the server. Return None, or a `SaveFailure` if saving fails.
+
+        After a failure the server keeps running. With `force`, it stops anyway.
+        """
         self._cancel_restart()
         self.report_to(None)
         if not self.is_up:
             return None
         if self._options.directory is None:
             self.server.log.set_level("nothing")  # The user has just asked for the shutdown.
-        self._warnings.take()
+        self._warnings.take()  # Discard older warnings: only those of the shutdown can explain a failure.
         save, is_forced = self._shutdown_options(signal_name)
-        return self._save_and_end(save, force=force or is_forced)
+        return self._save_and_stop(save, force=force or is_forced)
 
-    def _save_and_end(self, save: bool | None, *, force: bool) -> SaveFailure | None:
-        """Shut the server down. Return the failure if its data could not be saved."""
+    def _save_and_stop(self, save: bool | None, *, force: bool) -> SaveFailure | None:
+        """Shut the server down. Return None, or a `SaveFailure` if its data could not be saved.
+
+        `save` is True for SHUTDOWN SAVE, False for SHUTDOWN NOSAVE, and None to save if there are save
+        points.
+        """
         server = self.server
-        # Redis exits even if its AOF lacks some writes, which the next start would then miss.
+        # Flush the AOF first. As in Redis, the shutdown itself would ignore an error and lose those writes.
         aof_error = None if save is False else server.append_only.write_buffered()
         if aof_error is not None:
             reasons = [f"Error writing to the AOF file: {aof_error.strerror}"]
@@ -213,9 +225,10 @@ def start_failure_message(host: str, port: int, warnings: list[str]) -> str:
 
 
 def shutdown_options(config: Config, signal_name: str, *, keeps: bool) -> tuple[bool | None, bool]:
-    """Return the arguments `save` and `force` of `Server.shutdown`, from `shutdown-on-sigint` or `-sigterm`.
+    """Return the arguments `save` and `force` of `Server.shutdown` for a shutdown after this signal.
 
-    Without a directory (`keeps` is False) nothing is saved unless these directives ask for it.
+    They follow the directive `shutdown-on-sigint` or `shutdown-on-sigterm`. `keeps` says whether there is a
+    --dir. Without one, the shutdown is forced, and saves only if the directive says `save`.
     """
     words = config.words(f"shutdown-on-{signal_name.lower()}") if signal_name in ("SIGINT", "SIGTERM") else ()
     save = None

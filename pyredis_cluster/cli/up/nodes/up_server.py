@@ -36,18 +36,18 @@ class UpServer(Server):
     Raises OSError if the files do not show which data is newest.
     """
 
-    def __init__(self, config: Config, loop: asyncio.AbstractEventLoop, **rest: Any) -> None:
+    def __init__(self, config: Config, loop: asyncio.AbstractEventLoop, **server_options: Any) -> None:
         self._wants_aof = config.flag("appendonly")
         if not config.is_sentinel:
             config.put("appendonly", is_aof_newest(config))
-        super().__init__(config, loop, **rest)
+        super().__init__(config, loop, **server_options)
         self.inherited: Config | None = None
         """The configuration without the node's own file. CONFIG REWRITE saves the differences from it."""
-        self._is_marked = exists(self._mark)
+        self._has_mark_file = exists(self._mark_path)
         config.on_change("appendonly", self._write_mark_if_aof_is_off)
         self.append_only.on_synced.append(self._delete_mark_if_aof_is_complete)
         self._is_aof_paused = False
-        self._loaded_dirty = 0
+        self._dirty_after_load = 0
         self.stopping.on_resume.append(self._resume_aof)
 
     async def start(self) -> None:
@@ -55,7 +55,7 @@ class UpServer(Server):
         await super().start()
         if self.stopped.is_set() or self.config.is_sentinel:
             return
-        self._loaded_dirty = self.state.keyspace.dirty
+        self._dirty_after_load = self.state.keyspace.dirty
         try:
             self.config.put("appendonly", self._wants_aof)
         except ApplyError:
@@ -78,6 +78,7 @@ class UpServer(Server):
         return super().shutdown(save=True, now=now, force=False)
 
     def write_config_file(self, content: bytes) -> None:
+        """Write the node's redis.conf for CONFIG REWRITE, without the settings that it inherits anyway."""
         if self.inherited is not None:
             content = keep_only_changes(content, self.config, self.state.users.config_lines(), self.inherited)
         super().write_config_file(content)
@@ -92,16 +93,17 @@ class UpServer(Server):
 
     @property
     def can_keep_all_data(self) -> bool:
-        """Whether a normal shutdown keeps all data. False while the AOF is on, but not complete yet."""
+        """Whether a normal shutdown would lose no data. False while the first AOF is still being written."""
         return not self.append_only.is_enabled or self.append_only.has_all_data
 
     @property
     def has_changes(self) -> bool:
-        """Whether any key was written since the start has loaded the data."""
-        return self.has_loaded and self.state.keyspace.dirty > self._loaded_dirty
+        """Whether any key has been written since the server loaded its data."""
+        return self.has_loaded and self.state.keyspace.dirty > self._dirty_after_load
 
     @property
-    def _mark(self) -> str:
+    def _mark_path(self) -> str:
+        """The path of the mark file, whose modification time records when the AOF was turned off."""
         return self.config.locate(self.config.in_directory(AOF_MARK))
 
     def _write_mark_if_aof_is_off(self) -> None:
@@ -110,27 +112,30 @@ class UpServer(Server):
         If that fails, raise ApplyError, which keeps the AOF on.
         """
         # An existing mark keeps its time: the AOF on disk still ends there.
-        if self.config.flag("appendonly") or self._is_marked:
+        if self.config.flag("appendonly") or self._has_mark_file:
             return
         try:
             if _has_aof(self.config):
-                self.disk.replace_content(self._mark, _MARK_TEXT.encode())
-                self._is_marked = True
+                self.disk.replace_content(self._mark_path, _MARK_TEXT.encode())
+                self._has_mark_file = True
         except OSError as error:
             # Without the mark, the next start would prefer the AOF to all later snapshots.
             self.log.warning(f"Cannot note in {AOF_MARK} that the AOF is turned off: {error.strerror}")
             raise ApplyError("Unable to turn off AOF. Check server logs.") from None
 
     def _delete_mark_if_aof_is_complete(self) -> None:
-        """Delete the mark file once the AOF has all data again."""
-        if self._is_marked and self.append_only.has_all_data:
+        """Delete the file that marks the AOF as outdated, once the AOF has all data again."""
+        if self._has_mark_file and self.append_only.has_all_data:
             with contextlib.suppress(OSError):  # The next fsync tries again.
-                Path(self._mark).unlink(missing_ok=True)
-                self._is_marked = False
+                Path(self._mark_path).unlink(missing_ok=True)
+                self._has_mark_file = False
 
 
 def is_aof_newest(config: Config) -> bool:
-    """Whether the AOF, and not the snapshot, has the newest data of a starting server. Raises OSError."""
+    """Whether a starting server should load its AOF rather than its snapshot. Raises OSError.
+
+    The file with the newer data wins. If neither file exists, `appendonly` decides.
+    """
     if not _has_aof(config):
         return config.flag("appendonly") and not exists(config.path("dbfilename"))
     return not is_newer_than_aof(config.path("dbfilename"), config.in_directory(AOF_MARK))
@@ -144,15 +149,15 @@ def mark_old_aof(config: Config) -> None:
     if not _has_aof(config) or exists(config.in_directory(AOF_MARK)):
         return
     with contextlib.suppress(OSError):
-        files = [
+        mtimes_ns = [
             entry.stat().st_mtime_ns for entry in os.scandir(config.in_directory(_aof_directory(config)))
         ]
-        newest = max(files, default=0)
-        if os.stat(config.path("dbfilename")).st_mtime_ns > newest:
+        aof_mtime_ns = max(mtimes_ns, default=0)
+        if os.stat(config.path("dbfilename")).st_mtime_ns > aof_mtime_ns:
             path = config.in_directory(AOF_MARK)
             with open(path, "w", encoding="ascii") as file:
                 file.write(_MARK_TEXT)
-            os.utime(path, ns=(newest, newest))
+            os.utime(path, ns=(aof_mtime_ns, aof_mtime_ns))
 
 
 def _aof_directory(config: Config) -> str:
@@ -160,16 +165,19 @@ def _aof_directory(config: Config) -> str:
 
 
 def _has_aof(config: Config) -> bool:
-    """Whether there are files of an AOF. Raises OSError.
+    """Whether the server's directory has the files of an AOF. Raises OSError.
 
-    Files without a manifest count too: they cannot be loaded, and the start reports that.
+    Incremental files without a manifest count too. They cannot be loaded, and the start reports that.
     """
-    name = config.text("appendfilename")
-    if exists(config.locate(config.in_directory(name))):
+    aof_name = config.text("appendfilename")
+    if exists(config.locate(config.in_directory(aof_name))):
         return True  # the single AOF file of Redis before version 7
     try:
-        names = os.listdir(config.locate(config.in_directory(_aof_directory(config))))
+        file_names = os.listdir(config.locate(config.in_directory(_aof_directory(config))))
     except (FileNotFoundError, NotADirectoryError):
         return False
     # If the first rewrite is interrupted, it leaves only a base file. That does not count as an AOF yet.
-    return any(each.startswith(name) and (each.endswith((".manifest", ".incr.aof"))) for each in names)
+    return any(
+        file_name.startswith(aof_name) and (file_name.endswith((".manifest", ".incr.aof")))
+        for file_name in file_names
+    )

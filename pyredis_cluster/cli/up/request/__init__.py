@@ -1,1 +1,4 @@
-"""Parses the command line of `up` and `run`, and works out the final options, which no other code changes."""
+"""Parses the command line of `up` and `run`, and works out the final options.
+
+Code outside of this package only reads these options.
+"""

@@ -16,9 +16,12 @@ from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES
 AUTO: Final = "auto"
 FIRST_PORT: Final = 7000
 WITH_DIRECTIVES: Final = {"ignore_unknown_options": True, "allow_extra_args": True}
-"""The settings of a click command that takes `--DIRECTIVE VALUE`."""
+"""The `context_settings` with which a click command accepts any `--DIRECTIVE VALUE`."""
 
-REPLICAS_OF_A_CLUSTER, REPLICAS_OF_A_GROUP = 1, 2
+REPLICAS_OF_A_CLUSTER = 1
+"""The default number of replicas for each primary of a cluster."""
+REPLICAS_OF_A_GROUP = 2
+"""The default number of replicas with --sentinels."""
 
 
 class _Port(click.ParamType):  # type: ignore[type-arg]
@@ -34,7 +37,10 @@ class _Port(click.ParamType):  # type: ignore[type-arg]
 
 
 class _Version(click.ParamType):  # type: ignore[type-arg]
-    """A version that can be emulated, or an image's tag. `directive` is the name of the option."""
+    """A version that can be emulated, or a Docker image tag such as `redis:7-alpine`.
+
+    `directive` is `redis-version` or `valkey-version`.
+    """
 
     name = "version"
 
@@ -42,7 +48,7 @@ class _Version(click.ParamType):  # type: ignore[type-arg]
         self._directive = directive
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> str:
-        """Return the value as it was given, if it means such a version."""
+        """Return the value unchanged. Fail if it names no version that can be emulated."""
         try:
             emulated_for(self._directive, str(value))
         except ValueError as error:
@@ -51,7 +57,10 @@ class _Version(click.ParamType):  # type: ignore[type-arg]
 
 
 def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[..., int]]:
-    """Return a decorator that adds the options for the nodes to a command. `read_request` reads them."""
+    """Return a decorator that adds the options for the nodes, such as --primaries, to a click command.
+
+    `read_request` reads their values.
+    """
     options = (
         grouped_option(
             "--primaries",

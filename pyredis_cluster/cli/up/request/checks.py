@@ -32,27 +32,24 @@ def require_workable_config(options: UpOptions, config: Config) -> None:
         raise UpError(
             "tls-replication yes: the nodes listen without TLS. Give --tls, or --tls-replication no."
         )
-    if (
-        (delay_s := config.integer("repl-diskless-sync-delay")) >= READY_S
-        and has_replicas
-        and config.flag("repl-diskless-sync")
-    ):
+    delay_s = config.integer("repl-diskless-sync-delay")
+    if delay_s >= READY_S and has_replicas and config.flag("repl-diskless-sync"):
         raise UpError(
             f"repl-diskless-sync-delay {delay_s}: `up` waits only {READY_S:.0f} s for the replicas. Give"
             " --repl-diskless-sync-delay 0."
         )
-    if (
-        os.path.isabs(path := config.text("cluster-config-file"))
-        and options.shape.is_cluster
-        and len(options.shape.ports) > 1
-    ):
+    path = config.text("cluster-config-file")
+    if os.path.isabs(path) and options.shape.is_cluster and len(options.shape.ports) > 1:
         raise UpError(
             f"cluster-config-file {path}: each node needs its own. Give --cluster-config-file nodes.conf."
         )
 
 
 def require_same_data(last: LastStart, options: UpOptions, config: Config) -> None:
-    """Raise UpError if the nodes would not find their old data, or each other, with these options."""
+    """Raise UpError if these options would keep restarted nodes from finding their data or each other.
+
+    That happens if the name of a data file has changed, or if the nodes do not listen on their old address.
+    """
     for name, value in last.data_files.items():
         if config.text(name) != value:
             raise UpError(

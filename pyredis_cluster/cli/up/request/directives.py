@@ -42,7 +42,10 @@ def parse_directives(words: Sequence[str]) -> bytes:
 
 
 def _make_path_absolute(line: bytes) -> bytes:
-    """Make the path of an existing file absolute, because the next start may be from another directory."""
+    """If this configuration line names an existing input file, return it with the absolute path.
+
+    The line is stored in --dir for the next start, which may have another working directory.
+    """
     name, *values = split_words(line)
     if directive_name(line) in INPUT_FILES and len(values) == 1 and os.path.exists(values[0]):
         return b"%b %b " % (name, quote_word(os.path.abspath(values[0])))
@@ -50,7 +53,7 @@ def _make_path_absolute(line: bytes) -> bytes:
 
 
 def _suggest_option(name: str) -> str:
-    """Return a sentence that suggests an option like `name`, or an empty text if there is none."""
+    """Return " Did you mean --OPTION?" for an option or directive similar to `name`, or "" if none is."""
     options = (
         "primaries",
         "replicas",

@@ -9,29 +9,30 @@ from pyredis_cluster.cli.taken_ports import taken
 from pyredis_cluster.cli.up.shape import Shape, UpError
 from pyredis_cluster.deployment.ports import PORTS, PortReservation
 
-_FIRST = 7000
-_STEP = 10
+_FIRST_PORT = 7000
+_PORT_STEP = 10
 
 
 def reserve_free_ports(shape: Shape, *, at_random: bool = False) -> PortReservation:
-    """Reserve consecutive free ports for all nodes, and their bus ports unless the user has chosen these.
+    """Reserve consecutive free ports for all nodes. Raises UpError if there are none.
 
-    The search begins at 7000, or with `at_random` among the ports for tests. Other programs of this package
-    do not take reserved ports. Raises UpError.
+    The cluster bus ports are reserved too, if --cluster-port has not chosen them. The search goes upward from
+    port 7000. With `at_random`, it tries the port range for tests in random order. Other pyredis-cluster
+    processes do not take reserved ports.
     """
     count = len(shape.consecutive_ports)
     with_bus = shape.is_cluster and not shape.cluster_port
-    firsts = list(range(PORTS.start if at_random else _FIRST, PORTS.stop - count, _STEP))
+    first_ports = list(range(PORTS.start if at_random else _FIRST_PORT, PORTS.stop - count, _PORT_STEP))
     if at_random:
-        random.shuffle(firsts)
-    for first in firsts:
-        row = range(first, first + count)
-        if shape.sentinel_port and not set(row).isdisjoint(shape.sentinel_ports):
+        random.shuffle(first_ports)
+    for first in first_ports:
+        candidates = range(first, first + count)
+        if shape.sentinel_port and not set(candidates).isdisjoint(shape.sentinel_ports):
             continue
-        if shape.cluster_port and not set(row).isdisjoint(shape.bus_ports):
+        if shape.cluster_port and not set(candidates).isdisjoint(shape.bus_ports):
             continue
-        if taken("::1", row):  # A reservation covers only 127.0.0.1.
+        if taken("::1", candidates):  # A reservation covers only 127.0.0.1.
             continue
         with contextlib.suppress(RuntimeError):
-            return PortReservation(count, with_bus=with_bus, among=row)
+            return PortReservation(count, with_bus=with_bus, among=candidates)
     raise UpError(f"There are no {count} free ports in a row.")

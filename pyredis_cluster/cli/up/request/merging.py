@@ -25,36 +25,40 @@ if TYPE_CHECKING:
 def merge_last_start(last: LastStart, options: UpOptions, given: Collection[str]) -> UpOptions:
     """Return `options`, with missing values taken from the last start in the same directory.
 
-    `given` names the fields that the command line has set. A directive replaces all lines that the last start
-    had for the same directive. Raises UpError if the options do not fit the directory.
+    `given` names the options that were set on the command line. A directive on the command line replaces all
+    stored lines for that directive. Raises UpError if the options conflict with the last start.
     """
-    fields = {"bind", "announce", "config_file"}.difference(given)
-    kept = {name: getattr(last, name) for name in fields}
-    if "announce" in fields:
-        kept["announce_port"] = last.announce_port
-    path = kept.get("config_file")
-    if path and not os.path.exists(path):
+    not_given = {"bind", "announce", "config_file"}.difference(given)
+    from_last_start = {name: getattr(last, name) for name in not_given}
+    if "announce" in not_given:
+        from_last_start["announce_port"] = last.announce_port
+    config_file = from_last_start.get("config_file")
+    if config_file and not os.path.exists(config_file):
         raise UpError(
-            f"The last start used --config {path}, which is not there: give the new path, or "
+            f"The last start used --config {config_file}, which is not there: give the new path, or "
             '--config "" for none.'
         )
     if options.tls and not last.tls:
         raise UpError("The directory holds nodes without TLS: leave --tls out, or give another --dir.")
-    kept["tls"] = last.tls
+    from_last_start["tls"] = last.tls
     monitoring = {name: value for name, value in asdict(options.monitoring).items() if name in given}
-    kept["monitoring"] = replace(last.monitoring, **monitoring)
-    new = options.directives.split(b"\n") if options.directives else []
-    renewed = {directive_name(line) for line in new}
-    if renewed & VERSION_DIRECTIVES:
-        renewed |= VERSION_DIRECTIVES
-    old = [line for line in last.directives.split(b"\n") if line and directive_name(line) not in renewed]
-    return replace(options, **kept, directives=b"\n".join(old + new))
+    from_last_start["monitoring"] = replace(last.monitoring, **monitoring)
+    new_lines = options.directives.split(b"\n") if options.directives else []
+    replaced_names = {directive_name(line) for line in new_lines}
+    if replaced_names & VERSION_DIRECTIVES:  # A Redis version replaces a Valkey version, and vice versa.
+        replaced_names |= VERSION_DIRECTIVES
+    old_lines = [
+        line for line in last.directives.split(b"\n") if line and directive_name(line) not in replaced_names
+    ]
+    return replace(options, **from_last_start, directives=b"\n".join(old_lines + new_lines))
 
 
 def drop_refused_directives(last: LastStart, options: UpOptions, given: bytes) -> tuple[UpOptions, list[str]]:
-    """Drop the stored directives that are refused now. Return the new options, and a note for each.
+    """Remove the directives of the last start that are now invalid, as after a change of version.
 
-    `given` has the directives of the command line, which are never dropped. Raises UpError.
+    Return the new options, and a note for each removed directive. `given` has the directives of the command
+    line. These are never removed, and neither are the names of data files: if one is invalid, UpError is
+    raised.
     """
     stored = {line.strip() for line in set(last.directives.split(b"\n")) - set(given.split(b"\n"))}
     notes: list[str] = []
@@ -63,25 +67,27 @@ def drop_refused_directives(last: LastStart, options: UpOptions, given: bytes) -
             shared_config(options)
         except RefusedLineError as error:
             lines = options.directives.split(b"\n")
-            kept = [line for line in lines if line.strip() != error.text]
-            if error.text not in stored or kept == lines or directive_name(error.text) in DATA_FILES:
+            remaining = [line for line in lines if line.strip() != error.text]
+            if error.text not in stored or remaining == lines or directive_name(error.text) in DATA_FILES:
                 raise
-            options = replace(options, directives=b"\n".join(kept))
+            options = replace(options, directives=b"\n".join(remaining))
             notes.append(f"Dropped from the options of the last start: {error}")
         else:
             return options, notes
 
 
 def kept_directives(last: LastStart | None, options: UpOptions) -> list[str]:
-    """Return the names of the directives in `options` that had the same value in the last start, sorted."""
-    old = last.directives.split(b"\n") if last is not None else []
-    return sorted({directive_name(line) for line in options.directives.split(b"\n") if line and line in old})
+    """Return the sorted names of the directives in `options` that the last start had with the same value."""
+    old_lines = last.directives.split(b"\n") if last is not None else []
+    return sorted(
+        {directive_name(line) for line in options.directives.split(b"\n") if line and line in old_lines}
+    )
 
 
 def apply_bind_from_file(options: UpOptions) -> UpOptions:
-    """Return the options with the `bind` addresses of the --config file, unless --bind was given.
+    """Return the options with the `bind` addresses of the --config file, if --bind was not given.
 
-    Raises UpError if the options contradict each other.
+    Also raises UpError if --databases is given for a cluster, or if the configuration is invalid.
     """
     names = [directive_name(line) for line in options.directives.split(b"\n")]
     if options.shape.is_cluster and "databases" in names:
@@ -95,7 +101,10 @@ def apply_bind_from_file(options: UpOptions) -> UpOptions:
 
 
 def options_to_remember(options: UpOptions, host: str, config: Config) -> LastStart:
-    """Return the options to store in the directory. `config` is the nodes' shared configuration."""
+    """Return the options to store in --dir for the next start.
+
+    `host` is the address that the nodes use for each other, and `config` is their shared configuration.
+    """
     return LastStart(
         options.shape,
         host,

@@ -1,4 +1,4 @@
-"""Tells the user the effects of the options."""
+"""The notes that `up` prints below the table of nodes, about the effects of the options."""
 
 from __future__ import annotations
 
@@ -28,9 +28,9 @@ def option_notes(options: UpOptions, config: Config, last: LastStart | None) -> 
         )
     if options.tls and config.text("tls-ca-cert-file") != certificates_in(options.certificates).ca:
         notes.append(f"Clients need certificates of {config.text('tls-ca-cert-file')}, not those above.")
-    again = kept_directives(last, options)
-    if again:
-        notes.append(f"As in the last start: {', '.join([f'--{name}' for name in again])}.")
+    reused = kept_directives(last, options)
+    if reused:
+        notes.append(f"As in the last start: {', '.join([f'--{name}' for name in reused])}.")
     if not options.is_local and needs_no_password(config):
         notes.append("Anyone who can reach this host can connect. Set a password with --requirepass.")
     if not options.is_local and options.shape.sentinels and not options.monitoring.sentinel_password:

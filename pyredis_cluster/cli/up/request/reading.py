@@ -30,18 +30,19 @@ _MASTER_NAME = re.compile(r"""[^\s,'"\\]+""")
 
 @contextlib.contextmanager
 def read_request(context: click.Context, *, for_tests: bool = False) -> Iterator[UpRequest]:
-    """Yield the request that the command line makes. Ports of `--port auto` stay reserved meanwhile.
+    """Check the command line of `up` or `run`, and yield it as an `UpRequest`.
 
-    With `for_tests`, FAULT is allowed, and free ports are chosen at random. Raises click.ClickException.
+    The ports that `--port auto` finds stay reserved during the block. With `for_tests`, the FAULT command is
+    enabled, and those ports are chosen at random. Raises click.ClickException.
     """
     values = context.params
     given = _given_option_names(context)
     has_page = values.get("web", False)
     shape = _read_shape(values, given)
     directives = _read_directives(context)
-    with contextlib.ExitStack() as held:
+    with contextlib.ExitStack() as reservations:
         try:
-            shape = _assign_ports(shape, given, values["directory"], held, at_random=for_tests)
+            shape = _assign_ports(shape, given, values["directory"], reservations, at_random=for_tests)
         except UpError as error:
             raise click.ClickException(str(error)) from None
         _check_sentinel_options(values, shape)
@@ -63,7 +64,10 @@ def read_request(context: click.Context, *, for_tests: bool = False) -> Iterator
 
 
 def check_options(context: click.Context) -> None:
-    """Raise click.UsageError for options that are wrong whatever the ports and directories are."""
+    """Run only the checks that need neither free ports nor --dir. Raises click.UsageError.
+
+    `up --detach` calls this to report mistakes before it starts the background process.
+    """
     _read_shape(context.params, _given_option_names(context))
     _read_directives(context)
     _read_monitoring(context.params)
@@ -87,10 +91,14 @@ def _given_option_names(context: click.Context) -> set[str]:
 
 
 def _read_shape(values: dict[str, Any], given: set[str]) -> Shape:
-    """Read the node counts and the first port, which is 0 for `auto`. Raises click.UsageError."""
+    """Read the node counts and ports from the option `values`. The first port is 0 for `--port auto`.
+
+    `given` names the options that were set on the command line. Raises click.UsageError.
+    """
     if values["hosted"] is not None:
         return _read_hosted_shape(values, given)
     primaries, replicas, sentinels = values["primaries"], values["replicas"], values["sentinels"] or 0
+    # --check-for starts a single server by default, not a cluster.
     is_for_check = bool(values.get("check_for")) and given.isdisjoint(("primaries", "replicas", "sentinels"))
     standalone = values["standalone"] or (is_for_check and values["endpoint"] is None)
     if standalone and sentinels:
@@ -132,7 +140,7 @@ def _read_monitoring(values: dict[str, Any]) -> Monitoring:
 
 
 def _check_sentinel_options(values: dict[str, Any], shape: Shape) -> None:
-    """Raise click.UsageError for options of sentinels that cannot work with these nodes."""
+    """Raise click.UsageError if the sentinel options do not fit the number of sentinels or the ports."""
     if not shape.sentinels:
         for name in ("master_name", "sentinel_port", "sentinel_password", "quorum"):
             if values[name] is not None:
@@ -162,22 +170,29 @@ def _read_hosted_shape(values: dict[str, Any], given: set[str]) -> Shape:
     name = os.path.abspath(name) if name.lower().endswith(SUFFIX) else name
     try:
         profile = load_profile(name)
-        wanted = ("replicated", "one_node_cluster") if values["standalone"] else profile.shapes
-        kind = profile.require_shape(*(("cluster",) if "primaries" in given else wanted))
-        if kind == "one_node_cluster" and values["replicas"]:
+        if "primaries" in given:
+            topology = profile.require_shape("cluster")
+        elif values["standalone"]:
+            topology = profile.require_shape("replicated", "one_node_cluster")
+        else:
+            topology = profile.require_shape(*profile.shapes)
+        if topology == "one_node_cluster" and values["replicas"]:
             profile.require_shape("replicated")
     except ValueError as error:
         raise click.UsageError(f"--hosted: {error}") from None
-    changes: dict[str, Any] = {"hosted": None, "endpoint": profile.old_connections}
-    if kind == "one_node_cluster":
-        changes |= {"standalone": False, "primaries": 1, "replicas": 0}
-    elif kind == "replicated":
-        changes |= {"standalone": True, "replicas": 1 if values["replicas"] is None else values["replicas"]}
-    return replace(_read_shape(values | changes, given), hosted=name)
+    overrides: dict[str, Any] = {"hosted": None, "endpoint": profile.old_connections}
+    if topology == "one_node_cluster":
+        overrides |= {"standalone": False, "primaries": 1, "replicas": 0}
+    elif topology == "replicated":
+        overrides |= {"standalone": True, "replicas": 1 if values["replicas"] is None else values["replicas"]}
+    return replace(_read_shape(values | overrides, given), hosted=name)
 
 
 def _read_version(values: dict[str, Any]) -> Emulated | None:
-    """Return the version that the options choose, if any. Raises click.UsageError."""
+    """Return the version that --redis-version or --valkey-version selects, or None without these options.
+
+    Raises click.UsageError.
+    """
     redis_version, valkey_version = values["redis_version"], values["valkey_version"]
     if redis_version and valkey_version:
         raise click.UsageError("--redis-version cannot be used with --valkey-version.")
@@ -214,7 +229,9 @@ def _parse_announce(announce: str | None) -> tuple[str, int]:
     if not announce:
         return "", 0
     host, colon, port = announce.rpartition(":")
-    if not colon or (":" in host and not announce.startswith("[")) or port.endswith("]"):
+    # In `::1` and `[::1]`, the last colon is part of the address.
+    is_ipv6_without_port = (":" in host and not announce.startswith("[")) or port.endswith("]")
+    if not colon or is_ipv6_without_port:
         return announce.strip("[]"), 0
     if not port.isdecimal() or not 0 < int(port) <= HIGHEST_PORT:
         raise click.BadParameter(f"{announce} is not HOST or HOST:PORT", param_hint="--announce")
@@ -222,18 +239,25 @@ def _parse_announce(announce: str | None) -> tuple[str, int]:
 
 
 def _assign_ports(
-    wanted: Shape, given: set[str], directory: str | None, held: contextlib.ExitStack, *, at_random: bool
+    wanted: Shape,
+    given: set[str],
+    directory: str | None,
+    reservations: contextlib.ExitStack,
+    *,
+    at_random: bool,
 ) -> Shape:
-    """Decide how many nodes are started, and on which ports.
+    """Return the final node counts and ports.
 
-    Returns the node counts and port stored in `directory` by the last start, or else `wanted`. With `--port
-    auto`, a new directory gets free ports, which stay reserved until `held` is closed. `given` names the
-    options set on the command line. Raises UpError, for example if one of them differs from the last start.
+    If `directory` was used before, these are the values of its last start. UpError is raised if an option in
+    `given`, the options set on the command line, differs from them.
+
+    Otherwise they are the `wanted` values. With `--port auto`, free ports are chosen, and stay reserved until
+    `reservations` is closed. Raises UpError and click.UsageError if the ports cannot be used.
     """
-    before = read_last_start(directory)
-    if before is not None:
+    last_start = read_last_start(directory)
+    if last_start is not None:
         compared = _SHAPE_OPTIONS | {"port"} if wanted.port else _SHAPE_OPTIONS
-        return require_same_shape(wanted, before.shape, given & compared)
+        return require_same_shape(wanted, last_start.shape, given & compared)
     if wanted.cluster_port and not wanted.is_cluster:
         raise click.UsageError("--cluster-port needs a cluster: other servers have no cluster bus.")
     if wanted.cluster_port and wanted.bus_ports[-1] > HIGHEST_PORT:
@@ -245,14 +269,16 @@ def _assign_ports(
     if not wanted.port:
         from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 
-        reservation = held.enter_context(contextlib.closing(reserve_free_ports(wanted, at_random=at_random)))
+        reservation = reservations.enter_context(
+            contextlib.closing(reserve_free_ports(wanted, at_random=at_random))
+        )
         return replace(wanted, port=min(reservation.ports))
     _check_ports(wanted)
     return wanted
 
 
 def _check_ports(shape: Shape) -> None:
-    """Raise click.BadParameter if a port of the nodes does not exist, or is needed twice."""
+    """Raise click.BadParameter if a port would be above 65535, or if bus ports and client ports overlap."""
     ports, bus_ports = shape.consecutive_ports, shape.bus_ports
     too_high = f"too high for {len(shape.ports)} nodes"
     if ports[-1] > HIGHEST_PORT:

@@ -46,9 +46,10 @@ class FinalOptions:
     config: Config
     """The configuration that all nodes share."""
     last_start: LastStart | None
-    to_remember: LastStart
+    """The options of the last start in --dir, or None if there was none."""
+    options_to_save: LastStart
     """The options to store in --dir after a successful start."""
-    unloaded: list[str]
+    not_loaded_notes: list[str]
     """A note for each data file that is not loaded."""
 
 
@@ -56,19 +57,20 @@ class FinalOptions:
 def settle_options(request: UpRequest) -> Iterator[FinalOptions]:
     """Merge the command line with the last start in --dir and the --config file, and yield the result.
 
-    The nodes' directory exists during the block. Raises UpError and OSError.
+    First, undo the changes that an interrupted start has left in --dir. The directory of the nodes exists
+    during the block; a temporary one is deleted afterwards. Raises UpError and OSError.
     """
     if (given_directory := request.options.directory) is not None:
         undo_unfinished_load(given_directory)
         restore_sentinels(given_directory)
-    chosen, unloaded = _drop_load_if_data_exists(request.options)
+    chosen, not_loaded_notes = _drop_load_if_data_exists(request.options)
     last = read_last_start(chosen.directory)
     if last is not None:
         merged = merge_last_start(last, chosen, request.given)
         chosen, notes = drop_refused_directives(last, merged, request.options.directives)
         for note in notes:
             complain(note)
-    # The addresses from the configuration file are not remembered, because that file may change.
+    # `chosen` is saved for the next start. It lacks the addresses from the --config file, which may change.
     options = apply_bind_from_file(chosen)
     with undo_load_on_failure(options), _open_directory(options.directory) as directory:
         if options.tls:
@@ -78,12 +80,20 @@ def settle_options(request: UpRequest) -> Iterator[FinalOptions]:
         if last is not None:
             require_same_data(last, options, config)
         yield FinalOptions(
-            options, directory, config, last, options_to_remember(chosen, options.host, config), unloaded
+            options,
+            directory,
+            config,
+            last,
+            options_to_remember(chosen, options.host, config),
+            not_loaded_notes,
         )
 
 
 def _drop_load_if_data_exists(options: UpOptions) -> tuple[UpOptions, list[str]]:
-    """Drop --load if the directory has data. Return the new options, and notes for the user."""
+    """Remove --load from the options if --dir already has data.
+
+    Return the new options, and notes for the user about data files that will not be loaded.
+    """
     if not options.load:
         return options, unused_dump_notes(options)
     if has_no_data(options):
@@ -93,11 +103,11 @@ def _drop_load_if_data_exists(options: UpOptions) -> tuple[UpOptions, list[str]]
 
 
 @contextlib.contextmanager
-def _open_directory(wanted: str | None) -> Iterator[str]:
+def _open_directory(given_directory: str | None) -> Iterator[str]:
     """Yield the absolute path of --dir, which is created if needed, or else a temporary directory."""
-    if wanted is not None:
-        os.makedirs(wanted, exist_ok=True)
-        yield os.path.abspath(wanted)
+    if given_directory is not None:
+        os.makedirs(given_directory, exist_ok=True)
+        yield os.path.abspath(given_directory)
         return
     with scratch_directory() as directory:
         yield directory
