@@ -1,4 +1,4 @@
-"""`pyredis-cluster run --cluster-check` and `--check-for`: the checks for a command in any language."""
+"""`pyredis-cluster run --cluster-check` and `--check-for`: checks the requests that any program sends."""
 
 from __future__ import annotations
 
@@ -19,12 +19,17 @@ if TYPE_CHECKING:
 async def run_checked(
     new_checker: Callable[[Locate], Checker], baseline: Baseline, json_path: Path | None, suite: Suite
 ) -> int:
-    """Run the command, and print the report. Returns its exit code, or 1 if only the check fails."""
-    with enable_call_sites(suite) as (asking_suite, locate):
+    """Run the command while a checker inspects its requests, and print the checker's report.
+
+    `new_checker` creates the checker from a function that finds the call site of a request. Findings in
+    `baseline` are not reported. Return the command's exit code, or 1 if the command passes but the check
+    fails.
+    """
+    with enable_call_sites(suite) as (suite_with_call_sites, locate):
         checker = new_checker(locate)
         fleet = cast("LocalFleet", suite.nodes.fleet)
         fleet.set_interceptors((checker,))
-        exit_code = await run_once(asking_suite)
+        exit_code = await run_once(suite_with_call_sites)
         fleet.set_interceptors(())
     report = checker.report().without_known(baseline)
     complain("\n".join([f"\n{checker.title}\n\n{report}", *baseline.problems]))

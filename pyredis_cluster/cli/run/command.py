@@ -1,4 +1,4 @@
-"""The command of `pyredis-cluster run`, as a child process that has the terminal and gets the signals."""
+"""Runs the user's command for `pyredis-cluster run` as a child process, and forwards signals to it."""
 
 from __future__ import annotations
 
@@ -18,69 +18,73 @@ from pyredis_cluster.cli.signals import ENDING, handle_ending_signals
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.server.process import exit_by_signal
 
-_PASSED_ON: Final = (*ENDING, "SIGQUIT", "SIGUSR1", "SIGUSR2")
-_OF_KEYS: Final = ("SIGINT", "SIGQUIT", "SIGBREAK")
+_FORWARDED_SIGNALS: Final = (*ENDING, "SIGQUIT", "SIGUSR1", "SIGUSR2")
+_KEYBOARD_SIGNALS: Final = ("SIGINT", "SIGQUIT", "SIGBREAK")
 """Signals that a terminal sends to all its foreground processes when a key is pressed."""
 
 
 class Command:
-    """A program with its arguments. It can be run several times, also at once."""
+    """The user's program with its arguments. It can be run many times, and several runs can overlap."""
 
     def __init__(self, words: Sequence[str]) -> None:
         self.words = list(words)
         self.interrupted_by = 0
-        """The number of the last signal that has asked this process to end; 0 if none has."""
+        """The number of the last signal that asked this process to stop, or 0 if there was none."""
         self._processes: dict[subprocess.Popen[bytes], bool] = {}
         """The running processes, and whether each leads a process group."""
 
-    def pass_on_signals(self, otherwise: Callable[[], object]) -> None:
+    def forward_signals(self, otherwise: Callable[[], object]) -> None:
         """From now on, forward signals to the running command.
 
         If none is running, call `otherwise` instead.
         """
 
-        def received(name: str) -> None:
+        def handle_signal(name: str) -> None:
             number = signal.Signals[name]
-            if name in ENDING or name in _OF_KEYS or not self._processes:
+            if name in ENDING or name in _KEYBOARD_SIGNALS or not self._processes:
                 self.interrupted_by = number
             if not self._processes:
                 otherwise()
-            for process, is_leader in self._processes.items():
-                if is_leader:
+            for process, is_group_leader in self._processes.items():
+                if is_group_leader:
                     _signal_group(process, number)
                 elif not _is_sent_by_terminal(name):
                     process.send_signal(number)
 
-        handle_ending_signals(received, _PASSED_ON)
+        handle_ending_signals(handle_signal, _FORWARDED_SIGNALS)
 
-    async def run(self, environment: Mapping[str, str], *, apart: bool = False, **streams: Any) -> int:
-        """Run the command until it ends. Returns its exit code, or -N if signal N has ended it.
+    async def run(
+        self, environment: Mapping[str, str], *, in_background: bool = False, **streams: Any
+    ) -> int:
+        """Run the command, and wait for it. Return its exit code, or -N if signal N killed it.
 
         `streams` are `stdin`, `stdout` and `stderr` of `subprocess.Popen`. If the program cannot be started,
-        a message says why, and the exit code is that of a shell. With `apart`, the command has no terminal,
-        and the processes that it starts end with it, except on Windows.
+        print why, and return 127 or 126 as a shell does.
+
+        With `in_background`, the command runs without a terminal, and any processes that it leaves behind are
+        killed when it exits. On Windows, this argument has no effect.
         """
         name, *arguments = self.words
         words = [_find_executable(name, environment), *arguments]
-        is_leader = apart and sys.platform != "win32"
+        is_group_leader = in_background and sys.platform != "win32"
         try:
-            process = subprocess.Popen(words, env=environment, start_new_session=is_leader, **streams)  # noqa: ASYNC220
+            process = subprocess.Popen(words, env=environment, start_new_session=is_group_leader, **streams)  # noqa: ASYNC220
         except OSError as error:
             complain(f"Cannot run {name}: {error.strerror}")
             return NOT_FOUND if isinstance(error, FileNotFoundError) else NOT_EXECUTABLE
-        self._processes[process] = is_leader
-        with ThreadPoolExecutor(1) as thread:  # The loop's own threads are too few for many processes.
+        self._processes[process] = is_group_leader
+        with ThreadPoolExecutor(1) as thread:  # The loop's default pool is too small for many parallel runs.
             try:
                 return await asyncio.wrap_future(thread.submit(process.wait))
             finally:
                 process.kill()  # It still runs only if this call was cancelled.
                 del self._processes[process]
-                if is_leader:
+                if is_group_leader:
                     _signal_group(process, signal.SIGKILL)
 
 
 def _find_executable(name: str, environment: Mapping[str, str]) -> str:
-    """Return the program to start.
+    """Return the program to start: `name` itself, or on Windows its full path if it is in PATH.
 
     Windows itself finds only `.exe` files, but npm and mvn are `.cmd` files.
     """
@@ -98,12 +102,12 @@ def _signal_group(leader: subprocess.Popen[bytes], number: int) -> None:
 
 
 def _is_sent_by_terminal(signal_name: str) -> bool:
-    """Whether the command gets this signal from the terminal, so that passing it on would double it."""
-    return signal_name in _OF_KEYS and _is_in_foreground()
+    """Whether the terminal sends this signal to the command too, so that forwarding it would repeat it."""
+    return signal_name in _KEYBOARD_SIGNALS and _is_in_foreground()
 
 
 def _is_in_foreground() -> bool:
-    """Whether this process, and so the command, gets the signals of the terminal's keys."""
+    """Whether this process is in the terminal's foreground group, which gets signals such as Ctrl-C."""
     if sys.platform == "win32":
         return True
     with contextlib.suppress(OSError), open("/dev/tty", "rb", buffering=0) as terminal:
@@ -114,7 +118,7 @@ def _is_in_foreground() -> bool:
 def exit_like_command(exit_code: int) -> int:
     """Return the command's exit code, or if a signal killed the command, die from the same signal.
 
-    A shell leaves a loop or a script only if Ctrl-C has killed a command in this way.
+    This matters for Ctrl-C: a shell aborts a loop or a script only if its child process died from SIGINT.
     """
     if exit_code >= 0:
         return exit_code

@@ -1,4 +1,4 @@
-"""`pyredis-cluster run --faults`: runs a command in any language with a fault at each of its requests."""
+"""`pyredis-cluster run --faults`: reruns any program, each time with a fault at another of its requests."""
 
 from __future__ import annotations
 
@@ -17,47 +17,53 @@ from pyredis_cluster.finders.strict import StrictRunner
 
 
 async def run_with_faults(runner: Runner, choice: FaultChoice, json_path: Path | None, suite: Suite) -> int:
-    """Run the command normally, and then with each fault. Returns the exit code. Raises UpError."""
-    _write(json_path, "")  # A wrong path fails now, and no earlier report stays.
+    """Run the command once without a fault, then once for each fault that `choice` selects, and report.
+
+    Return the exit code for `run`: 1 if a run is reported or no fault could be injected, and 0 if all is
+    well. If the command fails even without a fault, return its own exit code. Raises UpError.
+    """
+    # Empty the file now, so that a wrong path fails early, and no old report is left behind.
+    _write_if_requested(json_path, "")
     normal_run, exit_code = await runner.run_with_fault(suite, None, run_once)
     if exit_code:
         complain("The command fails without a fault, so no faults were tried.")
         return exit_code
-    campaign = StrictRunner(choice, normal_run)
+    fault_runs = StrictRunner(choice, normal_run)
 
     async def work(job_suite: Suite, advance: Callable[[], object]) -> None:
-        await campaign.work(partial(runner.run_quietly, job_suite), advance)
+        await fault_runs.work(partial(runner.run_quietly, job_suite), advance)
 
     try:
-        await runner.run_in_jobs(suite, len(campaign.plan), work)
+        await runner.run_in_jobs(suite, len(fault_runs.plan), work)
     except InterruptedRunError:
         pass  # The findings so far are reported below.
     except Exception:
-        if campaign.reported_runs:
-            complain("\n" + campaign.report(_replay_text))
+        if fault_runs.reported_runs:
+            complain("\n" + fault_runs.report(_replay_text))
         raise
-    complain("\n" + campaign.report(_replay_text, campaign.notes(for_run=True)))
-    _write(json_path, json.dumps(campaign.as_json(), indent=2) + "\n")
+    complain("\n" + fault_runs.report(_replay_text, fault_runs.notes(for_run=True)))
+    _write_if_requested(json_path, json.dumps(fault_runs.as_json(), indent=2) + "\n")
     if suite.command.interrupted_by:
         return -suite.command.interrupted_by
-    if campaign.reported_runs or campaign.has_tried_nothing:
+    if fault_runs.reported_runs or fault_runs.has_tried_nothing:
         return 1
     return 0
 
 
 def _replay_text(point: Point) -> str:
+    """Return the words with which the report tells the user how to repeat the run with this fault."""
     return f"the same command line with --fault-at {point}"
 
 
-def _write(path: Path | None, text: str) -> None:
+def _write_if_requested(path: Path | None, text: str) -> None:
     if path is not None:
         path.write_text(text, "utf-8")
 
 
 async def replay(runner: Runner, point: Point, suite: Suite) -> int:
-    """Run the command once, on the terminal, with the fault at `point`. Return its exit code.
+    """For --fault-at: run the command once with the fault at `point`, and with its output on the terminal.
 
-    Return 1 if the command passes only because the fault did not happen.
+    Return its exit code. If it passes but the fault was never injected, return 1.
     """
     run, exit_code = await runner.run_with_fault(suite, point, run_once)
     outcome = f"The command {'fails' if exit_code else 'passes'} {describe_fault(run)}"

@@ -1,4 +1,4 @@
-"""Runs the command of `pyredis-cluster run` once with a fault, and spreads such runs over several jobs."""
+"""Runs the command of `pyredis-cluster run` with injected faults, in one job or in several parallel jobs."""
 
 from __future__ import annotations
 
@@ -33,9 +33,9 @@ from pyredis_cluster.protocol.errors import CommandError
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.nodes.local import LocalFleet
 
-_OUTPUT_BYTES: Final = 1 << 20
-_OUTPUT_LINES: Final = 10
-_LINE_CHARACTERS: Final = 400
+_MAX_OUTPUT_BYTES: Final = 1 << 20
+_MAX_QUOTED_LINES: Final = 10
+_MAX_LINE_LENGTH: Final = 400
 _TIMESTAMP: Final = re.compile(
     r"\[?(?:\d{4}[-/]\d\d[-/]\d\d[T ])?\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)?\]? *"
 )
@@ -47,7 +47,12 @@ class InterruptedRunError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Runner:
-    """Runs the command with faults, `jobs` runs in parallel. `allowed_codes` do not count as failures."""
+    """Runs the user's command with injected faults.
+
+    `outage_s` is how long an injected outage lasts. `allowed_codes` are exit codes that do not count as
+    failures. `jobs` is the number of parallel runs. With `is_detailed`, each run also records replies and key
+    contents, which --find-bugs needs.
+    """
 
     outage_s: float
     allowed_codes: Collection[int] = ()
@@ -65,8 +70,9 @@ class Runner:
     ) -> tuple[Run, int]:
         """Run the command by awaiting `start(suite)`, and inject the fault at `point` (None for no fault).
 
-        Returns the record of the run's requests, and the exit code. `locate` finds the call site of a
-        request. Raises UpError if faults are disabled.
+        Return the record of the run's requests, and the exit code. `locate` finds the call site of a request.
+        With `is_follow_up`, the fault is injected in a milder form, to rule out a harmless cause of an
+        earlier failure. Raises UpError if faults are disabled.
         """
         fleet = cast("LocalFleet", suite.nodes.fleet)
         if fleet.clock is None:
@@ -90,11 +96,14 @@ class Runner:
             raise injector.own_error
         return injector.record(), exit_code
 
-    async def run_quietly(self, suite: Suite, spec: RunSpec, usual: Collection[str] | None = None) -> Run:
+    async def run_quietly(
+        self, suite: Suite, spec: RunSpec, normal_lines: Collection[str] | None = None
+    ) -> Run:
         """Reset the nodes, run the command with the fault in `spec` and captured output, and return the run.
 
-        If the command fails, the run's failure quotes the end of the output or, if `usual` (the lines of the
-        normal run) is given, the lines that are new. Raises InterruptedRunError after a signal.
+        If the command fails, the run's `failure` quotes the end of the output. If `normal_lines`, the output
+        of the run without a fault, is given, it quotes the lines that are new instead. Raises
+        InterruptedRunError after a signal.
         """
         try:
             await suite.nodes.fleet.perform("reset", ())
@@ -107,19 +116,20 @@ class Runner:
         if suite.command.interrupted_by:
             raise InterruptedRunError
         if output.has_timed_out:
-            text = "\n".join([*output.excerpt(usual), f"(ended after {spec.limit_s:.3g} s)"])
+            text = "\n".join([*output.excerpt(normal_lines), f"(ended after {spec.limit_s:.3g} s)"])
             return replace(run, failure=Failure(Verdict.NO_END, text))
         if exit_code == 0:
             return run
-        failure = _describe_failure(run, output, exit_code, usual)
+        failure = _describe_failure(run, output, exit_code, normal_lines)
         return replace(run, failure=failure, is_allowed=exit_code in self.allowed_codes)
 
     async def run_in_jobs(
         self, suite: Suite, count: int, work: Callable[[Suite, Callable[[], object]], Awaitable[None]]
     ) -> None:
-        """Run `work` in parallel jobs, and show the progress through `count` injection points.
+        """Run `work(job_suite, advance)` in each parallel job, and show the progress.
 
-        Each job gets its own nodes, and a function to call after each point.
+        Each job gets a suite with nodes of its own. `work` must call `advance` after each injection point
+        that it has tried; `count` is the total number of points.
         """
         async with start_copies(suite, min(self.jobs, count) - 1) as copies:
             with _show_progress(count) as advance:
@@ -133,31 +143,33 @@ class Runner:
 
 
 def _describe_failure(
-    run: Run, output: CapturedOutput, exit_code: int, usual: Collection[str] | None
+    run: Run, output: CapturedOutput, exit_code: int, normal_lines: Collection[str] | None
 ) -> Failure:
-    """Describe a run that exited with an error, by some of its output and the exit code."""
-    uncaught = _strip_timestamps(last_error(output.lines))
-    error_line = uncaught
+    """Return the `Failure` for a nonzero exit code: an excerpt of the output, and the exit code."""
+    uncaught_error = _strip_timestamps(last_error(output.lines))
+    error_line = uncaught_error
     if not error_line:
-        error_line = _find_logged_error(run, output, usual)
-    lines = output.excerpt(usual)
-    # The search's report may cut out the middle of the text, so its error must come last.
-    is_search = usual is not None
+        error_line = _find_logged_error(run, output, normal_lines)
+    lines = output.excerpt(normal_lines)
+    # The report of --find-bugs may cut out the middle of the text, so the error line must come last.
+    is_search = normal_lines is not None
     if error_line and (is_search or error_line not in lines):
         lines = [line for line in lines if line != error_line]
         lines.append(error_line)
     text = "\n".join([*lines, f"(exit code {exit_code})"])
-    return Failure(Verdict.EXIT_CODE, text, classes=exception_class_names(uncaught), last_error=uncaught)
+    return Failure(
+        Verdict.EXIT_CODE, text, classes=exception_class_names(uncaught_error), last_error=uncaught_error
+    )
 
 
-def _find_logged_error(run: Run, output: CapturedOutput, usual: Collection[str] | None) -> str:
+def _find_logged_error(run: Run, output: CapturedOutput, normal_lines: Collection[str] | None) -> str:
     """Return the last output line that mentions an exception or one of the run's error replies, or "".
 
-    Lines in `usual`, which the normal run printed too, are skipped.
+    Lines in `normal_lines`, which the normal run printed too, are skipped.
     """
     lines = output.lines
-    if usual is not None:
-        lines = [line for line in lines if _strip_varying_parts(line) not in usual]
+    if normal_lines is not None:
+        lines = [line for line in lines if _strip_varying_parts(line) not in normal_lines]
     codes = {sent.reply.code for sent in run.requests if isinstance(sent.reply, ErrorReply)}
     return _strip_timestamps(last_exception(lines, codes))
 
@@ -173,7 +185,10 @@ def _show_progress(count: int) -> Iterator[Callable[[], object]]:
 
 
 class CapturedOutput:
-    """Runs the command without a terminal, for at most `limit_s`, and keeps its last `lines`."""
+    """Runs the command without a terminal, and captures the end of its output in `lines`.
+
+    If the command takes longer than `limit_s` seconds, it is killed, and `has_timed_out` is set.
+    """
 
     def __init__(self, limit_s: float | None) -> None:
         self._limit_s = limit_s
@@ -181,52 +196,52 @@ class CapturedOutput:
         self.has_timed_out = False
 
     async def run(self, suite: Suite) -> int:
-        """Run the command, unless a signal has come. Returns its exit code."""
+        """Run the command, and return its exit code. After a signal such as Ctrl-C, skip it and return 0."""
         if suite.command.interrupted_by:
             return 0
         with tempfile.TemporaryFile() as file:
             streams = {"stdin": subprocess.DEVNULL, "stdout": file, "stderr": subprocess.STDOUT}
             try:
                 async with asyncio.timeout(self._limit_s):
-                    exit_code = await suite.command.run(suite.environment, apart=True, **streams)
+                    exit_code = await suite.command.run(suite.environment, in_background=True, **streams)
             except TimeoutError:
                 self.has_timed_out = True
                 exit_code = 1
             size = file.seek(0, os.SEEK_END)
-            file.seek(max(0, size - _OUTPUT_BYTES))
+            file.seek(max(0, size - _MAX_OUTPUT_BYTES))
             text = printable(file.read().decode("utf-8", "replace"))
-        self.lines = [line[:_LINE_CHARACTERS] for line in text.strip().splitlines()]
+        self.lines = [line[:_MAX_LINE_LENGTH] for line in text.strip().splitlines()]
         return exit_code
 
     @property
-    def steady_lines(self) -> set[str]:
+    def normalized_lines(self) -> set[str]:
         """The output lines without timestamps and other varying parts, for comparison with other runs."""
         return {_strip_varying_parts(line) for line in self.lines}
 
-    def excerpt(self, usual: Collection[str] | None) -> list[str]:
+    def excerpt(self, normal_lines: Collection[str] | None) -> list[str]:
         """Return the output lines to quote in a report.
 
-        These are the last lines or, if `usual` (the lines of the normal run) is given, those that are not in
-        it.
+        By default, these are the last ten lines. If `normal_lines`, the output of the run without a fault, is
+        given, they are the lines that this run printed in addition.
         """
-        if usual is None:
-            return self.lines[-_OUTPUT_LINES:]
-        return self.unusual_lines(usual)
+        if normal_lines is None:
+            return self.lines[-_MAX_QUOTED_LINES:]
+        return self.lines_not_in(normal_lines)
 
-    def unusual_lines(self, usual: Collection[str]) -> list[str]:
-        """Return up to ten distinct output lines that are not in `usual`, the lines of the normal run.
+    def lines_not_in(self, normal_lines: Collection[str]) -> list[str]:
+        """Return up to ten distinct output lines that the run without a fault did not print.
 
-        Timestamps are removed.
+        `normal_lines` has the `normalized_lines` of that run. Timestamps are removed from the result.
         """
-        different: dict[str, str] = {}
+        new_lines: dict[str, str] = {}
         for line in self.lines:
-            steady = _strip_varying_parts(line)
-            if steady not in usual and any(map(str.isalpha, steady)):
-                different.setdefault(steady, _strip_timestamps(line))
-        lines = list(different.values())
-        if len(lines) <= _OUTPUT_LINES:
+            normalized = _strip_varying_parts(line)
+            if normalized not in normal_lines and any(map(str.isalpha, normalized)):
+                new_lines.setdefault(normalized, _strip_timestamps(line))
+        lines = list(new_lines.values())
+        if len(lines) <= _MAX_QUOTED_LINES:
             return lines
-        half = _OUTPUT_LINES // 2
+        half = _MAX_QUOTED_LINES // 2
         return [*lines[:half], *lines[-half:]]  # A traceback names its error first or last.
 
 

@@ -1,4 +1,4 @@
-"""`pyredis-cluster run --find-bugs`: the search for bugs in a command in any language."""
+"""`pyredis-cluster run --find-bugs`: runs the bug search on a program in any language."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from pyredis_cluster.finders.report.results import MatchedRun
 from pyredis_cluster.finders.report.search_report import SearchReport
 from pyredis_cluster.finders.search import Search, SearchRequest
 
-_LEAST_LIMIT_S: Final = 570.0
-"""With the start and the end of the nodes, that is ten minutes."""
-_LIMIT_IN_RUNS: Final = 50
-"""The time limit for a slow command, as a multiple of its normal run."""
+_MIN_TIME_LIMIT_S: Final = 570.0
+"""The default time limit of the search. With starting and stopping the nodes, it makes ten minutes."""
+_TIME_LIMIT_IN_NORMAL_RUNS: Final = 50
+"""The default time limit for a slow command, as a multiple of the duration of its run without a fault."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,12 +32,19 @@ class BugSearch:
     is_verbose: bool
 
     async def run(self, suite: Suite) -> int:
-        """Run the command normally, and search. Returns the exit code. Raises UpError."""
+        """Run the command once without a fault, then with faults, and print the report. Raises UpError.
+
+        Return 1 if the report has failures, and otherwise 0. If the command fails even without a fault,
+        return its own exit code. After signal N, return -N.
+        """
         if self.json_path is not None:
-            self.json_path.write_bytes(b"")  # A wrong path fails now, and no earlier report stays.
+            # Empty the file now, so that a wrong path fails early, and no old report is left behind.
+            self.json_path.write_bytes(b"")
         output = CapturedOutput(None)
-        with enable_call_sites(suite) as (asking_suite, locate):
-            normal_run, exit_code = await self.runner.run_with_fault(asking_suite, None, output.run, locate)
+        with enable_call_sites(suite) as (suite_with_call_sites, locate):
+            normal_run, exit_code = await self.runner.run_with_fault(
+                suite_with_call_sites, None, output.run, locate
+            )
         if exit_code:
             complain(
                 "\n".join([*output.lines, "The command fails without a fault, so no faults were tried."])
@@ -45,7 +52,7 @@ class BugSearch:
             return exit_code
         time_budget = self._time_budget(normal_run.duration_s)
         search = Search([Test("", normal_run)], self.request, time_budget, traces=False)
-        await self._run_plan(search, suite, output.steady_lines)
+        await self._run_plan(search, suite, output.normalized_lines)
         report = SearchReport(
             search.results,
             _replay_text,
@@ -61,25 +68,26 @@ class BugSearch:
 
     def _time_budget(self, normal_run_s: float) -> TimeBudget:
         """Return the time budget for the search, which grows with the duration of the normal run."""
-        default_s = max(_LEAST_LIMIT_S, _LIMIT_IN_RUNS * normal_run_s)
+        default_s = max(_MIN_TIME_LIMIT_S, _TIME_LIMIT_IN_NORMAL_RUNS * normal_run_s)
         return TimeBudget(self.request.choice, self.request.limit_s(default_s))
 
-    async def _run_plan(self, search: Search, suite: Suite, usual: set[str]) -> None:
-        """Make the search's runs. `usual` has the lines of the normal run's output.
+    async def _run_plan(self, search: Search, suite: Suite, normal_lines: set[str]) -> None:
+        """Run the command with each fault that the search has planned. The results go to `search.results`.
 
-        After a signal or an internal error, the results so far are kept.
+        `normal_lines` is the output of the run without a fault. After a signal or an internal error, the
+        results so far are kept.
         """
 
         async def work(job_suite: Suite, advance: Callable[[], object]) -> None:
-            await search.work(lambda spec: self.runner.run_quietly(job_suite, spec, usual), advance)
+            await search.work(lambda spec: self.runner.run_quietly(job_suite, spec, normal_lines), advance)
 
         try:
-            await search.complete_plan(lambda spec: self.runner.run_quietly(suite, spec, usual))
+            await search.complete_plan(lambda spec: self.runner.run_quietly(suite, spec, normal_lines))
             await self.runner.run_in_jobs(suite, len(search.plan), work)
         except InterruptedRunError:
             search.results.interrupt()
         except Exception as error:
-            if not search.results.tried:  # There is nothing to report, as when further nodes do not start.
+            if not search.results.tried:  # Nothing to report, as when the nodes of other jobs fail to start.
                 raise
             search.results.abort(error)
 

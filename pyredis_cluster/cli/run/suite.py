@@ -1,4 +1,4 @@
-"""Starts the nodes of `pyredis-cluster run`, runs the command, and ends them."""
+"""Starts the nodes of `pyredis-cluster run`, runs the user's command, and stops the nodes."""
 
 from __future__ import annotations
 
@@ -38,16 +38,16 @@ class Suite:
 
     @property
     def environment(self) -> dict[str, str]:
-        """The environment in which the command finds the nodes."""
+        """The command's environment: that of this process, plus variables such as REDIS_URL."""
         endpoints = client_endpoints(self.nodes.options, self.nodes.fleet.reports)
         return endpoints.environment(os.environ, self.templates)
 
 
 @contextlib.contextmanager
 def enable_call_sites(suite: Suite) -> Iterator[tuple[Suite, Locate]]:
-    """Make it possible to ask the command, if it is pytest, which line of code sent a request.
+    """Make it possible to ask the command which line of its code sent a request. This needs pytest.
 
-    Yields a copy of `suite` with the environment variables for that, and the function that asks.
+    Yield a copy of `suite` whose environment variables enable this, and the function that finds a call site.
     """
     from pyredis_cluster.finders.remote_callers import RemoteCallers
 
@@ -57,30 +57,33 @@ def enable_call_sites(suite: Suite) -> Iterator[tuple[Suite, Locate]]:
 
 @contextlib.asynccontextmanager
 async def start_copies(suite: Suite, count: int) -> AsyncIterator[list[Suite]]:
-    """Start `count` more sets of nodes on free ports, and yield a suite for each. Raises UpError."""
+    """Start `count` more sets of nodes like those of `suite`, on free ports, for parallel runs.
+
+    Yield a suite for each set, and stop these nodes after the block. Raises UpError.
+    """
     from pyredis_cluster.cli.up.nodes.local import LocalFleet
 
-    first = suite.nodes
+    original = suite.nodes
     copies = []
-    async with contextlib.AsyncExitStack() as running:
+    async with contextlib.AsyncExitStack() as cleanup:
         for _ in range(count):
-            reserved = reserve_free_ports(first.options.shape, at_random=True)
-            running.callback(reserved.close)
-            shape = replace(first.options.shape, port=min(reserved.ports))
-            options = replace(first.options, shape=shape)
+            reserved = reserve_free_ports(original.options.shape, at_random=True)
+            cleanup.callback(reserved.close)
+            shape = replace(original.options.shape, port=min(reserved.ports))
+            options = replace(original.options, shape=shape)
             fleet = LocalFleet(
-                asyncio.get_running_loop(), options, create_node_directories(options, first.directory)
+                asyncio.get_running_loop(), options, create_node_directories(options, original.directory)
             )
-            nodes = replace(first, fleet=fleet, options=options)
+            nodes = replace(original, fleet=fleet, options=options)
             await nodes.start()
-            running.push_async_callback(nodes.end)
+            cleanup.push_async_callback(nodes.end)
             copies.append(replace(suite, nodes=nodes))
         yield copies
 
 
 async def run_once(suite: Suite) -> int:
-    """Run the command, and print the timeline of the nodes if it fails. Returns its exit code."""
-    # The timeline is emptied at each reset, but the test that failed may have been an earlier one.
+    """Run the command, and return its exit code. If it fails, print the last events on the nodes."""
+    # Collect the events here: each reset empties the timeline, but a test may have failed before a reset.
     events: deque[Event] = deque(maxlen=_EVENTS_SHOWN)
     suite.nodes.fleet.timeline.listeners.append(events.append)
     exit_code = await suite.command.run(suite.environment)
@@ -96,15 +99,16 @@ def run_suite(
     templates: Mapping[str, str],
     tool: Callable[[Suite], Awaitable[int]] = run_once,
 ) -> int:
-    """Start the nodes, await `tool` in their event loop, and end them. Returns the exit code of `tool`.
+    """Start the nodes, let `tool` run the command, and stop the nodes. Return the exit code of `tool`.
 
-    `words` is the command, and `templates` are those of further variables. If the exit code is -N, this
-    process ends by signal N.
+    `tool` runs the command once by default; the bug finders pass functions that run it many times. `words` is
+    the command line, and `templates` defines the environment variables from `--env`. If the exit code is -N,
+    this process kills itself with signal N.
     """
     command = Command(words)
 
-    async def with_started(nodes: PreparedNodes) -> int:
-        command.pass_on_signals(otherwise=nodes.stop)
+    async def start_nodes_and_run_tool(nodes: PreparedNodes) -> int:
+        command.forward_signals(otherwise=nodes.stop)
         await nodes.start()
         try:
             if command.interrupted_by:
@@ -119,4 +123,4 @@ def run_suite(
         finally:
             await nodes.end()
 
-    return exit_like_command(host_nodes(request, with_started))
+    return exit_like_command(host_nodes(request, start_nodes_and_run_tool))

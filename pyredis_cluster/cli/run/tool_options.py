@@ -1,4 +1,4 @@
-"""Adds the options of `finders/options.py` to `pyredis-cluster run`, and chooses the tool to run."""
+"""Adds the bug finders' options to `pyredis-cluster run`, and chooses how to run the user's command."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.cli.run.suite import Suite
 
 Tool = Callable[["Suite"], Awaitable[int]]
-"""Runs the command once or many times, and returns the exit code for `run`."""
+"""A way to run the user's command: once, under a check, or many times with faults. Returns the exit code."""
 
 
 def tool_options(function: Callable[..., int]) -> Callable[..., int]:
@@ -35,9 +35,10 @@ def tool_options(function: Callable[..., int]) -> Callable[..., int]:
 
 
 def parse_short_flags(context: click.Context) -> None:
-    """Move flags such as `-v` from the words that click has left over to the parsed options.
+    """Parse short flags such as `-v`: remove them from `context.args`, and set them in `context.params`.
 
-    click itself would also take the letter out of a directive's value, as in `--requirepass -vault`.
+    click cannot do this itself, because it would also find the flag in a directive's value, as in
+    `--requirepass -vault`.
     """
     flags = {option.short_flag: option for option in options_in(FrontEnd.RUN) if option.short_flag}
     remaining: list[str] = []
@@ -52,6 +53,7 @@ def parse_short_flags(context: click.Context) -> None:
 
 
 def _is_directive_that_needs_value(word: str) -> bool:
+    """Whether `word` is a `--DIRECTIVE` whose value must be the next word on the command line."""
     if not word.startswith("--"):
         return False
     directive = find(word.removeprefix("--").encode("utf-8", "replace"))
@@ -77,7 +79,7 @@ def choose_tool(arguments: dict[str, Any]) -> Tool:
 
 
 def _check_option_name(values: OptionValues) -> str:
-    """Return the option that error messages use for the check."""
+    """Return the option that turned the check on, `--check-for` or `--cluster-check`, for error messages."""
     return "--check-for" if values.is_set(options.CHECK_FOR) else "--cluster-check"
 
 
@@ -86,26 +88,29 @@ def _job_count(values: OptionValues) -> int:
     return 1 if jobs is None else jobs
 
 
-def _refuse_processes(tool: str, arguments: dict[str, Any]) -> None:
+def _refuse_processes(option: str, arguments: dict[str, Any]) -> None:
+    """Raise ValueError if --processes is given. `option` is the option that conflicts with it."""
     if arguments["processes"]:
-        raise ValueError(f"{tool} needs all nodes in one process, not --processes.")
+        raise ValueError(f"{option} needs all nodes in one process, not --processes.")
 
 
 def _refuse_conflicts_with_faults(values: OptionValues, arguments: dict[str, Any]) -> None:
-    """Raise ValueError for other options of `run` with which the command cannot be repeated."""
-    tool = "--find-bugs" if values.is_search else "--faults"
+    """Raise ValueError for options that cannot be combined with --faults or --find-bugs, such as --dir."""
+    option = "--find-bugs" if values.is_search else "--faults"
     if values.is_check:
-        raise ValueError(f"{_check_option_name(values)} cannot be used with {tool}: run one after the other.")
-    _refuse_processes(tool, arguments)
+        raise ValueError(
+            f"{_check_option_name(values)} cannot be used with {option}: run one after the other."
+        )
+    _refuse_processes(option, arguments)
     if arguments["directory"]:
-        raise ValueError(f"{tool} cannot be used with --dir, because it deletes the data for each run.")
+        raise ValueError(f"{option} cannot be used with --dir, because it deletes the data for each run.")
     for name, port in (("--port", arguments["port"]), ("--sentinel-port", arguments["sentinel_port"])):
         if port and _job_count(values) > 1:
             raise ValueError(f"--fault-jobs cannot be used with {name}: each run needs ports of its own.")
 
 
 def _make_check_tool(values: OptionValues) -> Tool:
-    """Return the cluster check, or the check for a service. Raises ValueError."""
+    """Return the function that runs the command under --cluster-check or --check-for. Raises ValueError."""
     from pyredis_cluster.cli.run.checking import run_checked
     from pyredis_cluster.deployment.profiles.loading import load_profile
     from pyredis_cluster.finders.cluster_check.allow_list import AllowList
@@ -120,7 +125,7 @@ def _make_check_tool(values: OptionValues) -> Tool:
 
 
 def _make_fault_tool(values: OptionValues) -> Tool:
-    """Return the bug search, the strict fault runs, or the replay of one fault. Raises ValueError."""
+    """Return the function that carries out --find-bugs, --faults or --fault-at. Raises ValueError."""
     from pyredis_cluster.cli.run.faults import replay, run_with_faults
     from pyredis_cluster.cli.run.runner import Runner
     from pyredis_cluster.cli.run.searching import BugSearch
