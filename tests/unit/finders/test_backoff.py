@@ -27,7 +27,9 @@ async def pauses_in(call):
 
 
 @pytest.mark.parametrize(("package", "is_pipeline"), OF_CLUSTERS)
-async def test_backoff_of_cluster_clients_is_intercepted(redis_cluster, package, is_pipeline):
+async def test_skip_backoff_intercepts_the_retry_pauses_of_cluster_clients_and_pipelines(
+    redis_cluster, package, is_pipeline
+):
     module, node = importlib.import_module(package), redis_cluster.node_for("key")
     client = await done(getattr(module, package.split(".")[0].title() + "Cluster")(node.host, node.port))
     node.faults.error("CLUSTERDOWN The cluster is down", commands=["SET"], times=2)
@@ -40,7 +42,7 @@ async def test_backoff_of_cluster_clients_is_intercepted(redis_cluster, package,
 
 
 @pytest.mark.parametrize("package", PACKAGES)
-async def test_backoff_of_sentinel_clients_is_intercepted(redis_sentinel, package):
+async def test_skip_backoff_intercepts_the_retry_pauses_of_sentinel_clients(redis_sentinel, package):
     module, library = importlib.import_module(package), importlib.import_module(package.split(".")[0])
     retry = module.retry.Retry(library.backoff.ConstantBackoff(4), 1)
     sentinel = module.Sentinel(redis_sentinel.sentinel_addresses)

@@ -37,7 +37,9 @@ def baseline_with(tmp_path, monkeypatch):
         "cross_slot /srv/shop/app/x.py::Cart.pay",
     ],
 )
-def test_baseline_line_is_recognized_in_each_spelling(baseline_with, line, encoding):
+def test_a_baseline_entry_matches_despite_comments_other_path_styles_and_file_encodings(
+    baseline_with, line, encoding
+):
     baseline = baseline_with(line, encoding)
     assert (baseline.has(ENTRY), baseline.has(f"{ENTRY}_more"), baseline.problems) == (True, False, [])
 
@@ -47,12 +49,12 @@ def test_entry_does_not_match_another_file_with_the_same_name(baseline_with):
     assert not baseline_with("cross_slot x.py::Cart.pay").has(ENTRY)
 
 
-def test_entry_whose_key_looks_like_a_comment_is_recognized(baseline_with):
+def test_a_key_that_starts_with_a_hash_sign_is_not_read_as_a_comment(baseline_with):
     assert baseline_with("cross_slot SUNION #tag:*").has("cross_slot SUNION #tag:*")
 
 
 @pytest.mark.parametrize("line", ["crossslot app/x.py::f", "cross_slot", "split app/x.py:31", "<<<<<<< HEAD"])
-def test_an_unreadable_line_is_reported(baseline_with, line):
+def test_a_malformed_baseline_line_is_reported_as_ignored_with_its_line_number(baseline_with, line):
     (problem,) = baseline_with(f"# ours\n\n{line}").problems
     assert problem.startswith(f"known:3: {line!r} is ignored: ")
 
@@ -72,7 +74,9 @@ def test_a_baseline_update_on_a_full_disk_leaves_the_file_unchanged(baseline_wit
 
 @pytest.mark.slow
 @pytest.mark.parametrize("setting", ['redis_baseline = "known" # ours', "addopts = --redis-baseline=known"])
-def test_baseline_matches_from_any_working_directory(pytester, monkeypatch, setting):
+def test_a_baseline_written_from_a_subdirectory_also_matches_from_the_project_root(
+    pytester, monkeypatch, setting
+):
     pytester.makeini(f"[pytest]\npythonpath = .\n{setting}")
     test = """
     import shop

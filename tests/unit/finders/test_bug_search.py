@@ -66,13 +66,13 @@ def test_exception_classes_are_read_from_an_error_line(error, classes):
     assert exception_class_names(error) == classes
 
 
-def test_the_report_says_that_no_fault_was_tried_because_no_test_passed(search):
+def test_if_no_test_passes_the_report_explains_why_no_fault_was_tried(search):
     result = search('def test_it(plain): assert plain.get("a")')["result"]
     result.stdout.fnmatch_lines(["No fault was tried, because none of the tests * has passed."])
 
 
 @pytest.mark.smoke
-def test_report_describes_a_finding_and_fails_the_run(search):
+def test_a_finding_is_printed_with_its_line_example_and_replay_command_and_fails_the_run(search):
     report = search(PAY + PAY.replace("def test_pay", "def test_again").partition("\n\n")[2])
     assert report["result"].ret == 1
     report["result"].assert_outcomes(passed=2, errors=1)
@@ -124,7 +124,7 @@ def test_call(retrying):
 
 
 @pytest.mark.parametrize("kind", ["restart", "script_flush"])
-def test_an_error_at_several_lines_is_described_once(search, kind):
+def test_the_same_lost_script_error_at_several_lines_is_reported_as_one_finding(search, kind):
     suite = "".join(SCRIPT.replace("call", f"call{number}") for number in range(3))
     result = search(suite, f"--redis-fault-kinds={kind}")["result"]
     lines = ["error lost_script: *", "  also at: *, *", "  fix: * After NOSCRIPT*", "1 error and 0 *"]
@@ -139,7 +139,9 @@ def test_an_error_at_several_lines_is_described_once(search, kind):
         ('with client.lock("a", timeout=5): client.get("a")', "kill:get:1", "Give the lock a lease"),
     ],
 )
-def test_the_advice_after_a_failover_fits_the_error(search, work, point, advice):
+def test_the_advice_after_a_failover_differs_for_a_moved_error_and_an_expired_lock(
+    search, work, point, advice
+):
     suite = f"def test_it(redis_cluster):\n    client = redis_cluster.client()\n    {work}"
     (finding,) = search(suite, f"--redis-fault-at={point}")["findings"]
     assert finding["advice"].startswith(advice)
@@ -148,7 +150,7 @@ def test_the_advice_after_a_failover_fits_the_error(search, work, point, advice)
 @pytest.mark.parametrize(
     ("before", "advice"), [("pass", "Let the"), ('retrying.register_script("return 1")()', "Load scripts")]
 )
-def test_the_advice_after_a_restart_names_scripts_only_if_there_are_some(search, before, advice):
+def test_the_advice_after_a_restart_is_to_load_scripts_only_if_the_test_uses_scripts(search, before, advice):
     suite = f"""
     def test_it(retrying):
         {before}
@@ -163,7 +165,7 @@ def test_the_advice_after_a_restart_names_scripts_only_if_there_are_some(search,
 @pytest.mark.parametrize(
     ("call", "advice"), [('incrby("a")', "Make the write"), ('lpop("jobs")', "A popped")]
 )
-def test_applied_twice_gives_different_advice_for_incrby_and_lpop(search, call, advice):
+def test_an_applied_twice_finding_gives_different_advice_for_incrby_and_lpop(search, call, advice):
     suite = f"""
     def work(client):
         for _ in range(2):
@@ -178,7 +180,7 @@ def test_applied_twice_gives_different_advice_for_incrby_and_lpop(search, call, 
     assert (finding["rule"], finding["advice"].startswith(advice)) == ("applied_twice", True)
 
 
-def test_request_after_a_late_reply_does_not_count_as_a_retry(search):
+def test_an_identical_request_sent_after_a_late_reply_is_not_reported_as_a_duplicate_write(search):
     suite = """
     RUNS = itertools.count()
 
@@ -226,7 +228,7 @@ def test_key_that_expires_during_a_failover_is_not_blamed_on_the_application(sea
 
 
 @pytest.mark.parametrize(("mends", "outcomes"), [(False, ["no_recovery"]), (True, [])])
-def test_client_that_stays_broken_after_the_fault_is_reported(search, mends, outcomes):
+def test_a_client_that_stays_broken_after_the_fault_is_reported_as_no_recovery(search, mends, outcomes):
     suite = f"""
     class Store:
         is_broken = False
@@ -282,7 +284,7 @@ def test_a_client_pinned_to_a_dead_primary_is_reported_but_a_sentinel_client_is_
 
 
 @pytest.mark.long
-def test_consumer_that_does_not_reconnect_is_reported(search):
+def test_a_blpop_consumer_that_does_not_reconnect_after_a_restart_is_reported(search):
     suite = """
     def consume(client, jobs):
         with contextlib.suppress(redis.ConnectionError):
@@ -301,7 +303,7 @@ def test_consumer_that_does_not_reconnect_is_reported(search):
     assert search(suite, point)["outcomes"] == ["not_back"]
 
 
-def test_finding_that_cannot_be_reproduced_is_flaky(search):
+def test_a_failure_that_cannot_be_reproduced_is_listed_as_flaky_and_does_not_fail_the_run(search):
     suite = """
     RUNS = itertools.count()
 
@@ -313,7 +315,7 @@ def test_finding_that_cannot_be_reproduced_is_flaky(search):
     assert (report["result"].ret, report["findings"], len(report["flaky"])) == (0, [], 1)
 
 
-def test_unrepeatable_test_produces_no_finding(search):
+def test_a_test_that_fails_when_rerun_without_a_fault_is_listed_but_produces_no_finding(search):
     report = search(
         "RUNS = itertools.count()\ndef test_it(retrying):\n    retrying.get('a')\n    assert not next(RUNS)"
     )
@@ -351,7 +353,7 @@ def test_a_small_fault_budget_is_spread_over_call_sites_and_counts_a_transaction
     assert (report["tried"], report["points"]) == (2, 4)
 
 
-def test_with_a_baseline_only_a_new_bug_fails(search, pytester):
+def test_with_a_baseline_only_a_new_finding_fails_the_run(search, pytester):
     assert search(PAY, "--redis-baseline=known", "--redis-baseline-update")["result"].ret == 0
     assert (pytester.path / "known").read_text().splitlines()[1:] == ["client_retry test_shop.py::pay"]
     result = search("\n\n" + PAY, "--redis-baseline=known")["result"]
@@ -421,7 +423,7 @@ def test_results_of_xdist_workers_are_merged_into_one_report(search):
     assert (len(report["findings"][0]["runs"]), report["tried"], report["tests"]) == (2, 4, 2)
 
 
-def test_replay_command_keeps_the_fixed_port_of_the_suite(search):
+def test_the_replay_command_keeps_the_redis_server_port_option(search):
     port = free_port()
     suite = f"""
     def test_it(redis_server):

@@ -30,7 +30,7 @@ def verdicts(report):
     ],
 )
 @pytest.mark.parametrize("is_async", [False, True])
-def test_except_clauses_that_swallow_miss_or_pass_on_the_error_get_the_matching_rule(
+def test_the_reported_rule_depends_on_what_the_except_clause_does_with_a_connection_error(
     search, handler, rule, is_async
 ):
     app = f"""
@@ -50,7 +50,7 @@ def test_except_clauses_that_swallow_miss_or_pass_on_the_error_get_the_matching_
     assert verdicts(search(suite, LOST, app=app)) == [rule]
 
 
-def test_error_swallowed_after_the_clients_retries_is_reported(search):
+def test_an_error_suppressed_after_the_clients_last_retry_is_reported_as_swallowed_error(search):
     app = 'def enqueue(client):\n    with contextlib.suppress(Exception): client.rpush("jobs", 1)'
     suite = 'def test_it(plain, retrying): app.enqueue(retrying); assert plain.llen("jobs")'
     assert search(suite, "--redis-fault-at=outage:rpush:1", app=app)["rules"] == ["swallowed_error"]
@@ -65,7 +65,7 @@ def test_crash_on_an_expired_key_is_reported_as_expiry_race(search):
 @pytest.mark.parametrize(
     ("handler", "rule"), [("raise click.Abort", "error_reported"), ("None.x", "broken_handler")]
 )
-def test_an_exception_that_click_turns_into_an_exit_code_still_gets_the_matching_rule(search, handler, rule):
+def test_the_search_classifies_an_exception_even_if_click_turns_it_into_an_exit_code(search, handler, rule):
     app = f"""
     import click.testing
     run = click.testing.CliRunner().invoke
@@ -92,7 +92,7 @@ def test_polling_thread_that_dies_is_reported_as_swallowed_error(search):
     assert search(suite, LOST, app=app)["rules"] == ["swallowed_error"]
 
 
-def test_call_sites_with_the_same_handler_are_one_finding(search):
+def test_errors_swallowed_by_the_same_except_clause_are_grouped_into_one_finding(search):
     app = """
     def take(client): return client.lpop("jobs")
     def finish(client, job): client.sadd("done", job)
@@ -152,7 +152,7 @@ def test_a_subscriber_that_dies_is_an_error_and_a_slow_one_is_dismissed_or_a_war
 
 
 @pytest.mark.long
-def test_error_after_the_time_limit_is_not_blamed_on_the_listener(search):
+def test_a_blpop_that_hangs_until_the_time_limit_is_reported_as_no_timeout_not_dead_listener(search):
     app = 'def work(client, done): client.blpop("jobs", 0.1); done.set()'
     suite = """
     def test_it(plain):
@@ -204,7 +204,7 @@ def test_an_error_handler_stopped_by_the_time_limit_gets_only_a_warning(search, 
 
 
 @pytest.mark.parametrize(("removal", "rules"), [('delete("h")', ["lost_data"]), ('hdel("h", "a")', [])])
-def test_a_crash_after_del_is_lost_data_but_a_crash_after_hdel_of_the_last_field_is_not(
+def test_an_app_crash_is_reported_as_lost_data_after_del_but_not_after_hdel_of_the_last_field(
     search, removal, rules
 ):
     app = f'def work(client): client.pipeline().{removal}.execute(); client.hset("h", "b", 2)'
@@ -221,7 +221,7 @@ def test_a_lost_ttl_is_only_a_warning_if_the_expire_is_in_the_same_pipeline(sear
     assert (finding["rule"], finding["level"]) == ("lost_ttl", "warning")
 
 
-def test_lost_ttl_is_found_after_a_long_transaction_and_before_a_teardown(search):
+def test_a_lost_ttl_is_found_despite_a_long_transaction_and_a_teardown_that_deletes_the_key(search):
     suite = """
     class TestIt(unittest.TestCase):
         @pytest.fixture(autouse=True)
@@ -239,7 +239,7 @@ def test_lost_ttl_is_found_after_a_long_transaction_and_before_a_teardown(search
 
 
 @pytest.mark.skipif(not hasattr(socket, "AF_UNIX"), reason="needs Unix sockets")
-def test_call_site_is_found_behind_a_wrapper_and_a_unix_socket(search):
+def test_the_call_site_is_found_for_a_client_subclass_that_connects_over_a_unix_socket(search):
     app = f"""
     {COUNT}
 
@@ -269,7 +269,7 @@ def test_call_site_is_found_in_an_asynchronous_generator(search):
     assert [each["site"] for each in search(suite, LOST, app=app)["dismissed"]] == ["app.py:3"]
 
 
-def test_a_package_whose_name_begins_with_test_counts_as_application_code(pytester):
+def test_a_package_whose_name_begins_with_test_is_treated_as_application_code(pytester):
     suite = "from testimonials import views\ndef test_it(redis_server): views.index(redis_server.client())"
     pytester.makepyfile(suite, **{"testimonials/views": "def index(client): client.keys()"})
     options = ("-p", "no:asyncio", "--redis-check-for=elasticache-serverless")
@@ -279,7 +279,7 @@ def test_a_package_whose_name_begins_with_test_counts_as_application_code(pytest
     assert pytester.runpytest_inprocess(*options, "--redis-baseline=old").ret == 0
 
 
-def test_the_clients_retry_backoff_counts_towards_an_outage_without_real_waiting(search):
+def test_the_clients_retry_pauses_use_up_the_duration_of_an_outage_without_real_waiting(search):
     suite = """
     def test_it(redis_server):
         retry = redis.retry.Retry(redis.backoff.ConstantBackoff(400), ATTEMPTS)

@@ -107,7 +107,7 @@ async def test_the_server_stops_tracking_writes_once_a_checkpoint_is_discarded(s
     assert (keyspace.undo_log, keyspace.on_write, type(keyspace.databases[0])) == (None, None, TimedDatabase)
 
 
-async def test_a_background_save_and_a_checkpoint_both_keep_the_old_value(servers, node):
+async def test_a_write_during_bgsave_changes_neither_the_saved_snapshot_nor_the_checkpoint(servers, node):
     node.run("RPUSH", "list", 1)
     checkpoint = Checkpoint(servers.deployment)
     node.run("BGSAVE")

@@ -73,7 +73,9 @@ def titles(report):
         ("GET {}:a", "empty_tag GET {}:*"),
     ],
 )
-def test_request_that_breaks_a_rule_is_reported(redis_server, lines, expected):
+def test_each_cluster_unsafe_request_is_reported_with_its_rule_command_and_keys(
+    redis_server, lines, expected
+):
     assert titles(report_of(redis_server, lines)) == [expected]
 
 
@@ -107,12 +109,14 @@ def test_cluster_safe_requests_are_not_reported(redis_server, lines):
         ),
     ],
 )
-def test_rules_depend_on_the_server_version(options, lines, expected):
+def test_sort_patterns_and_databases_are_not_reported_if_the_server_version_allows_them(
+    options, lines, expected
+):
     with Server(**options) as server:
         assert titles(report_of(server, lines)) == expected
 
 
-def test_check_does_not_change_replies(redis_server):
+def test_the_cluster_check_does_not_change_the_servers_replies(redis_server):
     lines = "MSET a 1 b 2;MULTI;INCR a;INCR b;EXEC;EVAL \"return redis.call('GET', 'b')\" 0;SELECT 1;GET"
     unchecked = send(redis_server.client(), lines)
     with ClusterCheck():
@@ -127,7 +131,7 @@ def test_the_cluster_check_records_no_requests_after_its_with_block(redis_server
     assert "Nothing was checked" in str(check.report())
 
 
-def test_findings_are_grouped_and_counted(redis_server):
+def test_requests_with_the_same_key_patterns_become_one_finding_with_a_count_and_an_example(redis_server):
     report = report_of(redis_server, "RENAME cart:ann old:1;RENAME cart:bob old:2;KEYS *;GET a")
     (error,), (warning,) = json.loads(report.json())["errors"], report.warnings
     assert (error["count"], error["example"]) == (2, "RENAME cart:ann old:1")
@@ -161,7 +165,7 @@ def test_allow_list_hides_matching_findings(redis_server, entry, left):
 
 
 @pytest.mark.parametrize(("entry", "message"), [("KEYS", "no rule 'KEYS'"), ("* a b c", "not of the form")])
-def test_invalid_allow_list_entry_is_refused(entry, message):
+def test_an_invalid_allow_list_entry_raises_value_error(entry, message):
     with pytest.raises(ValueError, match=message):
         ClusterCheck(allow=[entry])
 
@@ -199,7 +203,7 @@ def lines_of(check):
 
 
 @pytest.mark.parametrize("is_direct", [True, False])
-def test_call_site_of_a_blocking_client_is_found_among_threads(redis_server, is_direct):
+def test_the_call_site_of_a_sync_client_is_found_while_another_thread_waits_in_blpop(redis_server, is_direct):
     other = threading.Thread(target=redis_server.client().blpop, args=["queue"])
     other.start()
     client = redis_server.client() if is_direct else redis.Redis.from_url(redis_server.url)
@@ -223,7 +227,7 @@ async def test_call_site_of_an_asynchronous_client_is_found(async_redis_server, 
     assert lines_of(check) == [[line]]
 
 
-async def test_call_site_is_found_with_a_server_in_the_tests_loop():
+async def test_the_call_site_is_found_when_the_server_runs_in_the_tests_event_loop():
     with ClusterCheck() as check:
         async with Server() as server, server.client() as client:
             other = asyncio.ensure_future(client.blpop("queue"))
@@ -234,7 +238,7 @@ async def test_call_site_is_found_with_a_server_in_the_tests_loop():
     assert lines_of(check) == [[line]]
 
 
-def test_requests_from_one_line_are_one_finding(redis_server):
+def test_requests_from_the_same_source_line_are_grouped_into_one_finding(redis_server):
     client = redis_server.client()
     with ClusterCheck() as check:
         for keys in (("a", "b"), ("a", "c")):
@@ -326,7 +330,7 @@ def test_allow_list_in_the_ini_file_hides_findings(pytester):
 
 
 @pytest.mark.slow
-def test_baseline_hides_known_findings(pytester):
+def test_a_baseline_hides_its_findings_even_if_lines_move_but_a_new_finding_fails_the_run(pytester):
     pytester.makepyfile(test_shop=SUITE)
     options = (*OPTIONS, "--redis-cluster-check", "-o", "redis_baseline=known.txt")
     pytester.runpytest_inprocess(*options).stderr.fnmatch_lines(["*create it with --redis-baseline-update"])

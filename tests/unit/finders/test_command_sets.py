@@ -10,7 +10,7 @@ def newest_commands():
     return {entry.command.name.lower().replace("|", "-"): entry.command for entry in entries}
 
 
-def test_command_sets_contain_only_real_commands():
+def test_the_command_sets_name_only_commands_that_exist_in_redis():
     sets = [value for value in vars(command_sets).values() if isinstance(value, frozenset)]
     assert frozenset().union(*sets) - set(newest_commands()) <= {"json.arrpop"}
 

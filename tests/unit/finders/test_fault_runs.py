@@ -99,13 +99,13 @@ def test_no_reshard_fault_is_planned_for_a_request_that_is_redirected_anyway(red
         (Cluster(primaries=1, replicas_per_primary=0), []),
     ],
 )
-def test_only_faults_that_the_deployment_supports_are_planned(servers, faults):
+def test_kill_failover_and_reshard_are_planned_only_for_deployments_that_support_them(servers, faults):
     with servers as running:
         found = points(lambda: running.client().incr("a"))
     assert found == [f"{fault}:incrby:1" for fault in ("lost_request", "lost_reply", *faults)]
 
 
-def test_the_sample_of_injection_points_follows_the_seed_and_includes_rare_requests():
+def test_the_sample_of_injection_points_depends_on_the_seed_and_includes_rare_requests():
     keys = [b"item:%d" % n for n in range(200)] + [b"total"]
     sent = [
         SentRequest(n, RequestPosition("set", n), (), n, [key], [Fault.KILL]) for n, key in enumerate(keys, 1)
@@ -168,7 +168,7 @@ def test_lost_write_undoes_the_acknowledged_write_but_keeps_earlier_ones(redis_c
 
 
 @pytest.mark.parametrize(("fault", "has_expired"), [("kill", True), ("failover", False)])
-def test_a_kill_advances_the_clock_by_the_node_timeout_but_a_failover_does_not(
+def test_a_kill_fault_advances_the_clock_by_the_node_timeout_but_a_failover_fault_does_not(
     redis_cluster, fault, has_expired
 ):
     client, first = redis_cluster.client(), redis_cluster.node_for("a")
@@ -183,7 +183,7 @@ def test_a_kill_advances_the_clock_by_the_node_timeout_but_a_failover_does_not(
     ("point", "error"),
     [("reshard_half:get:1", "ASK"), ("reshard_half:mget:1", "TRYAGAIN"), ("reshard_moved:get:1", "MOVED")],
 )
-def test_reshard_redirects_the_request_and_keeps_the_data(redis_cluster, point, error):
+def test_a_reshard_fault_causes_ask_tryagain_or_moved_and_keeps_the_data(redis_cluster, point, error):
     client, first = redis_cluster.client(), redis_cluster.node_for("a")
     client.mset({"a": 1, "{a}2": 2})
     with at(point) as injector:
@@ -240,7 +240,7 @@ def test_a_server_with_an_aof_keeps_its_data_after_the_kill_fault():
 
 @pytest.mark.parametrize("run", [lambda work: asyncio.run(work()), lambda work: virtual_time(work)()])
 @pytest.mark.long
-def test_servers_in_the_tests_loop_can_stop_during_a_fault(run):
+def test_try_faults_finds_a_lost_write_if_the_test_starts_and_stops_a_cluster_in_its_event_loop(run):
     async def work():
         async with Cluster() as cluster, cluster.client() as client:
             await client.set("a", 1)
@@ -255,7 +255,7 @@ def test_servers_in_the_tests_loop_can_stop_during_a_fault(run):
 
 
 @pytest.mark.slow
-def test_the_report_tells_wrong_results_from_errors_and_shows_equal_failures_once(redis_server):
+def test_the_report_separates_wrong_results_from_client_errors_and_shows_equal_failures_once(redis_server):
     def test():
         assert redis_server.client(**RETRY).incr("a") == 1
         redis_server.client(**NO_RETRY).get("a")
@@ -273,7 +273,7 @@ def test_the_report_tells_wrong_results_from_errors_and_shows_equal_failures_onc
     assert report_of(redis_server, test, allow_errors=KeyError).endswith("3 failed")
 
 
-def test_request_that_the_test_always_repeats_is_not_a_retry(redis_server):
+def test_a_request_that_the_test_always_sends_twice_is_not_described_as_a_retry(redis_server):
     def test():
         for _ in range(2):
             with contextlib.suppress(redis.ConnectionError):
@@ -293,7 +293,7 @@ def test_the_summary_names_the_sample_seed_and_the_injection_points_not_reached(
     )
 
 
-def test_failure_that_cannot_be_reproduced_is_flaky(redis_server):
+def test_a_failure_that_cannot_be_reproduced_is_reported_as_flaky(redis_server):
     runs = itertools.count()
 
     def test():
@@ -338,7 +338,9 @@ def test_try_faults_attaches_its_results_so_far_to_a_keyboard_interrupt(redis_se
     assert interrupt.value.__notes__[0].endswith("1 of 2 points tried in 1 request; 1 failed")
 
 
-def test_failure_to_inject_a_fault_is_not_blamed_on_the_servers(redis_cluster, monkeypatch):
+def test_a_timeout_while_injecting_a_fault_is_reported_as_a_failure_of_pyredis_cluster(
+    redis_cluster, monkeypatch
+):
     async def fail_over(shard):
         raise TimeoutError("stuck")
 
@@ -357,7 +359,7 @@ def test_the_report_says_if_a_test_also_fails_when_repeated_without_a_fault(redi
     assert report_of(redis_server, test).startswith("It also fails when it is repeated without a fault")
 
 
-def test_fault_runs_fail_if_no_fault_applies(redis_server):
+def test_try_faults_fails_if_none_of_the_chosen_faults_applies_to_any_request(redis_server):
     report = report_of(redis_server, lambda: redis_server.client().get("a"), "reshard")
     assert "None of these faults applies to any request: reshard." in report
 
@@ -434,7 +436,7 @@ def test_unmarked(client):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.long)])
-def test_marker_repeats_a_test_with_faults(pytester, workers):
+def test_the_redis_faults_marker_reruns_sync_async_and_unittest_tests_with_faults(pytester, workers):
     pytester.makepyfile(test_shop=SUITE, test_then="def test_next(): pass")
     result = pytester.runpytest_subprocess(*OPTIONS, "-n", workers)
     result.assert_outcomes(passed=3, failed=4, xfailed=1)
@@ -452,7 +454,7 @@ def test_marker_repeats_a_test_with_faults(pytester, workers):
 
 
 @pytest.mark.slow
-def test_command_line_options_configure_the_fault_runs(pytester):
+def test_pytest_options_enable_faults_choose_their_kinds_replay_one_and_allow_errors(pytester):
     pytester.makepyfile(test_shop=SUITE)
 
     def run(*options):
@@ -493,7 +495,7 @@ def test_nothing():
 
 
 @pytest.mark.slow
-def test_faults_reach_servers_that_a_test_starts_and_a_run_without_requests_fails(pytester):
+def test_faults_are_injected_into_a_tests_own_servers_and_a_session_without_requests_fails(pytester):
     pytester.makepyfile(test_own=OWN_SERVERS)
     pytester.runpytest_inprocess(*OPTIONS, "--redis-faults").assert_outcomes(failed=2, passed=1)
     for option in ("--redis-faults", "--redis-find-bugs", "--redis-cluster-check"):

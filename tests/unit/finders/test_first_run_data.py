@@ -53,7 +53,7 @@ def test_with_kept_data_each_rerun_of_a_test_starts_from_the_data_of_its_first_r
     result.assert_outcomes(passed=3)
 
 
-def test_servers_started_by_a_test_are_empty_in_each_repeated_run(search):
+def test_with_keep_data_the_redis_server_fixture_is_still_empty_in_each_rerun(search):
     app = 'def work(client): return client.incr("a") == 1 and client.expire("a", 60)'
     report = search("def test_it(plain): assert app.work(plain)", "--redis-keep-data", app=app)
     assert "lost_ttl" in report["rules"]

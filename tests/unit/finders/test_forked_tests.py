@@ -119,5 +119,5 @@ def test_a_forked_test_runs_without_faults_and_is_listed_in_the_report(pytester,
 
 
 @pytest.mark.parametrize("finder", ["--redis-find-bugs", "--redis-faults"])
-def test_faults_are_refused_if_all_tests_are_forked(pytester, finder):
+def test_find_bugs_and_faults_options_are_refused_together_with_the_forked_option(pytester, finder):
     run(pytester, finder, "--forked").stderr.fnmatch_lines(["*leave out --forked"])

@@ -51,14 +51,14 @@ def boundary(tmp_path, effects, monkeypatch):
         ("os.kill", (1, 0), False),
     ],
 )
-def test_audit_events_that_change_files_or_processes_count_as_side_effects(
+def test_audit_events_that_change_permanent_files_or_processes_are_recorded_as_side_effects(
     boundary, effects, event, arguments, is_effect
 ):
     FileWatch(boundary).handlers[event](*arguments)
     assert bool(effects) == is_effect
 
 
-def test_only_paths_created_by_tempfile_in_the_temp_folder_count_as_temporary(boundary):
+def test_a_path_is_temporary_if_tempfile_created_it_in_the_temp_folder_but_not_in_the_project(boundary):
     own_name = os.path.join(tempfile.gettempdir(), "outbox")
     assert boundary.is_temporary(os.path.join(tempfile.gettempdir(), "tmpa1b2c3d4", "file"))
     assert not boundary.is_temporary(own_name)
@@ -68,7 +68,7 @@ def test_only_paths_created_by_tempfile_in_the_temp_folder_count_as_temporary(bo
     assert not boundary.is_temporary("in-the-project")
 
 
-def test_the_race_search_refuses_writes_to_open_files_and_pipes_unless_they_are_temporary(boundary):
+def test_a_repeated_call_may_write_to_an_open_temporary_file_but_not_to_other_files_or_pipes(boundary):
     boundary.phase = Phase.EXTRA_CALLS
     watch = FileWatch(boundary)
     reading, writing = os.pipe()
@@ -85,7 +85,7 @@ def test_the_race_search_refuses_writes_to_open_files_and_pipes_unless_they_are_
                 watch.check_write(outside)
 
 
-def test_connecting_to_a_server_outside_this_process_counts_as_a_side_effect(boundary, effects):
+def test_connecting_to_a_server_outside_this_process_is_recorded_as_a_side_effect(boundary, effects):
     about_to_connect = NetworkWatch(boundary).handlers["socket.connect"]
     with socket.create_server(("127.0.0.1", 0)) as own:
         port = own.getsockname()[1]
@@ -106,12 +106,12 @@ def test_connecting_to_a_server_outside_this_process_counts_as_a_side_effect(bou
         ("DROP TABLE a", Statement.OTHER),
     ],
 )
-def test_sql_statements_are_classified_by_what_they_can_change(text, kind):
+def test_sql_statements_are_classified_as_harmless_write_or_other(text, kind):
     assert Statement.classify(text) is kind
 
 
 @pytest.mark.parametrize(("name", "count"), [(":memory:", 0), ("scratch/a.db", 0), ("a.db", 2)])
-def test_using_sqlite_directly_is_a_side_effect_unless_the_database_is_temporary(
+def test_using_sqlite_directly_is_a_side_effect_only_for_a_permanent_database_file(
     boundary, effects, name, count
 ):
     with contextlib.closing(sqlite3.connect(name)) as connection:
@@ -138,7 +138,7 @@ class TestSqlAlchemy:
     @pytest.mark.parametrize(
         ("end", "is_effect"), [("commit", True), ("rollback", False), ("in_transaction", True)]
     )
-    def test_sql_writes_count_as_side_effects_unless_the_teardown_rolls_them_back(
+    def test_a_sql_write_is_a_side_effect_if_committed_or_left_open_but_not_if_rolled_back(
         self, boundary, effects, connection, end, is_effect
     ):
         watch = SqlAlchemyWatch(boundary, allows_writes=False)

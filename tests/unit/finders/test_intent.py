@@ -67,7 +67,7 @@ def test_ignoring_one_race_does_not_hide_another_race_in_the_same_call(search):
     assert (finding["level"], finding["function"]) == ("error", "pay")
 
 
-def test_no_bug_search_marker_excludes_a_test(search):
+def test_the_redis_no_bug_search_marker_excludes_a_test_from_the_search(search):
     suite = f"@pytest.mark.redis_no_bug_search\n{WORK}\ndef test_other(plain): plain.get('a')"
     report = search(suite, app=commented("ABOVE", ""))
     assert (report["result"].ret, report["tests"]) == (0, 1)
@@ -82,7 +82,7 @@ def test_no_bug_search_marker_excludes_a_test(search):
         ("-oredis_cache_keys=page:*", []),
     ],
 )
-def test_keys_declared_as_caches_are_not_reported(search, option, rules):
+def test_races_and_lost_data_are_not_reported_for_keys_that_match_redis_cache_keys(search, option, rules):
     app = 'def work(r): old = r.get("page:1") or b""; r.delete("page:1"); r.set("page:1", old + b"x")'
     suite = 'def test_it(plain): plain.set("page:1", "html"); app.work(plain)'
     assert search(suite, CRASH + ",concurrent_call", option, app=app)["rules"] == rules

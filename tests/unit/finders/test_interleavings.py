@@ -18,7 +18,9 @@ def client(redis_server):
 
 
 @pytest.mark.parametrize(("calls", "interruptions", "count"), [(2, 0, 2), (2, 1, 4), (2, 2, 6), (3, 0, 6)])
-def test_each_interleaving_is_tried_once(client, calls, interruptions, count):
+def test_each_interleaving_within_the_limit_of_interruptions_is_tried_exactly_once(
+    client, calls, interruptions, count
+):
     def push(number):
         client.rpush("log", number)
         client.rpush("log", number)
@@ -58,7 +60,7 @@ def test_an_exception_listed_in_allow_errors_does_not_fail_try_interleavings(cli
 
 
 @pytest.mark.slow
-def test_try_interleavings_handles_blocking_calls_and_fails_on_a_deadlock(client):
+def test_try_interleavings_passes_if_a_push_wakes_a_blpop_and_fails_if_both_calls_block(client):
     take = partial(client.blpop, "jobs")
     assert try_interleavings(take, partial(client.rpush, "jobs", 1), check=all).startswith("2 orders")
     with pytest.raises(AssertionError, match="without making progress"):
@@ -84,7 +86,7 @@ async def test_async_try_interleavings_finds_a_race_when_the_server_shares_the_e
     ("calls", "text"),
     [([int], "two or more"), ([int, len], "without arguments"), ([int, int], "sent no request")],
 )
-def test_try_interleavings_raises_unless_it_gets_two_calls_that_send_requests(calls, text):
+def test_try_interleavings_rejects_a_single_call_and_calls_that_need_arguments_or_send_nothing(calls, text):
     with pytest.raises(ValueError, match=text):
         try_interleavings(*calls, check=all)
 
@@ -103,7 +105,7 @@ def test_race_is_found_in_an_executor_with_a_single_pooled_connection(redis_serv
             try_interleavings(call, call, check=lambda _: client.get("n") == b"2")
 
 
-def test_spin_lock_with_a_new_token_for_each_attempt_passes(client):
+def test_try_interleavings_finds_no_race_under_a_spin_lock_with_a_new_token_per_attempt(client):
     def call():
         while not client.set("lock", uuid.uuid4().hex, nx=True):
             pass

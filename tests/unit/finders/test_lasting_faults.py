@@ -53,7 +53,7 @@ def points(work, *kinds, **options):
     return [str(point) for point, _ in list_points(recorded(work, **options).requests, kinds)]
 
 
-def test_default_is_the_first_seven_fault_kinds():
+def test_the_first_seven_fault_kinds_are_the_default_and_all_selects_every_kind():
     assert FaultChoice().kinds == KINDS == ALL_KINDS[:7]
     assert FaultChoice(["all"]).kinds == ALL_KINDS
 
@@ -74,7 +74,7 @@ def test_restart_faults_are_also_planned_between_requests_and_while_a_client_is_
     assert points(work, "restart") == [f"restart:{moment}" for moment in moments]
 
 
-def test_slow_faults_are_planned_only_once_per_key_pattern_or_call_site(redis_server):
+def test_outage_and_late_reply_are_planned_only_once_per_key_pattern_or_call_site(redis_server):
     client = redis_server.client()
 
     def work():
@@ -107,13 +107,13 @@ def test_race_faults_are_planned_only_for_writes_to_keys_that_another_connection
         (SentinelGroup(endpoint=True), ["kill", "dead", "frozen", "failover"]),
     ],
 )
-def test_only_faults_that_the_deployment_supports_are_planned(servers, kinds):
+def test_faults_that_need_a_failover_are_planned_only_for_deployments_that_support_them(servers, kinds):
     with servers as running, redis.from_url(running.url) as client:
         found = points(lambda: client.get("a"), "kill", "failover", "dead", "frozen", "readonly")
     assert found == [f"{kind}:get:1" for kind in kinds]
 
 
-def test_a_restart_keeps_the_data_and_loses_the_scripts(redis_server):
+def test_a_restart_fault_keeps_the_data_but_empties_the_script_cache(redis_server):
     client = redis_server.client(**RETRY)
     sha = client.script_load("return 1")
     client.set("a", 1, ex=100)
@@ -135,7 +135,7 @@ def test_acl_users_and_config_survive_a_restart_or_outage_fault(redis_server, ki
 
 
 @pytest.mark.long
-def test_a_race_fault_counts_as_not_reached_if_no_other_connection_uses_the_key(redis_server):
+def test_a_race_fault_is_reported_as_not_reached_if_no_other_connection_uses_the_key_in_time(redis_server):
     def test():
         redis_server.client(socket_timeout=0.8, **NO_RETRY).set("a", 1)
         redis_server.client().get("a")
@@ -145,7 +145,7 @@ def test_a_race_fault_counts_as_not_reached_if_no_other_connection_uses_the_key(
 
 
 @pytest.mark.long
-def test_the_time_limit_frees_a_thread_that_hangs_in_the_fault(redis_server):
+def test_the_time_limit_ends_a_run_whose_worker_thread_hangs_in_a_black_hole_fault(redis_server):
     def test():
         with ThreadPoolExecutor() as pool:
             pool.submit(redis_server.client(socket_timeout=None, **NO_RETRY).get, "a").result()
@@ -155,7 +155,7 @@ def test_the_time_limit_frees_a_thread_that_hangs_in_the_fault(redis_server):
 
 
 @pytest.mark.long
-def test_a_test_that_catches_the_time_limit_exception_still_counts_as_timed_out(redis_server):
+def test_a_test_that_catches_the_time_limit_exception_is_still_reported_as_timed_out(redis_server):
     def test():
         with contextlib.suppress(BaseException):
             redis_server.client(socket_timeout=None, **NO_RETRY).get("a")
@@ -205,7 +205,7 @@ def test_servers_are_healthy_again_when_a_test_with_a_long_lasting_fault_ends(se
         assert running.client().get("a") == b"1"
 
 
-def test_servers_can_stop_during_an_outage():
+def test_stopping_a_server_during_an_outage_does_not_wait_for_the_outage_to_end():
     began_s = time.monotonic()
     with at("outage:get:1"), Server() as server, pytest.raises(redis.ConnectionError):
         server.client(**NO_RETRY).get("a")
@@ -232,7 +232,9 @@ def test_a_frozen_fault_leaks_no_socket_with_servers_in_the_tests_event_loop():
 @on_linux
 @pytest.mark.parametrize(("kind", "error"), [("dead", ConnectionRefusedError), ("frozen", TimeoutError)])
 @pytest.mark.slow
-def test_old_primary_stays_down_after_a_permanent_fault(redis_cluster, kind, error):
+def test_after_a_dead_or_frozen_fault_the_old_primary_stays_unreachable_until_the_test_ends(
+    redis_cluster, kind, error
+):
     old = redis_cluster.node_for("a")
     with at(f"{kind}:set:1:after"), RawClient(old.port) as client:
         client.call("SET", "a", 1)
@@ -242,7 +244,7 @@ def test_old_primary_stays_down_after_a_permanent_fault(redis_cluster, kind, err
     assert redis_cluster.replicas_for("a") == [old]
 
 
-async def test_a_client_may_subscribe_to_the_sentinels_during_a_failover():
+async def test_a_client_that_subscribes_to_a_sentinel_during_a_failover_receives_switch_master():
     with at("dead:get:1"):
         async with SentinelGroup() as group:
             old = group.primary
@@ -275,7 +277,7 @@ def test_the_expiry_fault_also_expires_keys_with_a_shorter_ttl(redis_server):
     assert (client.keys(), client.info()["expired_keys"]) == ([b"late"], 2)
 
 
-def test_race_fault_holds_a_request_only_until_a_conflicting_one_arrives(redis_server):
+def test_the_race_fault_delays_a_write_until_another_connection_uses_the_same_key(redis_server):
     with at("race:set:1"), RawClient(redis_server.port) as one, RawClient(redis_server.port) as other:
         one.send("SET", "a", "one")
         wait_until(lambda: redis_server.events)
@@ -302,7 +304,7 @@ def test_the_reordered_fault_reverses_all_unordered_replies_for_one_key_only(red
 
 
 @pytest.mark.parametrize("command", ["SCAN", "SSCAN s", "HSCAN h", "ZSCAN z"])
-def test_reordered_scan_has_an_empty_page_and_repeats_an_element(redis_server, command):
+def test_the_reordered_fault_makes_a_scan_return_an_empty_page_and_a_duplicate_element(redis_server, command):
     for n in range(200):
         for words in ("SET k{} 1", "SADD s m{}", "HSET h f{} v", "ZADD z 1 m{}"):
             redis_server.run(*words.format(n).split())
@@ -356,7 +358,9 @@ def test_fault_kind_is_skipped_after_three_timeouts(redis_server):
 
 
 @pytest.mark.slow
-def test_the_summary_names_the_kinds_that_could_not_apply(redis_server, monkeypatch):
+def test_the_summary_names_the_fault_kinds_that_were_not_tried_and_what_they_require(
+    redis_server, monkeypatch
+):
     def summary():
         return try_faults(lambda: client.get("a"), "black_hole", "dead", "kill", "race").splitlines()
 
@@ -381,7 +385,7 @@ def test_read(redis_server):
 
 
 @pytest.mark.long
-def test_pytest_options_select_and_configure_lasting_faults(pytester):
+def test_the_marker_selects_the_outage_fault_and_the_replay_command_keeps_its_duration(pytester):
     pytester.makepyfile(test_shop=SUITE)
     options = ("-q", "-o", "asyncio_default_fixture_loop_scope=function", "--redis-fault-outage=0.5")
     pytester.runpytest_subprocess(*options).stdout.fnmatch_lines(

@@ -62,7 +62,7 @@ def parse_run(line):
 
 
 @pytest.mark.parametrize("line", ACCEPTED)
-def test_pytest_and_run_accept_the_same_valid_options(configure_pytest, line):
+def test_pytest_and_the_run_command_parse_valid_options_to_the_same_values(configure_pytest, line):
     arguments = parse_run(line).params
     choose_tool(arguments)
     in_run = OptionValues(FrontEnd.RUN, arguments)
@@ -75,7 +75,7 @@ def test_pytest_and_run_accept_the_same_valid_options(configure_pytest, line):
 
 
 @pytest.mark.parametrize("line", REFUSED)
-def test_pytest_and_run_refuse_the_same_invalid_options(configure_pytest, line):
+def test_pytest_and_the_run_command_refuse_invalid_options_with_the_same_message(configure_pytest, line):
     with pytest.raises(click.UsageError, match=REFUSED[line]):
         choose_tool(parse_run(line).params)
     with pytest.raises(pytest.UsageError, match=for_pytest(REFUSED[line])):
@@ -97,7 +97,7 @@ def depth(request):
     options.OPTIONS.remove(option)
 
 
-def test_an_option_declared_once_works_in_run_pytest_the_ini_file_and_the_replay_command(
+def test_an_option_declared_once_is_available_in_run_pytest_the_ini_file_and_the_replay_command(
     configure_pytest, depth
 ):
     run = click.command("run")(tool_options(lambda **_: 0))
@@ -128,14 +128,16 @@ def test_an_option_declared_once_works_in_run_pytest_the_ini_file_and_the_replay
         ("--cache-keys -v", False, ""),
     ],
 )
-def test_verbose_flag_is_not_read_from_the_command_or_from_option_values(line, is_verbose, directives):
+def test_run_does_not_take_its_verbose_flag_from_the_wrapped_command_or_from_an_options_value(
+    line, is_verbose, directives
+):
     context = parse_run(f"--find-bugs {line}")
     assert choose_tool(context.params).__self__.is_verbose is is_verbose
     assert context.args == directives.split()
     assert context.params["command"] == ["pytest", "-v"]
 
 
-def test_verbose_without_find_bugs_is_a_usage_error_or_prints_a_notice(capsys):
+def test_verbose_is_a_usage_error_with_faults_and_only_prints_a_notice_with_fault_at(capsys):
     with pytest.raises(click.UsageError, match="--verbose needs --find-bugs"):
         choose_tool(parse_run("--faults -v").params)
     choose_tool(parse_run("--fault-at=kill:get:1 -v").params)
@@ -143,7 +145,7 @@ def test_verbose_without_find_bugs_is_a_usage_error_or_prints_a_notice(capsys):
 
 
 @pytest.mark.parametrize("command", [commands.up, commands.run], ids=["up", "run"])
-def test_the_help_has_each_option_under_its_heading(command):
+def test_the_help_of_up_and_run_lists_each_option_under_its_heading(command):
     text = command.get_help(click.Context(command))
     headings = [line for line in text.splitlines() if line.endswith(":") and not line.startswith(" ")]
     assert headings[0] == "Common options:"

@@ -68,7 +68,7 @@ def test_changed_patches_and_settings_are_detected_but_ordinary_state_changes_ar
 
 
 @pytest.mark.usefixtures("app")
-def test_leaving_a_with_block_counts_as_a_changed_patch_unless_the_block_only_asserts():
+def test_leaving_a_with_block_is_detected_as_a_change_but_entering_an_assert_block_is_not():
     assert_nothing = contextlib.nullcontext
     with contextlib.nullcontext():
         before = PatchSnapshot([sys._getframe()], [])

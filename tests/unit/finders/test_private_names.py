@@ -44,7 +44,7 @@ print(*map(describe_missing_names, Part))
     ],
     ids=str,
 )
-def test_a_private_attribute_is_reported_missing_only_in_imported_modules_that_need_it(
+def test_a_private_attribute_is_reported_missing_only_if_its_package_is_imported_and_new_enough(
     monkeypatch, name, is_missing
 ):
     monkeypatch.setattr(private_names, "PRIVATE_NAMES", [name])

@@ -44,7 +44,7 @@ def test_files_of_a_symlinked_project_are_classified_as_project_code(tmp_path, c
     assert linked.role_of(frame) is Role.HELPER
 
 
-def test_a_file_in_a_symlinked_import_folder_is_named_relative_to_that_folder(tmp_path, monkeypatch):
+def test_a_file_in_a_symlinked_sys_path_folder_is_named_relative_to_that_folder(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path / "link" / "src")
     frame = frame_in(tmp_path / "link" / "src" / "app.py")
     assert Project(str(tmp_path / "real")).file_of(frame).name == "app.py"

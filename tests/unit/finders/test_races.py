@@ -71,7 +71,9 @@ def blocking(code):
     ("servers", "client"),
     [("redis_server", "Redis"), pytest.param("redis_cluster", "RedisCluster", marks=pytest.mark.long)],
 )
-def test_races_are_reported_as_errors_and_their_fixes_pass(search, form, servers, client):
+def test_races_and_lost_data_are_reported_with_advice_but_the_fixed_functions_are_not(
+    search, form, servers, client
+):
     report = search(form(SUITE.replace("SERVERS", servers).replace("CLIENT", client)), KINDS, app=form(APP))
     assert {
         (each["rule"], each["function"], each["advice"][:29], len(each["runs"]))
@@ -121,7 +123,9 @@ def test_replaying_a_race_with_pdb_opens_the_debugger_in_the_paused_call(pyteste
         ('return r.get("a") or [r.setnx("a", r.incr("ids")), r.get("a")][1]', False),
     ],
 )
-def test_race_is_detected_despite_random_values_on_a_single_connection(search, work, is_race):
+def test_random_values_and_a_single_connection_client_neither_hide_a_race_nor_cause_a_false_one(
+    search, work, is_race
+):
     app = f"import json, random\nfrom secrets import token_urlsafe as tag\ndef work(r): {work}"
     suite = """
     RUNS = itertools.count()
@@ -135,7 +139,7 @@ def test_race_is_detected_despite_random_values_on_a_single_connection(search, w
     assert (report["rules"], report["tried"]) == (["race_condition"] * is_race, 1)
 
 
-def test_job_edited_between_pop_and_push_is_reported_as_lost_data(search):
+def test_a_crash_between_pop_and_push_is_reported_as_lost_data_even_if_the_job_is_edited(search):
     suite = """def test_it(plain): plain.rpush("a", '{"job": "mail", "tries": 1}'); app.retry(plain)"""
     app = 'def retry(r): r.rpush("b", r.lpop("a").replace(b"1", b"2"))'
     assert search(suite, KINDS, app=app)["rules"] == ["lost_data"]
@@ -291,7 +295,9 @@ def test_only_calls_that_conflict_when_run_concurrently_are_reported_as_races(se
         ('r.decr("one"); r.incr("other")', []),
     ],
 )
-def test_app_crash_is_reported_for_a_lost_ttl_or_stuck_lock_but_not_for_harmless_writes(search, work, rules):
+def test_the_app_crash_fault_finds_a_lost_ttl_or_stuck_lock_but_reports_no_harmless_writes(
+    search, work, rules
+):
     suite = (
         'def test_it(plain):\n    plain.set("page", "html", ex=60); plain.set("one", 1)\n    app.work(plain)'
     )

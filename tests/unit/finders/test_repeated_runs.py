@@ -48,7 +48,7 @@ def test_a_fixture_setup_that_hangs_once_does_not_break_later_reruns(search, pyt
     assert report["unrepeatable"] == []
 
 
-def test_plugins_get_only_the_reports_of_the_first_run(search, pytester):
+def test_pytest_runtest_makereport_is_called_only_for_the_first_run_of_a_test(search, pytester):
     pytester.makeconftest("""
         def pytest_runtest_makereport(call):
             with open("phases", "a") as file:
@@ -59,7 +59,7 @@ def test_plugins_get_only_the_reports_of_the_first_run(search, pytester):
 
 
 @pytest.mark.parametrize("tool", ["--redis-find-bugs", "--redis-faults"])
-def test_the_cluster_check_sees_only_the_first_run(pytester, tool):
+def test_the_cluster_check_ignores_the_requests_of_reruns_with_faults(pytester, tool):
     pytester.makepyfile('def test_it(redis_server): redis_server.client().mget("a", "b")')
     check = (*PLUGIN, "--redis-cluster-check", "--redis-cluster-check-json=check.json")
     pytester.runpytest_inprocess(*check)

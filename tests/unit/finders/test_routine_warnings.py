@@ -59,7 +59,7 @@ def test_one_line_warnings_are_shown_in_full_with_verbose_or_fail_on_warning(opt
     ]
 
 
-def test_a_grouped_warning_shows_a_test_failure_even_if_its_first_example_passed():
+def test_a_grouped_warning_shows_a_test_failure_even_if_the_first_run_in_the_group_passed():
     report = report_of(
         warning("client_retry"),
         warning("client_retry", site="app.py:4", exception="KeyError: 'a'"),

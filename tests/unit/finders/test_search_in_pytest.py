@@ -30,12 +30,12 @@ def test_a_warning_fails_the_run_with_fail_on_warning_but_not_with_fail_on_error
     assert (report["result"].ret, [each["level"] for each in report["findings"]]) == (code, ["warning"])
 
 
-def test_dismissed_failures_are_counted_and_listed(search):
+def test_very_verbose_output_lists_each_dismissed_failure_and_their_number_per_rule(search):
     lines = ["dismissed error_reported at app.py:3; replay: pytest *"] * 2
     search(WORK, "-vv", app=READ)["result"].stdout.fnmatch_lines([*lines, "Dismissed *: 2 error_reported."])
 
 
-def test_skipped_injection_points_do_not_count_against_the_fault_budget(search):
+def test_skipped_injection_points_do_not_use_up_the_fault_budget(search):
     suite = f"""
     {WORK}
     test_second = test_third = test_it
@@ -54,7 +54,7 @@ def test_skipped_injection_points_do_not_count_against_the_fault_budget(search):
         "cluster.partition(cluster.replicas, cluster.primaries); get('key')",
     ],
 )
-def test_node_faults_are_skipped_in_a_test_that_injects_its_own(search, steps):
+def test_node_faults_are_skipped_in_a_test_that_stops_or_disconnects_nodes_itself(search, steps):
     suite = f"def test_it(redis_cluster): cluster = redis_cluster; get = cluster.client().get; {steps}"
     report = search(suite, "--redis-fault-kinds=dead,frozen,kill,restart,reshard,lost_request")
     assert (report["rules"], report["tried"]) == ([], 1)
@@ -72,7 +72,7 @@ def test_a_test_that_stops_its_servers_by_leaving_a_with_block_still_gets_faults
     assert (report["tried"], report["left_out"]) == (1, {})
 
 
-def test_controlling_a_node_that_the_fault_has_killed_is_not_a_bug(search):
+def test_a_test_that_controls_a_node_killed_by_the_fault_is_listed_as_not_reached(search):
     suite = """
     def test_it(redis_cluster):
         redis_cluster.client().get("key")
@@ -178,7 +178,7 @@ def test_a_crashed_xdist_worker_fails_the_bug_search(search):
     assert (report["result"].ret, "died" in report["errors"][0]) == (1, True)
 
 
-def test_a_search_fails_if_most_tests_cannot_be_repeated(search):
+def test_the_bug_search_fails_if_most_tests_fail_when_they_are_rerun_without_a_fault(search):
     suite = WORK + "\nSEEN = set()"
     suite += "".join(
         f"\ndef test_{x}(plain): plain.get(1); assert {x} not in SEEN; SEEN.add({x})" for x in "123"

@@ -52,7 +52,7 @@ def is_ignored(folder, source):
         "send()  # pyredis-cluster ignore[lost_ttl]",
     ],
 )
-def test_ignore_comment_is_recognized_in_each_spelling(tmp_path, source):
+def test_an_ignore_comment_applies_in_any_accepted_spelling_on_a_line_function_or_class(tmp_path, source):
     assert is_ignored(tmp_path, source)
 
 
@@ -102,13 +102,13 @@ def test_the_summary_line_counts_the_injection_points_that_were_not_reached(resu
     assert "2 of 3 points tried in 1 test; 1 not reached." in lines_of(results)[-1]
 
 
-def test_an_unchecked_function_is_named_even_without_a_reason(results):
+def test_an_unchecked_function_is_listed_with_the_reason_or_else_with_no_fault_was_tried(results):
     assert lines_of(results)[-2] == "  no fault was tried in a.py::h"
     results.skip(["a.py::h"], "restart", OUT_OF_TIME)
     assert lines_of(results)[-2] == "  beyond the time limit: restart in a.py::h"
 
 
-def test_report_says_that_time_ran_out_even_before_points_are_planned(results):
+def test_the_summary_says_that_time_ran_out_even_if_no_planned_injection_point_was_left_out(results):
     results.skip(["a.py::h"], "concurrent_call", OUT_OF_TIME)
     assert lines_of(results)[-1].endswith("2 of 3 functions checked. The time ran out.")
 
@@ -129,7 +129,7 @@ def test_similar_not_checked_reasons_are_collapsed_so_that_a_rare_one_stays_visi
     assert {"  b.py::f49", "  Use ours."} <= set(lines_of(results, is_verbose=True))
 
 
-def test_run_prints_progress_periodically(monkeypatch, capsys):
+def test_the_run_command_prints_its_progress_only_after_the_interval_has_passed(monkeypatch, capsys):
     with runner._show_progress(5) as advance:
         advance()
         monkeypatch.setattr(progress_lines, "_INTERVAL_S", 0)

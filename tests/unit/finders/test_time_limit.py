@@ -57,7 +57,9 @@ def suppressing_everything():
 @pytest.mark.parametrize(
     "run", [with_another_task, with_handlers_of_a_worker, catching_everything, suppressing_everything]
 )
-def test_time_limit_stops_a_run_and_restores_the_trace_function(run, monkeypatch):
+def test_the_time_limit_stops_even_code_that_catches_everything_and_restores_the_trace_function(
+    run, monkeypatch
+):
     monkeypatch.setattr(time_limit, "_AGAIN_S", 0.02)
     texts, tracer = [], sys.gettrace()
     with pytest.raises(TookTooLong), time_limit.raise_after(0.05, texts.append):
@@ -83,7 +85,7 @@ def test_a_task_stopped_by_the_time_limit_logs_no_never_retrieved_message(caplog
 @pytest.mark.parametrize(
     ("excused_s", "waits_s"), [([0], [10]), ([4, 6, 6], [10, 4, 2]), ([99, 99], [10, 20])]
 )
-def test_the_time_limit_is_extended_by_time_that_is_not_the_tests_own(excused_s, waits_s):
+def test_time_spent_injecting_faults_extends_the_time_limit_by_at_most_twice_the_limit(excused_s, waits_s):
     waited = []
     time_limit._wait_for_limit(SimpleNamespace(wait=waited.append), 10, iter(excused_s).__next__)
     assert waited == waits_s

@@ -88,7 +88,7 @@ def test_try_interleavings_times_out_on_a_call_that_polls_with_blpop():
 
 
 @pytest.mark.parametrize(("used_s", "limit_s"), [(2, 1), (1, 1), (0.5, 2), (0, 10)])
-def test_time_limits_grow_with_the_machine_load(monkeypatch, used_s, limit_s):
+def test_load_aware_timeout_waits_longer_when_the_process_gets_less_cpu_time(monkeypatch, used_s, limit_s):
     monkeypatch.setattr(load_timeout, "monotonic", itertools.count().__next__)
     monkeypatch.setattr(load_timeout, "process_time", itertools.count(step=used_s).__next__)
     assert not load_timeout.LoadAwareTimeout().is_exceeded(limit_s - 0.1, 1)

@@ -51,13 +51,13 @@ def test_a_side_effect_that_cannot_be_monitored_is_named_as_the_reason_for_not_c
     assert reason in rehearse(function)
 
 
-def test_os_write_counts_as_a_side_effect_and_names_the_calling_package():
+def test_os_write_is_recorded_as_a_side_effect_with_the_name_of_the_calling_package():
     with open(os.devnull, "wb") as file:
         reason = rehearse(lambda: os.write(file.fileno(), b"x"))
     assert reason.endswith(f"os.write, in {__name__.partition('.')[0]}")
 
 
-def test_using_a_queue_created_before_the_test_counts_as_a_side_effect():
+def test_using_a_queue_created_before_the_test_is_recorded_as_a_side_effect():
     jobs = queue.Queue()
     assert "outlives the test" in rehearse(lambda: jobs.put("mail"))
 
@@ -81,7 +81,7 @@ def test_using_submodules_of_a_known_harmless_c_extension_is_not_a_side_effect()
     assert rehearse(lambda: cipher.decrypt(cipher.encrypt(b"secret"))) == ""
 
 
-def test_a_c_class_without_its_package_name_is_still_recognized_as_harmless():
+def test_a_c_class_of_a_harmless_package_is_harmless_even_if_its_module_name_omits_the_package():
     zope = pytest.importorskip("zope.interface")
     assert rehearse(lambda: zope.Interface.providedBy(zope.providedBy(library))) == ""
 
@@ -121,7 +121,7 @@ def sign_up(r):
         (["--redis-harmless-packages=click"], ["race_condition"], []),
     ],
 )
-def test_a_repeated_call_may_use_a_library_that_the_test_does_not_only_if_declared_harmless(
+def test_a_library_that_only_a_repeated_call_uses_is_blocked_until_it_is_declared_harmless(
     search, options, rules, reasons
 ):
     suite = "def test_it(plain): app.sign_up(plain)"

@@ -25,7 +25,9 @@ def arrival_of(command, channels):
         ("publish return publish leave", False),
     ],
 )
-def test_a_subscriber_counts_as_gone_if_it_resubscribes_but_leaves_without_a_message(events, is_absent):
+def test_a_subscriber_is_recorded_as_absent_if_it_resubscribes_but_leaves_without_a_message(
+    events, is_absent
+):
     waiter = waiters.Waiter([b"SUBSCRIBE", b"news"], {b"news"})
     subscribe = arrival_of(b"subscribe", [b"news"])
     for event in events.split():

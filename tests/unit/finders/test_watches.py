@@ -99,7 +99,7 @@ def test_reachable_from_finds_only_the_attributes_that_the_functions_code_mentio
     assert found == [True, True, True, False, with_items, with_items]
 
 
-def test_built_in_functions_count_as_side_effects_unless_known_to_be_harmless(boundary, effects):
+def test_each_call_of_os_abort_is_recorded_as_a_side_effect_but_harmless_built_ins_are_not(boundary, effects):
     watch = UnseenWatch(boundary, ())
     for function in 2 * (len, "".join, dict.fromkeys, os.getpid, Reader().gets):
         watch.check_built_in_call(function, sys._getframe())
@@ -109,7 +109,7 @@ def test_built_in_functions_count_as_side_effects_unless_known_to_be_harmless(bo
     assert effects == 2 * [f"their tests use {os.name}.abort, whose compiled code cannot be watched"]
 
 
-def test_passing_or_returning_a_ctypes_object_counts_as_a_side_effect(boundary, effects):
+def test_passing_or_returning_a_ctypes_object_is_recorded_as_a_side_effect(boundary, effects):
     watch = UnseenWatch(boundary, ())
 
     def enter(value):
@@ -159,7 +159,7 @@ def test_a_repeated_call_may_start_background_work_only_where_the_original_call_
         watch.check(sys._getframe())
 
 
-def test_an_existing_queue_and_a_buffering_log_handler_count_as_side_effects(boundary, effects):
+def test_using_a_queue_older_than_the_test_or_a_buffering_log_handler_is_a_side_effect(boundary, effects):
     jobs = queue.Queue()
     watch = HandoverWatch(boundary)
     watch.note_existing_workers()
@@ -171,7 +171,7 @@ def test_an_existing_queue_and_a_buffering_log_handler_count_as_side_effects(bou
     assert ["outlives the test" in effects[0], "BufferingHandler" in effects[1]] == [True, True]
 
 
-def test_a_thread_or_future_that_is_still_running_counts_as_a_side_effect(boundary, effects):
+def test_a_thread_or_future_that_is_left_running_is_recorded_as_a_side_effect(boundary, effects):
     release, job = threading.Event(), Future()
     thread = threading.Thread(target=release.wait)
     watch = HandoverWatch(boundary)
