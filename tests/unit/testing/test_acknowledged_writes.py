@@ -26,7 +26,7 @@ LIMIT_S = 30
 @pytest.mark.parametrize(
     "end", [ClusterNode.kill, ClusterNode.pause, lambda node: node.server.crash("SIGSEGV", "")]
 )
-async def test_the_last_write_of_a_stopped_primary_reaches_its_replica(
+async def test_the_last_write_of_a_killed_paused_or_crashed_primary_reaches_its_replica(
     end: Callable[[ClusterNode], None],
 ) -> None:
     async with Cluster(primaries=1, replicas_per_primary=1) as cluster:

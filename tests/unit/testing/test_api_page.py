@@ -125,7 +125,9 @@ async def test_reset_restarts_a_killed_asynchronous_server(async_redis_server) -
 
 
 @pytest.mark.parametrize("package", [pyredis_cluster, pyredis_cluster.testing])
-def test_the_exported_exceptions_are_those_that_the_api_raises(package, redis_cluster, tmp_path) -> None:
+def test_the_api_raises_the_exported_command_error_start_error_and_deadlock_error(
+    package, redis_cluster, tmp_path
+) -> None:
     with pytest.raises(package.CommandError):
         redis_cluster.move_slots([0], to=redis_cluster.replicas[0])
     (tmp_path / "data.redis").write_text("NOSUCH command")

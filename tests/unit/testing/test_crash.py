@@ -9,7 +9,7 @@ from pyredis_cluster import Cluster, Server
 
 
 @pytest.mark.slow
-async def test_primary_that_crashes_is_replaced_and_can_come_back() -> None:
+async def test_a_primary_crashed_by_debug_segfault_is_replaced_and_can_be_started_again() -> None:
     async with Cluster(node_timeout_ms=200) as cluster, cluster.client() as client:
         await client.set("key", "value")
         primary = cluster.node_for("key")

@@ -20,7 +20,9 @@ async def send(server, *words):
 
 @pytest.mark.parametrize(("subcommand", "keys"), [("RESTART", 1), ("CRASH-AND-RECOVER", 0)])
 @pytest.mark.parametrize("version", [{"redis_version": "6.2"}, {}, {"valkey_version": "9.1"}])
-async def test_debug_restart_starts_the_server_again(subcommand, keys, version):
+async def test_debug_restart_keeps_unsaved_keys_and_debug_crash_and_recover_restarts_without_them(
+    subcommand, keys, version
+):
     async with Server(config={"save": "3600 1"}, **version) as server:
         server.run("SET", "k", "v")
         first = server.server
@@ -29,7 +31,7 @@ async def test_debug_restart_starts_the_server_again(subcommand, keys, version):
         assert server.run("DBSIZE") == keys
 
 
-async def test_a_server_stopped_during_the_restart_delay_stays_down():
+async def test_stopping_a_server_during_the_delay_of_debug_restart_leaves_no_pending_task():
     async with Server() as server:
         await send(server, "DEBUG", "RESTART", "60000")
         assert not server.is_up

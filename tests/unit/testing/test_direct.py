@@ -60,7 +60,7 @@ def test_most_requests_of_a_fixture_client_run_in_the_clients_own_thread(redis_s
     assert threads.count(threading.get_ident()) > 50
 
 
-def test_an_environment_variable_turns_direct_connections_off(monkeypatch):
+def test_pyredis_cluster_direct_set_to_no_turns_direct_connections_off_and_a_bad_value_raises(monkeypatch):
     monkeypatch.setenv("PYREDIS_CLUSTER_DIRECT", "no")
     thread = LoopThread()
     thread.hold()
@@ -71,7 +71,9 @@ def test_an_environment_variable_turns_direct_connections_off(monkeypatch):
         thread.hold()
 
 
-def test_a_client_created_from_an_address_uses_a_real_socket(redis_server, threads):
+def test_requests_of_a_plain_client_created_from_a_url_do_not_run_in_the_clients_thread(
+    redis_server, threads
+):
     with redis.Redis.from_url(redis_server.url) as client:
         assert client.ping()
     assert threads
@@ -99,7 +101,7 @@ def test_client_list_shows_an_address_by_which_the_client_can_be_killed(connect,
     assert victim.client_id() != info["id"]
 
 
-def test_a_blocked_client_is_woken_or_times_out(connect):
+def test_a_client_blocked_in_blpop_gets_a_pushed_element_or_times_out(connect):
     client = connect()
     with ThreadPoolExecutor() as pool:
         popped = pool.submit(client.blpop, "jobs", 10)
@@ -124,13 +126,13 @@ def test_a_thread_can_subscribe_while_another_thread_waits_for_messages(connect)
         assert pubsub.get_message(timeout=10)["data"] == b"news"
 
 
-def test_threads_can_share_an_in_process_client(connect):
+def test_threads_that_share_a_client_each_get_their_own_replies(connect):
     client = connect()
     with ThreadPoolExecutor(8) as pool:
         assert sorted(pool.map(lambda _: client.incr("n"), range(400))) == list(range(1, 401))
 
 
-def test_select_works_on_the_socket_of_an_in_process_connection(redis_server):
+def test_select_reports_the_socket_of_an_in_process_connection_as_readable_after_a_request(redis_server):
     with raw(redis_server) as client:
         for _ in range(3):
             client.send("PING")
@@ -170,7 +172,7 @@ def test_the_server_drops_a_closed_or_garbage_collected_client(redis_server):
         wait_until(lambda: len(watcher.client_list()) == 1)
 
 
-def test_an_endless_script_can_be_killed(connect):
+def test_script_kill_stops_an_endless_script_of_an_in_process_or_tcp_client(connect):
     client = connect()
     client.config_set("busy-reply-threshold", 1)
     assert client.eval("local n = 0 for i = 1, 10 do n = n + i end return n", 0) == 55
@@ -182,7 +184,9 @@ def test_an_endless_script_can_be_killed(connect):
             endless.result()
 
 
-def test_faults_and_pauses_affect_an_in_process_client(connect, redis_server):
+def test_an_injected_error_reaches_the_client_and_a_blocked_link_or_a_pause_causes_a_timeout(
+    connect, redis_server
+):
     client = connect(**ONCE)
     impatient = connect(socket_timeout=0.05, **ONCE)
     redis_server.faults.error("BUSY later", commands="get", times=1)
@@ -196,7 +200,7 @@ def test_faults_and_pauses_affect_an_in_process_client(connect, redis_server):
         assert client.ping()
 
 
-def test_a_large_write_that_timed_out_is_still_applied(connect, redis_server):
+def test_a_large_write_whose_reply_timed_out_is_applied_when_the_paused_server_resumes(connect, redis_server):
     client = connect(socket_timeout=0.5, **ONCE)
     client.ping()
     redis_server.pause()
@@ -206,7 +210,9 @@ def test_a_large_write_that_timed_out_is_still_applied(connect, redis_server):
     wait_until(lambda: redis_server.run("STRLEN", "key") == 300_000)
 
 
-def test_a_killed_server_refuses_connections_until_it_restarts(connect, redis_server):
+def test_a_client_gets_connection_error_from_a_killed_server_and_reconnects_after_its_start(
+    connect, redis_server
+):
     client = connect(**ONCE)
     client.set("key", "value")
     redis_server.kill()
@@ -216,7 +222,7 @@ def test_a_killed_server_refuses_connections_until_it_restarts(connect, redis_se
     assert client.get("key") is None
 
 
-def test_the_first_write_to_a_closed_connection_succeeds_as_over_tcp(redis_server):
+def test_only_the_first_send_on_a_connection_closed_by_the_server_succeeds_as_over_tcp(redis_server):
     with closing(raw(redis_server)._socket) as sock:
         redis_server.kill()
         assert sock.recv(10) == b""
@@ -273,7 +279,7 @@ def test_a_large_write_to_a_paused_server_times_out_once_the_send_buffer_is_full
         client.set("key", bytes(30_000_000))
 
 
-async def test_an_asynchronous_write_to_a_paused_server_times_out(async_redis_server):
+async def test_a_large_async_write_to_a_paused_server_times_out_while_sending(async_redis_server):
     retry = redis.asyncio.retry.Retry(NoBackoff(), 0)
     async with async_redis_server.client(socket_timeout=0.2, retry=retry) as client:
         await client.ping()
@@ -282,7 +288,7 @@ async def test_an_asynchronous_write_to_a_paused_server_times_out(async_redis_se
             await client.set("key", bytes(10_000_000))
 
 
-async def test_a_cancellation_during_a_write_has_the_same_effect_as_over_tcp(async_redis_server):
+async def test_cancelling_a_task_while_it_sends_a_request_has_the_same_effect_as_over_tcp(async_redis_server):
     """Before Python 3.12, redis-py can lose such a cancellation. A user's test must show that."""
 
     async def is_cancelled(client):
@@ -339,7 +345,7 @@ def test_closing_a_client_wakes_a_thread_that_is_blocked_in_blpop(connect, redis
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere, data is on its way for a moment")
-def test_an_in_process_request_from_another_thread_does_not_overtake_a_tcp_request(redis_server):
+def test_most_in_process_requests_from_a_worker_thread_do_not_overtake_an_earlier_tcp_request(redis_server):
     def count(direct, plain):
         for _ in range(100):
             plain.send("INCR", "n")

@@ -76,7 +76,9 @@ def test_options_are_read_from_each_pytest_config_format(pytester, monkeypatch, 
 @pytest.mark.parametrize(
     ("store", "use"), [('script_load("return 1")', "evalsha(stored, 0)"), ('set("a", 1)', 'get("a")')]
 )
-def test_a_failure_suggests_keep_data_if_a_reset_removed_fixture_data(pytester, store, use):
+def test_a_failure_suggests_redis_keep_data_if_a_reset_removed_the_data_of_a_module_fixture(
+    pytester, store, use
+):
     pytester.makepyfile(f"""
     import os, pytest, redis
 
@@ -99,7 +101,7 @@ def test_a_failure_suggests_keep_data_if_a_reset_removed_fixture_data(pytester, 
 
 
 @pytest.mark.skipif(len(loopback_addresses()) < 2, reason="needs IPv6")
-def test_a_fixed_port_is_open_on_both_loopback_addresses(pytester):
+def test_a_server_with_redis_server_port_also_listens_on_the_ipv6_loopback_address(pytester):
     port = free_port()
     pytester.makepyfile(f"import socket\ndef test_it(): socket.create_connection(('::1', {port})).close()")
     assert pytester.runpytest_inprocess(*OPTIONS, f"--redis-server-port={port}").ret == 0
@@ -136,7 +138,7 @@ def test_bug_finders_suggest_redis_replace_fakeredis_if_the_suite_imports_fakere
     pytester.runpytest_inprocess(*OPTIONS, tool).stdout.fnmatch_lines(["* add --redis-replace-fakeredis *"])
 
 
-def test_the_cluster_check_sees_the_clients_of_fakeredis(pytester, monkeypatch):
+def test_the_cluster_check_reports_a_cross_slot_command_of_a_replaced_fakeredis_client(pytester, monkeypatch):
     monkeypatch.delitem(sys.modules, "fakeredis", raising=False)
     pytester.makepyfile("""
     import asyncio, fakeredis
@@ -154,7 +156,7 @@ def test_the_cluster_check_sees_the_clients_of_fakeredis(pytester, monkeypatch):
     result.stdout.fnmatch_lines(["error cross_slot: SUNION a b *", "1 passed, 1 error *"])
 
 
-def test_only_servers_that_were_used_are_reset(pytester):
+def test_the_server_of_redis_server_env_is_not_reset_after_a_test_that_did_not_use_it(pytester):
     pytester.makepyfile("""
     import os, pytest, redis
     from pyredis_cluster.testing.fixtures.pool import Pool

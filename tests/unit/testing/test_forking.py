@@ -49,7 +49,7 @@ def open_sockets(process_id):
     return found
 
 
-def test_a_server_can_restart_while_a_forked_child_lives_and_then_serves_it(redis_server):
+def test_a_server_can_restart_while_a_forked_child_is_alive_and_then_serves_the_child(redis_server):
     with redis_server.client() as client:
         client.ping()
         with child(lambda: client.incr("n")):
@@ -83,7 +83,7 @@ def test_the_exit_of_a_forked_child_does_not_stop_the_parents_servers(pytester):
 
 
 @pytest.mark.long
-def test_reruns_kill_leftover_child_processes_except_those_of_module_scoped_fixtures(pytester):
+def test_bug_finder_reruns_kill_leftover_child_processes_but_not_those_of_module_fixtures(pytester):
     pytester.makepyfile("""
         import os, subprocess, time, pytest, redis
 
@@ -118,14 +118,14 @@ def test_reruns_kill_leftover_child_processes_except_those_of_module_scoped_fixt
     assert output.count("= Redis bugs =") == 1
 
 
-def test_a_forked_child_releases_the_lock_on_nodes_conf(tmp_path):
+def test_a_cluster_node_can_restart_because_a_forked_child_does_not_keep_nodes_conf_locked(tmp_path):
     with Server(config={"dir": str(tmp_path), "cluster-enabled": True}) as server, child():
         server.restart()
         assert server.client().ping()
 
 
 @pytest.mark.long
-def test_fixtures_work_with_a_process_pool_and_with_forked_tests(pytester):
+def test_forked_tests_and_process_pool_workers_reach_an_empty_server_in_each_test(pytester):
     pytester.makeconftest("""
     import os
     from _pytest.runner import runtestprotocol

@@ -55,6 +55,6 @@ def test_comments_and_quotes_are_stripped_from_environment_assignments():
         ({"redis_config": ["requirepass = secret"]}, "without `=`"),
     ],
 )
-def test_an_invalid_value_is_named_in_the_error(values, cause):
+def test_an_invalid_ini_value_raises_a_value_error_that_says_what_is_wrong(values, cause):
     with pytest.raises(ValueError, match=cause):
         read_fixture_options(ini(**values), "redis_server", {})

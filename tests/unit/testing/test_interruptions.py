@@ -66,7 +66,7 @@ def is_direct(client, midway):
 @needs_direct
 @pytest.mark.parametrize("error", [TooLateError, KeyboardInterrupt])
 @pytest.mark.parametrize("name", ["SIGINT", "SIGALRM", "SIGUSR1"])
-def test_a_signal_handler_raises_in_the_caller_and_the_transaction_runs_once(
+def test_an_exception_from_a_signal_handler_reaches_the_caller_and_the_transaction_runs_once(
     redis_server, midway, name, error
 ):
     def handle(*_):
@@ -91,7 +91,7 @@ def test_a_signal_handler_raises_in_the_caller_and_the_transaction_runs_once(
 
 
 @needs_direct
-def test_a_signal_handler_may_use_a_client(redis_server, midway):
+def test_a_command_from_a_signal_handler_runs_after_the_interrupted_transaction(redis_server, midway):
     client, seen = redis_server.client(**ONCE), []
     before = signal.signal(signal.SIGALRM, lambda *_: seen.append(client.mget("debit", "credit")))
     try:
@@ -181,7 +181,9 @@ class Lock:
 @pytest.mark.slow
 @pytest.mark.parametrize("generation", [0, 1, 2])
 @pytest.mark.parametrize("by_url", [False, True])
-def test_a_finalizer_may_send_a_command(redis_server, midway, by_url, generation):
+def test_a_command_from_a_finalizer_runs_after_the_transaction_that_collected_the_garbage(
+    redis_server, midway, by_url, generation
+):
     client = redis.Redis.from_url(redis_server.url, **ONCE) if by_url else redis_server.client(**ONCE)
     replies = []
     with client:
@@ -237,7 +239,9 @@ def test_garbage_from_the_server_thread_is_freed_while_the_main_thread_waits(mid
 
 @pytest.mark.slow
 @pytest.mark.parametrize("place", [0, 1000], ids=["callback first", "callback last"])
-def test_garbage_collection_in_the_server_thread_does_not_take_over_other_threads_finalizers(request, place):
+def test_finalizers_of_other_threads_run_in_those_threads_while_the_server_thread_collects_garbage(
+    request, place
+):
     """This thread builds tuples, and drops objects whose finalizers must run here and at once."""
     freed = []
 

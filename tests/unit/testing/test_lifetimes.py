@@ -151,7 +151,7 @@ def everything_is_gone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, _redis_p
 
 @pytest.mark.usefixtures("everything_is_gone")
 @pytest.mark.long
-def test_two_hundred_starts_and_stops_leak_nothing() -> None:
+def test_two_hundred_starts_and_stops_leak_no_socket_file_thread_server_or_task() -> None:
     for start_and_stop, times in BLOCKING.items():
         for _ in range(times):
             start_and_stop()

@@ -38,7 +38,7 @@ def test_the_event_loop_thread_stops_when_its_last_server_stops() -> None:
     assert not is_running()
 
 
-def test_using_a_server_after_its_block_raises_runtime_error() -> None:
+def test_using_a_server_after_its_with_block_raises_runtime_error() -> None:
     with Server() as server:
         pass
     with pytest.raises(RuntimeError, match="ended with its block"):
@@ -52,7 +52,9 @@ def press_ctrl_c() -> None:
         os.kill(os.getpid(), signal.SIGINT)
 
 
-def test_ctrl_c_during_the_start_leaves_no_server_running(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ctrl_c_during_the_start_of_a_cluster_stops_the_event_loop_thread(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     ports: list[int] = []
 
     async def interrupted(cluster: ClusterDeployment) -> None:
@@ -67,7 +69,7 @@ def test_ctrl_c_during_the_start_leaves_no_server_running(monkeypatch: pytest.Mo
     assert not is_running()
 
 
-def test_awaiting_the_servers_without_an_asyncio_loop_is_refused() -> None:
+def test_awaiting_work_of_the_server_thread_without_an_asyncio_loop_raises_runtime_error() -> None:
     with Server() as server:
         work = SHARED.wait(asyncio.sleep(0))
         with pytest.raises(RuntimeError, match="no running loop of asyncio"):

@@ -50,7 +50,7 @@ def test_open_clients_are_disconnected_at_the_end_of_a_test(pytester: pytest.Pyt
     pytester.runpytest_inprocess("-p", "no:asyncio", "-p", "no:django").assert_outcomes(passed=2)
 
 
-def test_the_lookup_of_a_call_site_keeps_no_client_alive() -> None:
+def test_the_cluster_check_keeps_no_reference_to_a_client_after_looking_up_its_call_site() -> None:
     def rename(client):
         client.mset({"a": 1})
         client.rename("a", "b")
@@ -200,7 +200,7 @@ def test_idle_thread_pools_can_use_their_client_in_later_tests(suite: Suite) -> 
 
 
 @pytest.mark.parametrize(("timeout", "is_refused"), [(None, False), (30, True)])
-def test_a_thread_from_an_earlier_test_loses_its_client_only_if_it_polls_its_queue(
+def test_a_leftover_thread_waiting_on_a_queue_may_use_its_client_only_if_it_has_no_timeout(
     suite: Suite, timeout: int | None, is_refused: bool
 ) -> None:
     class Jobs(queue.Queue):

@@ -28,7 +28,7 @@ def test_a_failed_start_of_the_server_thread_names_the_cause_and_can_be_retried(
 
 
 @pytest.mark.parametrize("level", ["notice", "nothing"])
-def test_a_failed_start_names_its_cause(level):
+def test_a_start_on_a_port_in_use_names_the_bind_error_even_if_logging_is_off(level):
     with Server(config={"loglevel": level}) as server:
         server.stop()
         with socket.create_server((server.host, server.port)):

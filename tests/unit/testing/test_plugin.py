@@ -65,7 +65,7 @@ def test_each_test_gets_servers_in_their_initial_state(pytester: pytest.Pytester
 
 
 @pytest.mark.long
-def test_async_fixtures_work_with_pytest_asyncio(pytester: pytest.Pytester) -> None:
+def test_async_fixtures_serve_clients_under_pytest_asyncio_and_asyncio_run(pytester: pytest.Pytester) -> None:
     result = outcomes(
         pytester,
         """
@@ -100,7 +100,9 @@ def test_async_fixtures_work_with_pytest_asyncio(pytester: pytest.Pytester) -> N
 
 
 @pytest.mark.long
-def test_report_of_a_failure_has_events_and_logs(pytester: pytest.Pytester) -> None:
+def test_the_report_of_a_failed_test_shows_the_events_log_and_state_of_its_cluster(
+    pytester: pytest.Pytester,
+) -> None:
     result = outcomes(
         pytester,
         """
@@ -139,7 +141,7 @@ def test_report_of_a_failure_has_events_and_logs(pytester: pytest.Pytester) -> N
 
 
 @pytest.mark.long
-def test_fixtures_work_in_xdist_workers(pytester: pytest.Pytester) -> None:
+def test_tests_that_use_the_redis_cluster_fixture_pass_in_xdist_workers(pytester: pytest.Pytester) -> None:
     result = outcomes(
         pytester,
         """

@@ -12,7 +12,9 @@ OPTIONS = ("-q", "-W", "error", "-p", "no:cacheprovider", "-o", "asyncio_default
 
 
 @pytest.mark.long
-def test_async_fixtures_work_with_anyio_and_uvloop(pytester: pytest.Pytester) -> None:
+def test_fixtures_and_servers_serve_clients_under_anyio_uvloop_pytest_asyncio_and_unittest(
+    pytester: pytest.Pytester,
+) -> None:
     pytester.makepyfile(
         test_anyio="""
         import pytest
@@ -115,7 +117,9 @@ def test_async_fixtures_work_with_anyio_and_uvloop(pytester: pytest.Pytester) ->
 
 
 @pytest.mark.long
-def test_a_broken_fixture_and_ctrl_c_end_the_run_cleanly(pytester: pytest.Pytester) -> None:
+def test_the_test_after_a_broken_fixture_passes_and_ctrl_c_ends_the_run_without_warnings(
+    pytester: pytest.Pytester,
+) -> None:
     pytester.makepyfile(
         """
         import pytest

@@ -62,7 +62,7 @@ def test_a_dead_server_with_real_files_is_replaced_without_a_warning(pool: Pool,
             pool.thread.call(server.nodes[0].kill)
 
 
-def test_the_least_recently_used_servers_are_stopped_first(pool: Pool) -> None:
+def test_a_full_pool_stops_its_least_recently_used_server(pool: Pool) -> None:
     lent = []
     for seed in range(4):
         with pool.lend(Server, {"seed": seed}) as server:
@@ -102,7 +102,7 @@ def test_the_pool_keeps_servers_that_hold_data_running_if_keep_data_is_set() -> 
     assert not lent[0].is_up
 
 
-def test_requests_that_wait_for_a_paused_server_do_not_reach_the_next_test(pool: Pool) -> None:
+def test_writes_sent_to_a_paused_server_are_answered_and_leave_no_data_for_the_next_test(pool: Pool) -> None:
     with pool.lend(Server, {}) as server:
         node = server.nodes[0]
         pool.thread.call(node.pause)

@@ -38,7 +38,9 @@ def fail(error: OSError) -> None:
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])
-def test_asyncio_streams_work_over_the_simulated_network(loop: ProgramLoop, host: str) -> None:
+def test_asyncio_streams_send_and_receive_data_over_the_simulated_network(
+    loop: ProgramLoop, host: str
+) -> None:
     loop.network.listen("127.0.0.1", 7000, 1, Echo, fail)
 
     async def speak() -> bytes:
@@ -87,7 +89,7 @@ _REFUSED: list[tuple[Callable[[], Any], str]] = [
 
 
 @pytest.mark.parametrize(("leave", "reason"), _REFUSED)
-def test_operations_outside_the_simulation_are_refused(
+def test_using_threads_subprocesses_listeners_or_real_sockets_raises_runtime_error(
     loop: ProgramLoop, leave: Callable[[], Any], reason: str
 ) -> None:
     async def main() -> None:

@@ -72,7 +72,7 @@ async def test_a_partitioned_primary_is_replaced_and_becomes_a_replica_after_the
 
 
 @virtual_time
-async def test_config_and_sentinel_config_reach_their_nodes() -> None:
+async def test_config_applies_to_the_servers_and_sentinel_config_applies_to_the_sentinels() -> None:
     group = SentinelGroup(
         replicas=0,
         config={"maxmemory": "10mb", "requirepass": "secret"},

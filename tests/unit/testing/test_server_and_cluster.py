@@ -86,7 +86,7 @@ class TestServer:
 
 @pytest.mark.slow
 class TestCluster:
-    async def test_a_cluster_client_follows_a_failover(self) -> None:
+    async def test_a_client_reads_from_the_new_primary_after_a_failover_and_the_old_one_rejoins(self) -> None:
         async with Cluster(node_timeout_ms=NODE_TIMEOUT_MS) as cluster:
             assert (len(cluster.primaries), len(cluster.replicas)) == (3, 3)
             async with cluster.client() as client:
@@ -126,7 +126,7 @@ class TestCluster:
         finally:
             reservation.close()
 
-    async def test_slots_move_with_their_keys(self) -> None:
+    async def test_move_slots_moves_the_slots_and_their_keys_to_an_added_node(self) -> None:
         async with Cluster(primaries=2, replicas_per_primary=0) as cluster, cluster.client() as client:
             for number in range(20):
                 await client.set(f"{{tag}}{number}", number)
@@ -167,7 +167,7 @@ class TestCluster:
             await cluster.half_migrate("{tag}", to=begun.source)
             assert cluster.node_for("{tag}") is begun.target
 
-    def test_the_topology_can_be_changed_without_an_event_loop(self) -> None:
+    def test_the_sync_api_can_migrate_a_slot_add_a_replica_and_fail_over(self) -> None:
         with Cluster(primaries=2, node_timeout_ms=NODE_TIMEOUT_MS) as cluster, cluster.client() as client:
             client.set("key", "value")
             primary = cluster.node_for("key")
@@ -184,7 +184,7 @@ class TestCluster:
             assert primary.is_replica
             assert client.get("key") == b"value"
 
-    async def test_slots_move_in_a_cluster_with_a_password(self) -> None:
+    async def test_move_slots_keeps_the_keys_in_a_cluster_with_a_password(self) -> None:
         async with (
             Cluster(primaries=2, config={"requirepass": "secret"}) as cluster,
             cluster.client() as client,
@@ -209,7 +209,7 @@ class TestCluster:
             )
             assert f"{cluster.replicas[1].address} is not in sync with its primary" in str(told.value)
 
-    async def test_reset_empties_the_cluster_and_keeps_connections(self) -> None:
+    async def test_reset_empties_the_cluster_and_restores_its_config_without_a_restart(self) -> None:
         async with Cluster() as cluster, cluster.client() as client:
             await client.mset_nonatomic({f"key:{number}": number for number in range(100)})
             await client.config_set("maxmemory", "100mb", target_nodes=RedisCluster.ALL_NODES)
@@ -220,7 +220,7 @@ class TestCluster:
             assert [node.run("CLIENT", "ID") for node in cluster.nodes] > ids
             assert await client.set("key", "value")
 
-    async def test_reset_undoes_changes_of_topology(self) -> None:
+    async def test_reset_restores_the_original_nodes_and_slots_after_topology_changes(self) -> None:
         async with Cluster(node_timeout_ms=NODE_TIMEOUT_MS) as cluster:
             slots, ids = [node.slots for node in cluster.nodes], [node.node_id for node in cluster.nodes]
             await cluster.add_node()

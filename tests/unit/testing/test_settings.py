@@ -56,7 +56,9 @@ async def test_a_directive_can_have_several_words_and_lines() -> None:
         {"requirepass": "other", "masterauth": "secret", "user": "default on >secret ~* &* +@all"},
     ],
 )
-async def test_clients_and_urls_have_the_password(config: dict[str, DirectiveValue]) -> None:
+async def test_cluster_clients_and_urls_authenticate_with_the_configured_password(
+    config: dict[str, DirectiveValue],
+) -> None:
     async with Cluster(config=config) as cluster:
         async with cluster.client() as client, redis.asyncio.RedisCluster.from_url(cluster.url) as other:
             assert await client.set("key", "value")
@@ -86,7 +88,7 @@ async def test_clients_use_a_password_changed_by_config_set() -> None:
         ({}, {"requirepass": "of sentinels"}),
     ],
 )
-async def test_sentinels_and_their_clients_have_the_passwords(
+async def test_a_sentinel_group_with_passwords_serves_its_clients_and_fails_over(
     config: dict[str, Any], sentinel_config: dict[str, Any]
 ) -> None:
     async with SentinelGroup(config=config, sentinel_config=sentinel_config) as group:
@@ -127,7 +129,7 @@ async def test_sentinels_fail_over_if_the_nodes_bind_to_another_loopback_address
         assert await client.get("key") == b"value"
 
 
-async def test_the_log_is_written_to_logfile(tmp_path: Path) -> None:
+async def test_the_log_is_written_to_the_file_named_by_the_logfile_directive(tmp_path: Path) -> None:
     path = tmp_path / "server.log"
     async with Server(config={"logfile": str(path), "loglevel": "verbose"}) as server:
         assert path.read_text().splitlines() == list(server.log)
@@ -162,7 +164,7 @@ def test_per_node_directives_such_as_port_are_refused_for_clusters_and_sentinel_
 USERS = ["alice on >secret ~app:* +@all", "bob on nopass ~* +@read +@connection +cluster +info"]
 
 
-async def test_clients_get_the_password_of_their_configured_user() -> None:
+async def test_a_client_given_only_a_username_logs_in_with_that_users_configured_password() -> None:
     async with Cluster(config={"user": USERS}) as cluster:
         async with cluster.client(username="alice") as alice, cluster.client(username="bob") as bob:
             assert await alice.set("app:1", "value")
@@ -185,7 +187,7 @@ async def test_clearing_a_server_restores_its_configured_acl_users() -> None:
         assert server.run("ACL", "LIST") == before
 
 
-def test_simulations_refuse_a_file_as_random_seed() -> None:
+def test_a_file_path_as_the_seed_of_a_simulation_raises_a_type_error_that_suggests_load() -> None:
     with pytest.raises(TypeError, match="use load="):
         SimulatedWorld(__file__)
     with pytest.raises(TypeError, match="use load="):

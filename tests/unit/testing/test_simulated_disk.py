@@ -47,7 +47,7 @@ def test_renaming_replacing_or_removing_an_open_file_raises_permission_error(dis
     assert disk.names("/data") == ["open"]
 
 
-def test_power_failure_loses_what_was_not_synced(disk: SimulatedDisk) -> None:
+def test_a_power_failure_loses_unsynced_data_and_unsynced_directory_entries(disk: SimulatedDisk) -> None:
     kept = disk.create("/data/kept")
     kept.write(b"synced")
     kept.sync()
@@ -58,7 +58,9 @@ def test_power_failure_loses_what_was_not_synced(disk: SimulatedDisk) -> None:
     assert (disk.names("/data"), disk.read("/data/kept")) == (["kept"], b"synced")
 
 
-def test_a_background_sync_covers_only_earlier_writes(disk: SimulatedDisk) -> None:
+def test_a_background_sync_persists_only_the_data_written_before_it_was_requested(
+    disk: SimulatedDisk,
+) -> None:
     file = disk.create("/data/a")
     disk.sync_directory("/data")
     file.write(b"before")
@@ -88,7 +90,7 @@ def test_writes_fail_on_a_full_or_broken_disk(disk: SimulatedDisk) -> None:
             attempt()
 
 
-def test_an_injected_write_error_leaves_a_partial_write_and_ends_when_it_is_cleared(
+def test_an_injected_write_error_leaves_a_partial_write_and_writes_succeed_once_it_is_cleared(
     disk: SimulatedDisk,
 ) -> None:
     file = disk.create("/data/a")

@@ -87,7 +87,7 @@ def test_bytes_arrive_in_order_after_their_latency(world: NetworkWorld) -> None:
     _run_connected(world, scenario)
 
 
-def test_both_ends_report_matching_addresses(world: NetworkWorld) -> None:
+def test_both_ends_of_a_connection_report_matching_peername_and_sockname(world: NetworkWorld) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         assert here.transport.get_extra_info("peername") == (THERE, PORT)
         assert there.transport.get_extra_info("peername") == here.transport.get_extra_info("sockname")
@@ -152,7 +152,7 @@ def test_connecting_without_a_listener_is_refused(world: NetworkWorld) -> None:
     world.loop.run(main())
 
 
-def test_close_delivers_the_data_written_before(world: NetworkWorld) -> None:
+def test_data_written_before_close_reaches_the_peer_before_the_eof(world: NetworkWorld) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         here.transport.write(b"last words")
         here.transport.close()
@@ -167,7 +167,9 @@ def test_close_delivers_the_data_written_before(world: NetworkWorld) -> None:
     _run_connected(world, scenario)
 
 
-def test_writing_to_a_closed_peer_resets_the_connection(world: NetworkWorld) -> None:
+def test_a_connection_aborted_during_a_partition_is_lost_for_the_peer_only_after_the_heal(
+    world: NetworkWorld,
+) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         world.cut(HERE, THERE)
         here.transport.abort()
@@ -182,7 +184,7 @@ def test_writing_to_a_closed_peer_resets_the_connection(world: NetworkWorld) -> 
     _run_connected(world, scenario)
 
 
-def test_a_reader_that_pauses_stops_the_writer(world: NetworkWorld) -> None:
+def test_pause_reading_pauses_the_writing_peer_until_resume_reading_is_called(world: NetworkWorld) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         there.transport.pause_reading()
         here.transport.write(b"x" * 300_000)

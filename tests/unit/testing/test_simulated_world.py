@@ -35,7 +35,9 @@ def test_keys_expire_in_virtual_time() -> None:
         ("lose_power", "always", True),
     ],
 )
-def test_data_survives_a_crash_according_to_the_fsync_policy(how: str, policy: str, survives: bool) -> None:
+def test_a_write_survives_a_kill_but_survives_a_power_failure_only_with_appendfsync_always(
+    how: str, policy: str, survives: bool
+) -> None:
     with SimulatedWorld(1) as world:
         host = world.host(appendonly=True, appendfsync=policy)
 
@@ -77,7 +79,7 @@ def _timeline(seed: int) -> str:
         return world.story(1000)
 
 
-def test_the_same_seed_gives_the_same_timeline() -> None:
+def test_the_same_seed_gives_the_same_event_timeline_and_another_seed_a_different_one() -> None:
     assert _timeline(5) == _timeline(5)
     assert _timeline(5) != _timeline(6)
 

@@ -164,7 +164,9 @@ async def test_an_async_client_builds_the_normal_slot_table_if_its_nodes_manager
         assert await client.incr("n") == 1
 
 
-async def test_the_debug_log_of_an_asynchronous_client_shows_no_failure(async_redis_cluster, caplog):
+async def test_the_debug_log_of_an_async_client_shows_full_slot_coverage_and_no_cluster_slots_failure(
+    async_redis_cluster, caplog
+):
     with caplog.at_level(logging.DEBUG, "redis"):
         async with async_redis_cluster.client():
             assert "slots fully covered: True" in caplog.text

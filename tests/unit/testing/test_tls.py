@@ -36,7 +36,7 @@ def test_a_tls_cluster_fails_over(redis_cluster) -> None:
         assert client.get("key") == b"value"
 
 
-async def test_slots_move_between_tls_nodes() -> None:
+async def test_slots_move_between_tls_nodes_and_moved_errors_name_the_tls_port() -> None:
     async with Cluster(tls=True, replicas_per_primary=0) as cluster, cluster.client() as client:
         await client.set("foo", "value")
         target = next(node for node in cluster.primaries if node is not cluster.node_for("foo"))
@@ -78,7 +78,7 @@ async def test_a_tls_cluster_fails_over_in_virtual_time() -> None:
         assert await client.get("key") == b"value"
 
 
-async def test_partitions_and_clock_advances_work_with_tls() -> None:
+async def test_a_partitioned_tls_primary_is_replaced_by_its_replica_when_the_clock_is_advanced() -> None:
     async with Cluster(tls=True, node_timeout_ms=5000) as cluster, cluster.client() as client:
         await client.set("key", "value")
         await cluster.clock.advance(1)  # the replica gets the key
@@ -93,7 +93,7 @@ async def test_partitions_and_clock_advances_work_with_tls() -> None:
         assert await client.get("key") == b"value"
 
 
-async def test_a_topology_fault_reports_the_tls_port() -> None:
+async def test_cluster_slots_reports_the_tls_port_under_a_topology_fault() -> None:
     async with Cluster(tls=True, replicas_per_primary=0) as cluster:
         one, other = cluster.nodes[:2]
         async with one.client() as client:

@@ -17,7 +17,9 @@ from pyredis_cluster.server.tls.certificates import create_certificates
 
 @pytest.mark.redis_server(redis_version="8.6")
 @pytest.mark.redis_cluster(valkey_version="9.1", primaries=1, replicas_per_primary=0)
-def test_markers_choose_the_version(redis_server, redis_cluster):
+def test_the_marker_options_redis_version_and_valkey_version_set_the_version_in_hello(
+    redis_server, redis_cluster
+):
     assert redis_server.run("HELLO")[1:4:2] == [b"redis", b"8.6.2"]
     assert redis_cluster.nodes[0].run("HELLO")[1:4:2] == [b"valkey", b"9.1.2"]
 
@@ -39,7 +41,7 @@ def test_unknown_or_conflicting_versions_are_refused(kind, options, reason):
 
 @pytest.mark.slow
 @virtual_time
-async def test_a_coordinated_failover_loses_no_write():
+async def test_a_coordinated_sentinel_failover_loses_no_acknowledged_write():
     options = {"primary-reboot-down-after-period": 0}
     async with SentinelGroup(valkey_version="9.1", replicas=1, sentinel_config=options) as group:
         (old, new), sentinel = group.servers, group.sentinels[0]

@@ -25,7 +25,7 @@ def test_sleeping_for_hours_takes_no_real_time(loop: VirtualLoop) -> None:
     assert time.monotonic() - started_s < 5
 
 
-def test_timers_fire_in_order(loop: VirtualLoop) -> None:
+def test_timers_fire_in_the_order_of_their_deadlines(loop: VirtualLoop) -> None:
     fired: list[tuple[str, float]] = []
 
     def fire(name: str) -> None:
@@ -72,7 +72,7 @@ def test_close_cancels_unfinished_tasks() -> None:
     assert ended == ["ended"]
 
 
-def test_timers_of_one_moment_fire_in_the_order_in_which_they_were_set(loop: VirtualLoop) -> None:
+def test_timers_with_the_same_deadline_fire_in_the_order_in_which_they_were_set(loop: VirtualLoop) -> None:
     fired: list[int] = []
     for number in range(20):
         loop.call_at(1.0, fired.append, number)
@@ -80,7 +80,7 @@ def test_timers_of_one_moment_fire_in_the_order_in_which_they_were_set(loop: Vir
     assert fired == list(range(20))
 
 
-def test_a_cancelled_timer_does_not_move_time(loop: VirtualLoop) -> None:
+def test_a_cancelled_timer_does_not_advance_the_virtual_time(loop: VirtualLoop) -> None:
     loop.call_later(1.0, lambda: None)
     loop.call_later(5.0, lambda: None).cancel()
     with pytest.raises(DeadlockError):

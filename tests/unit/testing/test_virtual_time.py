@@ -47,13 +47,13 @@ async def follow_a_failover() -> str:
 
 @pytest.mark.slow
 @pytest.mark.long
-def test_a_client_follows_a_failover_with_each_seed() -> None:
+def test_a_client_reads_and_writes_after_a_failover_with_each_random_seed() -> None:
     for seed in range(SEEDS):
         virtual_time.run(follow_a_failover(), seed=seed)
 
 
 @pytest.mark.slow
-def test_the_same_seed_repeats_a_run_and_another_seed_does_not() -> None:
+def test_the_same_seed_gives_the_same_server_log_and_another_seed_a_different_one() -> None:
     timelines = [
         # The log contains the real process id, which has nothing to do with the seed.
         re.sub(
@@ -88,7 +88,7 @@ async def failover_events() -> list[tuple[float, str, str]]:
 
 
 @pytest.mark.long
-def test_a_seed_has_the_same_events_at_the_same_times() -> None:
+def test_runs_with_the_same_seed_have_the_same_events_at_the_same_times() -> None:
     runs = [virtual_time.run(failover_events(), seed=7, unix_time_s=10**9) for _ in range(10)]
     assert runs == runs[:1] * 10
 
@@ -103,7 +103,7 @@ async def test_the_time_module_returns_virtual_time() -> None:
     assert time.time_ns() == pytest.approx((10**9 + 40) * 10**9)
 
 
-def test_other_threads_keep_the_real_time() -> None:
+def test_time_monotonic_returns_the_real_time_in_other_threads_and_is_restored_after_the_run() -> None:
     real = time.monotonic
 
     async def wait() -> float:
@@ -160,14 +160,14 @@ async def test_a_decorated_test_gets_pytest_fixtures_and_parameters(seed: int, t
     assert now_s() == pytest.approx(100 * seed)
 
 
-class TestOfAClass:
+class TestDecoratedMethods:
     @virtual_time
-    async def test_the_decorator_works_on_methods(self) -> None:
+    async def test_a_decorated_test_method_runs_in_virtual_time(self) -> None:
         await asyncio.sleep(1)
         assert now_s() == pytest.approx(1)
 
 
-def test_random_results_follow_the_seed_and_global_state_is_restored() -> None:
+def test_the_seed_determines_random_and_srandmember_and_the_global_random_state_is_restored() -> None:
     async def draw() -> tuple[float, object]:
         async with Server() as server, Redis(host="localhost", port=server.port) as client:
             await client.sadd("set", *range(100))
@@ -191,7 +191,7 @@ def test_deadlock_error_names_the_waiting_task() -> None:
     assert any("seed=4" in note for note in caught.value.__notes__)
 
 
-def test_threads_and_real_files_are_refused_in_virtual_time() -> None:
+def test_virtual_time_refuses_a_sync_server_the_dir_directive_and_a_non_async_function() -> None:
     async def use_a_thread() -> None:
         with Server():
             pass
