@@ -55,7 +55,7 @@ def test_an_unreachable_primary_is_replaced_behind_the_endpoint_and_returns_as_a
 
 
 @pytest.mark.parametrize("endpoint", [True, "close"])
-def test_a_planned_failover_keeps_or_closes_old_connections_as_configured(endpoint):
+def test_a_planned_failover_closes_old_connections_only_if_the_endpoint_option_is_close(endpoint):
     with SentinelGroup(**HOSTED | {"endpoint": endpoint}) as group, RawClient(group.endpoint[1]) as old:
         old.call("PING")
         group.fail_over()
@@ -74,7 +74,7 @@ def test_the_endpoint_moves_to_the_primary_that_the_sentinels_elect(redis_sentin
     assert port_behind(redis_sentinel.endpoint[1]) == redis_sentinel.primary.port
 
 
-def test_the_url_of_a_cluster_with_an_endpoint_still_works_after_every_node_is_replaced():
+def test_a_cluster_with_an_endpoint_keeps_its_url_and_data_after_every_node_is_replaced():
     with Cluster(primaries=2, replicas_per_primary=0, endpoint=True) as cluster:
         url, first = cluster.url, cluster.addresses
         with cluster.client() as client:
@@ -87,7 +87,7 @@ def test_the_url_of_a_cluster_with_an_endpoint_still_works_after_every_node_is_r
         assert ("127.0.0.1", port_behind(cluster.endpoint[1])) in first
 
 
-def test_the_endpoint_of_a_tls_server_works_after_a_restart():
+def test_the_endpoint_forwards_tls_connections_to_its_server_after_a_restart():
     with Server(endpoint=True, tls=True) as server:
         url, files = server.url, server.certificates
         server.restart()
@@ -99,7 +99,7 @@ def test_the_endpoint_of_a_tls_server_works_after_a_restart():
 
 
 @virtual_time
-async def test_the_endpoint_follows_a_failover_in_virtual_time():
+async def test_the_endpoint_leads_to_the_new_primary_after_a_failover_in_virtual_time():
     async with SentinelGroup(**HOSTED, down_after_ms=30_000) as group:
         group.primary.kill()
         await group.wait_ready()

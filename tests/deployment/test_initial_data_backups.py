@@ -165,7 +165,9 @@ def test_loading_a_folder_reads_the_dump_and_skips_aof_files_left_by_slot_migrat
 @pytest.mark.parametrize(
     ("saved_s", "value", "note"), [(3000, "dump", "as the dump is newer"), (1000, "1", "prefers its AOF")]
 )
-def test_a_dump_is_preferred_if_it_was_saved_after_the_aof_was_turned_off(tmp_path, saved_s, value, note):
+def test_a_dump_is_preferred_to_the_aof_only_if_it_was_saved_after_the_aof_was_turned_off(
+    tmp_path, saved_s, value, note
+):
     write(tmp_path, {**AOF, "dump.rdb": dump(key("a", "dump")), "appendonly-is-off": b""})
     os.utime(tmp_path / "appendonly-is-off", (2000, 2000))
     os.utime(tmp_path / "dump.rdb", (saved_s, saved_s))
@@ -176,7 +178,7 @@ def test_a_dump_is_preferred_if_it_was_saved_after_the_aof_was_turned_off(tmp_pa
 
 
 @pytest.mark.parametrize("name", ["appendonly.aof", "unnamed"])
-def test_no_key_expires_while_an_aof_is_read(tmp_path, name):
+def test_keys_expire_only_after_the_whole_aof_is_loaded(tmp_path, name):
     renewed = ("SET session 1 PXAT 1000", f"PEXPIREAT session {2**45}")
     expired = ("INCR rate", "PEXPIREAT rate 1000", "INCR rate")
     data, summary = load_and_read(tmp_path, {name: aof(*renewed, *expired)}, name)
@@ -205,7 +207,7 @@ def test_loading_an_invalid_backup_folder_fails_with_an_error_that_names_the_cau
     assert cause in get_start_error(Server(load=tmp_path))
 
 
-def test_only_the_chosen_database_is_loaded(tmp_path):
+def test_load_db_loads_only_the_chosen_database_and_fails_if_that_database_is_empty(tmp_path):
     files = {
         "dump": dump(key("zero"), b"\xfe\x02", key("a")),
         "plain": b"INCR a",

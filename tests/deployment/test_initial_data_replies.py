@@ -127,7 +127,9 @@ async def crash(node):
 @pytest.mark.slow
 @pytest.mark.parametrize("shape", SHAPES)
 @virtual_time(limit_s=3600)
-async def test_each_command_gives_the_same_reply_after_any_test_and_a_reset(shape, data_file):
+async def test_data_commands_give_the_same_replies_after_a_reset_whatever_ran_before_the_reset(
+    shape, data_file
+):
     different = {}
     async with shape(load=data_file, redis_version="8.10", seed=1) as servers:
         node = getattr(servers, "nodes", [servers])[0]

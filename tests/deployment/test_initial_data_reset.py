@@ -96,7 +96,9 @@ async def restart_the_last(servers):
 @EACH_SHAPE
 @pytest.mark.parametrize("has_aof", [False, True])
 @virtual_time(limit_s=600)
-async def test_a_reset_returns_to_the_initial_data(shape, has_aof, data_file):
+async def test_a_reset_restores_the_initial_data_after_writes_flushes_reloads_kills_and_restarts(
+    shape, has_aof, data_file
+):
     async with shape(load=data_file, config={**CONFIG, "appendonly": has_aof}) as servers:
         first = copy_data(servers)
         assert sum(len(keys) for keys, *_ in first) == 103 * min(len(first), 2)
@@ -123,7 +125,9 @@ async def test_a_replica_has_the_initial_data_after_a_reset_and_a_restart(data_f
 @EACH_SHAPE
 @pytest.mark.parametrize("change", [write, lose_the_primary])
 @virtual_time(limit_s=600)
-async def test_a_reset_does_not_write_unchanged_keys(shape, change, data_file, monkeypatch):
+async def test_a_reset_rewrites_only_the_initial_keys_that_were_changed(
+    shape, change, data_file, monkeypatch
+):
     written, request = [], KeyCopy.request
     async with shape(load=data_file) as servers:
         await change(servers)
@@ -211,7 +215,7 @@ async def test_a_reset_after_a_save_keeps_clients_and_deletes_the_dump(command):
 @pytest.mark.parametrize(
     "options", [("-n1",), ("-oredis_server_env=URL", "--redis-find-bugs", "--redis-fault-budget=8")]
 )
-def test_the_load_marker_overrides_the_ini_option(pytester, data_file, options):
+def test_the_load_argument_of_the_marker_overrides_the_redis_load_ini_option(pytester, data_file, options):
     pytester.makeini(f"[pytest]\nredis_load = {data_file}\nasyncio_default_fixture_loop_scope = function")
     pytester.makefile(".redis", other="SET b other")
     pytester.makepyfile("""

@@ -176,7 +176,7 @@ async def play_and_reset(servers):
     ],
 )
 @virtual_time(limit_s=3600)
-async def test_a_reset_undoes_every_command(version):
+async def test_after_any_command_a_reset_makes_a_server_cluster_or_sentinel_group_look_new(version):
     commands, accepted, left = {}, set(), {}
     config = CONFIG if "6.2" in version.values() else CONFIG | UNPROTECTED
     for shape in SHAPES:

@@ -144,7 +144,7 @@ def test_a_graceful_restart_keeps_the_data(nodes):
     assert "is stopped" in nodes.events()
 
 
-def test_a_frozen_clock_moves_only_when_advanced(nodes, way):
+def test_a_frozen_clock_moves_only_when_advanced_and_processes_mode_refuses_to_advance(nodes, way):
     if way == "processes":
         with pytest.raises(RefusedError, match="with --processes"):
             nodes.advance(1)
@@ -168,7 +168,7 @@ def test_a_replaced_single_server_keeps_its_port_and_data(nodes):
 
 
 @several
-def test_a_killed_or_stopped_replica_has_the_data_after_its_start(nodes):
+def test_a_killed_or_stopped_replica_has_the_data_after_it_is_started_again(nodes):
     replica = nodes.ports[2]
     write(nodes, "kept")
     for end in (nodes.kill, lambda port: nodes.stop(port, save=False)):
@@ -208,7 +208,7 @@ def test_a_paused_or_partitioned_replica_acknowledges_writes_only_after_the_faul
 
 @several
 @pytest.mark.smoke
-def test_a_failover_is_undone_by_a_reset(nodes, shape):
+def test_a_reset_after_a_failover_makes_the_original_primary_the_primary_again(nodes, shape):
     first = nodes.ports[0]
     nodes.fail_over(nodes.ports[2] if shape == "cluster" else 0)
     nodes.wait()
@@ -232,7 +232,7 @@ def test_an_added_replica_syncs_and_can_be_removed_but_its_primary_cannot(nodes,
 
 
 @shapes("cluster")
-def test_the_successor_of_a_replaced_node_has_its_data(nodes):
+def test_replacing_a_cluster_node_stops_it_and_gives_its_data_to_the_new_node(nodes):
     second = nodes.ports[1]
     ask(second, "SET", "a", "kept")
     successor = nodes.replace(second)

@@ -112,7 +112,7 @@ def test_a_request_that_a_hosted_server_refuses_is_also_an_error_in_the_cluster_
 
 
 @pytest.mark.parametrize(("name", "lines"), ACCEPTED, ids=[name for name, _ in ACCEPTED])
-def test_allowed_requests_are_neither_refused_nor_reported(name, lines):
+def test_requests_that_a_hosted_service_allows_get_no_error_reply_and_no_finding(name, lines):
     with Server(hosted=name) as server:
         assert send_and_collect_errors(server.url, lines) == []
     assert run_check(name, lines).findings == []
@@ -136,7 +136,7 @@ def test_the_cluster_check_also_examines_requests_without_keys(name, request_, r
 @pytest.mark.parametrize(
     ("case", "count"), [("CLIENT SETNAME", 0), ("client|setname", 0), ("CLIENT KILL", 1)]
 )
-def test_the_allow_list_accepts_both_spellings_of_a_subcommand(case, count):
+def test_the_allow_list_matches_a_subcommand_written_with_a_space_or_a_vertical_bar(case, count):
     with Server() as server, ClusterCheck(hosted="memorystore", allow=[f"* {case}"]) as check:
         server.client().client_setname("shop")
     assert len(check.report().findings) == count
@@ -197,7 +197,7 @@ def test_an_explicit_version_overrides_the_version_of_a_hosted_profile(name, pro
         ("--check-for azure-managed", "7.4.7"),
     ],
 )
-def test_run_reports_the_redis_version_of_the_service(options, release):
+def test_run_starts_servers_with_the_version_of_the_hosted_service_or_the_explicit_version(options, release):
     code = "import os, redis; print(redis.from_url(os.environ['REDIS_URL']).info()['redis_version'])"
     assert run("run", *options.split(), "--", sys.executable, "-c", code).stdout.strip() == release
 
@@ -221,7 +221,7 @@ def test_the_serverless_profile_refuses_keyspace_events_and_the_check_reports_th
         Server(hosted=SERVERLESS, config={"notify-keyspace-events": "KEA"}).__enter__()
 
 
-def test_authentication_is_checked_before_the_cross_slot_rule():
+def test_an_unauthenticated_cross_slot_request_gets_the_authentication_error_not_crossslot():
     with Server(hosted="azure-managed", config={"requirepass": "secret"}) as server:
         url = f"redis://{server.host}:{server.port}?protocol=2"
         with plain_client(url) as stranger, pytest.raises(redis.AuthenticationError):
@@ -231,7 +231,7 @@ def test_authentication_is_checked_before_the_cross_slot_rule():
 
 
 @pytest.mark.parametrize("name", list_built_in_profiles())
-def test_snapshot_reset_and_restart_work_with_each_profile(name):
+def test_a_hosted_server_can_be_reset_restored_and_restarted_and_still_refuses_bgsave(name):
     with Server(hosted=name) as server:
         client = server.client()
         client.set("a", 1)
@@ -286,7 +286,7 @@ def test_advancing_the_clock_closes_idle_clients_if_the_service_has_an_idle_time
 
 
 @pytest.mark.parametrize(("name", "count"), [(SERVERLESS, 1), ("elasticache", 6), ("azure-managed-oss", 6)])
-def test_a_hosted_cluster_has_the_node_count_and_rules_of_its_service(name, count):
+def test_a_hosted_cluster_has_the_node_count_of_its_service_and_refuses_bgsave(name, count):
     assert len(build_port_options("7000", Cluster, {"hosted": name})["ports"]) == count
     with Cluster(hosted=name) as cluster:
         client = cluster.client()
@@ -316,7 +316,9 @@ def test_a_hosted_cluster_has_the_node_count_and_rules_of_its_service(name, coun
         ),
     ],
 )
-def test_options_that_do_not_fit_a_profile_are_refused(kind, options, reason):
+def test_an_unknown_profile_or_options_that_conflict_with_the_profile_raise_value_error(
+    kind, options, reason
+):
     with pytest.raises(ValueError, match=reason):
         kind(**options)
 
@@ -328,7 +330,7 @@ def test_built_in_profiles_pass_validation_and_cite_their_sources(name):
 
 
 @pytest.mark.parametrize(("encoding", "key"), [("utf-8", "fix"), ("utf-8-sig", "fix"), ("utf-16", "mend")])
-def test_the_example_profile_of_the_manual_works_in_each_encoding(tmp_path, encoding, key):
+def test_the_example_profile_of_the_manual_is_loaded_and_applied_in_utf_8_and_utf_16(tmp_path, encoding, key):
     page = (Path(__file__).parents[2] / "docs/tasks/hosted-redis.md").read_text("utf-8")
     text = re.findall(r"```toml\n(.*?)```", page, re.DOTALL)[0].replace("fix =", f"{key} =")
     path = tmp_path / "ours.toml"
@@ -380,7 +382,7 @@ def test_a_server_without_a_profile_runs_no_hosted_service_checks_on_requests():
 
 @pytest.mark.long
 @pytest.mark.parametrize("how", ["plugin", "xdist", "run"])
-def test_refused_commands_are_errors_in_the_application_and_warnings_in_fixtures(pytester, how):
+def test_check_for_reports_refused_commands_as_errors_in_app_code_and_warnings_in_fixtures(pytester, how):
     pytester.makepyfile(
         shop="def start(client):\n    client.config_set('maxmemory', 0)\n    client.client_setname('shop')",
         conftest="""
@@ -447,7 +449,7 @@ def run(*words):
         ("azure-cache --primaries 3", ["cluster rebalance --cluster-threshold 0.0001", "status"]),
     ],
 )
-def test_status_cluster_tools_and_fault_work_on_a_hosted_service(options, steps):
+def test_status_the_cluster_subcommands_and_fault_reset_succeed_on_servers_of_run_hosted(options, steps):
     done = run("run", "--hosted", *options.split(), "--", sys.executable, "-c", TOOLS, *steps)
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.search("unknown command .BGSAVE", done.stdout)
@@ -477,7 +479,7 @@ def test_a_data_directory_keeps_its_hosted_profile_and_refuses_a_different_one(t
         ),
     ],
 )
-def test_run_refuses_options_that_do_not_fit_a_profile(options, reason):
+def test_run_refuses_an_unknown_profile_and_options_that_conflict_with_the_profile(options, reason):
     done = run("run", *options.split(), "--", sys.executable, "-c", "")
     assert done.returncode
     assert reason in done.stderr

@@ -78,7 +78,7 @@ async def test_eviction_picks_an_existing_key_while_the_expiry_heap_is_being_reb
 
 
 @pytest.mark.parametrize("is_paused", [False, True])
-async def test_an_unfinished_expiry_cycle_continues_unless_expiry_is_paused(is_paused):
+async def test_an_unfinished_expiry_cycle_continues_without_the_cron_only_if_expiry_is_not_paused(is_paused):
     async with serving() as server:
         server.pause_cron(True)
         db = filled(server, expire_ms=1)
@@ -103,7 +103,7 @@ async def test_a_slow_continuation_of_an_expiry_cycle_is_recorded_by_the_latency
         await until(lambda: b"expire-cycle" in state.latency.events)
 
 
-async def test_a_running_scan_returns_every_key_after_the_index_for_randomkey_is_built():
+async def test_a_scan_still_returns_every_key_if_the_index_for_randomkey_is_built_midway():
     async with serving() as server:
         db = filled(server)
         cursor, found = db.scan(0, 100)

@@ -32,21 +32,21 @@ def cli(capsys, monkeypatch):
     return run
 
 
-def test_redirection_is_followed_only_with_option_c(redis_cluster, cli):
+def test_a_moved_redirection_is_followed_only_with_option_c(redis_cluster, cli):
     first, _, last = redis_cluster.primaries
     assert cli("-p", first.port, "-c", "set", "foo", "Grüße") == (0, "OK\n", "")
     assert cli("-p", last.port, "get", "foo") == (0, "Grüße\n", "")
     assert cli("-p", first.port, "-e", "get", "foo") == (1, "", f"MOVED 12182 127.0.0.1:{last.port}\n")
 
 
-def test_redirection_loop_stops_with_the_last_moved_error(redis_cluster, cli):
+def test_option_c_stops_following_a_redirection_loop_and_prints_the_last_moved_error(redis_cluster, cli):
     first, _, last = redis_cluster.primaries
     last.client().execute_command("CLUSTER", "SETSLOT", 12182, "MIGRATING", first.node_id)
     code, _, error = cli("-p", first.port, "-c", "-e", "get", "foo")
     assert (code, error) == (1, f"MOVED 12182 127.0.0.1:{last.port}\n")
 
 
-def test_selected_database_is_kept_after_connect(redis_server, cli):
+def test_the_connect_command_keeps_the_selected_database_and_rejects_an_invalid_port(redis_server, cli):
     lines = b"select 2\nset a 1\nconnect 127.0.0.1 %d\nget a\nconnect here there\n" % redis_server.port
     assert cli("-p", redis_server.port, stdin=lines) == (0, "OK\nOK\n1\n", "Invalid port: there\n")
 
@@ -103,14 +103,16 @@ def test_a_url_password_may_contain_special_characters_and_is_not_shown_in_error
 @pytest.mark.parametrize(
     ("words", "database"), [("-n 1 -u URL/0", 0), ("-n 1 -u URL/0 -n 2", 2), ("-n 1 -u URL", 1)]
 )
-def test_later_option_overrides_an_earlier_one(redis_server, cli, words, database):
+def test_the_last_option_that_sets_the_database_or_output_format_overrides_earlier_ones(
+    redis_server, cli, words, database
+):
     words = words.replace("URL", f"redis://127.0.0.1:{redis_server.port}").split()
     assert f" db={database} " in cli(*words, "client", "info")[1]
     assert cli(*words, "--csv", "--raw", "echo", "a")[1] == "a\n"
 
 
 @pytest.mark.parametrize(("option", "first"), [("-4", "127.0.0.1"), ("-6", "::1")])
-def test_preferred_address_family_is_tried_first(cli, monkeypatch, option, first):
+def test_option_4_or_6_makes_the_client_try_that_ip_version_first(cli, monkeypatch, option, first):
     def refuse(address, limit_s):
         tried.append((address[0], limit_s))
         raise ConnectionRefusedError
@@ -143,7 +145,7 @@ def test_the_cluster_option_is_sent_as_a_plain_argument_if_it_follows_the_comman
 
 
 @pytest.mark.parametrize("value", [b"", b"-a comment\n", b"--help", bytes(range(256))], ids=len)
-def test_cluster_call_reads_its_last_argument_from_stdin(redis_cluster, cli, value):
+def test_cluster_call_reads_its_last_argument_from_stdin_with_option_x(redis_cluster, cli, value):
     words = "--cluster", "call", redis_cluster.primaries[0].address, "set", "k", "-c", "-p", 1
     assert cli(*words, "-x", stdin=value)[0] == 0
     assert redis_cluster.client().get("k") == value
@@ -154,7 +156,7 @@ def test_cluster_call_accepts_arguments_that_look_like_options(redis_cluster, cl
     assert redis_cluster.client().lrange("k", 0, -1) == [b"-2", b"-c"]
 
 
-def test_cluster_commands_get_the_connection_timeout(cli, monkeypatch):
+def test_cluster_commands_connect_with_the_timeout_of_option_t(cli, monkeypatch):
     limits = []
 
     def connect(self, address):
@@ -166,12 +168,12 @@ def test_cluster_commands_get_the_connection_timeout(cli, monkeypatch):
     assert limits == [0.25]
 
 
-def test_shutdown_succeeds_without_a_reply(cli):
+def test_shutdown_exits_with_0_and_prints_nothing_although_the_server_sends_no_reply(cli):
     with Server() as server:
         assert cli("-p", server.port, "shutdown", "nosave") == (0, "", "")
 
 
-def test_pipe_mode_times_out_without_replies(redis_server, cli):
+def test_pipe_mode_exits_with_1_if_no_reply_arrives_within_the_pipe_timeout(redis_server, cli):
     code, shown, error = cli("-p", redis_server.port, "--pipe", "--pipe-timeout", 0.01, stdin=b"blpop a 0")
     assert (code, error) == (1, "No replies for 0.01 seconds: exiting.\n")
     assert shown.endswith("errors: 1, replies: 0\n")

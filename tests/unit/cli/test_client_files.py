@@ -60,7 +60,7 @@ def test_a_failed_rdb_download_keeps_the_old_file(port, dump, capsys):
     assert files_beside(dump) == {dump.name: b"old"}
 
 
-def test_download_to_a_directory_fails_and_changes_nothing(port, dump, capsys):
+def test_an_rdb_download_to_a_directory_fails_and_changes_no_file(port, dump, capsys):
     assert download(port, dump.parent) == 1
     assert "Error opening" in capsys.readouterr().err
     assert files_beside(dump) == {dump.name: b"old"}
@@ -68,7 +68,9 @@ def test_download_to_a_directory_fails_and_changes_nothing(port, dump, capsys):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
-def test_an_interrupted_download_keeps_the_old_file(port, dump, tmp_path, number, code):
+def test_an_rdb_download_interrupted_by_sigint_or_sigterm_keeps_the_old_file(
+    port, dump, tmp_path, number, code
+):
     with (
         breaking(port, b"MIDDLE", stalls=True) as relay,
         started(our_program(), "cli", "-p", str(relay), "--rdb", str(dump), directory=tmp_path) as client,

@@ -83,7 +83,7 @@ def test_gc_is_unfrozen_and_run_when_many_disconnected_clients_stay_in_memory(
     assert collector.calls == ["freeze", "unfreeze", "collect"]
 
 
-def test_gc_callback_is_removed_when_the_event_loop_closes(
+def test_gc_callback_removes_itself_at_the_first_collection_after_the_event_loop_closes(
     collector: FakeCollector, loop: asyncio.AbstractEventLoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     garbage_collection.ShortCollections(loop, []).begin()

@@ -21,7 +21,7 @@ from tests.support.ports import free_port, release_port
 
 
 @pytest.mark.slow
-def test_status_shows_a_cluster_and_exits_with_1_for_an_open_slot(
+def test_status_exits_with_0_for_a_healthy_cluster_and_with_1_while_a_slot_is_migrating(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("COLUMNS", "120")
@@ -75,7 +75,7 @@ def test_status_reports_a_refused_connection(capsys: pytest.CaptureFixture[str])
     assert json.loads(captured.out) == {"ok": False, "error": captured.err.strip()}
 
 
-def test_watch_shows_the_last_known_state_when_all_nodes_stop(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_status_watch_shows_the_last_known_state_when_all_nodes_stop(monkeypatch: pytest.MonkeyPatch) -> None:
     """The last known state stays visible, marked as old and without colours."""
     screen = Console(
         file=io.StringIO(), force_terminal=True, width=100, height=40, _environ={"TERM": "xterm"}
@@ -105,7 +105,7 @@ def test_watch_shows_the_last_known_state_when_all_nodes_stop(monkeypatch: pytes
 
 
 @pytest.mark.slow
-def test_watch_shows_the_timeline_and_why_the_cluster_is_down(
+def test_status_watch_shows_slot_moves_a_failover_and_why_the_cluster_is_down(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with Cluster(node_timeout_ms=1000) as cluster:
@@ -180,7 +180,9 @@ def test_cluster_call_prints_a_wrongtype_error_without_an_extra_prefix(
 
 
 @pytest.mark.parametrize("word", ["127.0.0.1", "localhost", "7000", "no/name"])
-def test_status_rejects_an_incomplete_address(capsys: pytest.CaptureFixture[str], word: str) -> None:
+def test_status_exits_with_2_for_an_argument_that_is_not_a_host_and_port(
+    capsys: pytest.CaptureFixture[str], word: str
+) -> None:
     assert run_subcommand(["status", word]) == 2
     assert "you need to pass either a valid address" in capsys.readouterr().err
 

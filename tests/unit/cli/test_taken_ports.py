@@ -35,7 +35,7 @@ def test_free_port_is_not_taken_and_has_no_owner() -> None:
         release_port(port)
 
 
-def test_port_7000_on_macos_gets_the_airplay_hint(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_message_for_a_taken_port_7000_on_macos_mentions_airplay(monkeypatch: pytest.MonkeyPatch) -> None:
     owners = {7000: Owner(77, "ControlCenter")}
     monkeypatch.setattr(sys, "platform", "darwin")
     monkeypatch.setattr(taken_ports, "owner_of", owners.get)
@@ -46,7 +46,9 @@ def test_port_7000_on_macos_gets_the_airplay_hint(monkeypatch: pytest.MonkeyPatc
     )
 
 
-def test_denied_port_is_explained_for_each_platform(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_port_with_access_denied_is_reported_as_taken_with_a_hint_for_linux_or_windows(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """Ports can be unavailable without a process: reserved ranges on Windows, low ports on POSIX."""
 
     def refuse(self: socket.socket, address: tuple[str, int]) -> None:

@@ -82,7 +82,7 @@ async def opened(watched: WatchedNodes) -> AsyncIterator[Page]:
             yield Page(tab)
 
 
-def test_web_server_is_not_imported_without_option_web() -> None:
+def test_importing_the_cli_commands_does_not_import_the_web_server() -> None:
     modules = "pyredis_cluster.cli.commands, pyredis_cluster.cli.status, pyredis_cluster.cli.up.run"
     program = f"import sys, {modules}, pyredis_cluster.cli.up.nodes.local; print(*sys.modules)"
     loaded = subprocess.run(
@@ -168,7 +168,7 @@ async def test_invalid_actions_on_the_web_page_are_refused_with_the_reason() -> 
             assert (await page.ask("console", node="127.0.0.1:1", line="PING")).startswith("There is no node")
 
 
-async def test_page_adds_and_promotes_a_replica_and_removes_the_old_primary() -> None:
+async def test_the_web_page_can_add_a_replica_promote_it_and_remove_the_old_primary() -> None:
     async with (
         Cluster(replicas_per_primary=0, node_timeout_ms=1000, config=CONFIG) as cluster,
         opened(watched_nodes_of(cluster)) as page,
@@ -206,7 +206,7 @@ async def test_the_web_page_shows_a_node_of_another_process_and_can_remove_but_n
             await page.frame(lambda frame: not states(frame))
 
 
-async def test_page_can_stop_slow_down_and_speed_up_the_clock() -> None:
+async def test_the_web_page_can_stop_slow_down_and_speed_up_the_clock_of_the_nodes() -> None:
     async with Cluster(primaries=1, config=CONFIG) as cluster, opened(watched_nodes_of(cluster)) as page:
 
         async def passed_s(speed: float) -> float:

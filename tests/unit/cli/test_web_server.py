@@ -80,7 +80,7 @@ async def test_http_requests_without_the_secret_url_path_get_403(site: Site) -> 
     await site.assert_nothing_was_delivered()
 
 
-async def test_requests_of_another_origin_or_for_another_host_are_refused(site: Site) -> None:
+async def test_http_requests_from_another_origin_or_for_another_host_get_403(site: Site) -> None:
     _, host, home, _, _ = urlsplit(site.web)
     ask, stream = f"{site.tab.path}/ask", f"{home}streams/new"
     for method, path in (("GET", home), ("GET", stream), ("POST", ask), ("OPTIONS", ask)):
@@ -107,11 +107,13 @@ async def test_invalid_http_requests_get_an_error_status_and_leave_the_browser_t
     await site.assert_nothing_was_delivered()
 
 
-async def test_busy_tab_answers_429_when_its_queue_is_full(site: Site) -> None:
+async def test_a_message_for_a_browser_tab_gets_429_when_the_queue_of_the_tab_is_full(site: Site) -> None:
     assert [await site.post("ask", "stall") for _ in range(34)] == [202] * 33 + [429]
 
 
-async def test_a_browser_tab_gets_404_after_it_or_its_event_stream_is_closed(site: Site) -> None:
+async def test_requests_for_a_browser_tab_get_404_after_the_tab_or_its_event_stream_is_closed(
+    site: Site,
+) -> None:
     assert await site.post("close") == 202
     await asyncio.wait_for(site.closed_tabs.get(), 30)
     assert await site.post("ask") == await site.post("close") == 404

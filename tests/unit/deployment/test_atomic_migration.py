@@ -24,7 +24,7 @@ async def test_an_atomic_migration_moves_the_slots_and_keys_of_several_primaries
 
 
 @products
-async def test_a_failed_migration_raises_and_a_reset_clears_its_status(product):
+async def test_a_failed_atomic_migration_raises_command_error_and_a_reset_clears_its_status(product):
     async with Cluster(primaries=2, replicas_per_primary=0, **product) as cluster:
         migration = await cluster.half_migrate("b", atomic=True)
         migration.target.run("FLUSHALL")
@@ -35,7 +35,7 @@ async def test_a_failed_migration_raises_and_a_reset_clears_its_status(product):
         assert migration.source.server.slot_migrations.status() == []
 
 
-async def test_older_versions_refuse_an_atomic_migration():
+async def test_an_atomic_migration_raises_value_error_before_redis_8_4():
     async with Cluster(primaries=2, replicas_per_primary=0) as cluster:
         with pytest.raises(ValueError, match=r"needs redis-version 8\.4"):
             await cluster.half_migrate("b", atomic=True)

@@ -40,7 +40,7 @@ class TestServer:
             assert message["data"] == b"key"
             await channel.aclose()
 
-    async def test_time_idletime_and_uptime_follow_the_clock(self) -> None:
+    async def test_advancing_the_clock_adds_to_time_object_idletime_and_uptime(self) -> None:
         async with Server() as server, server.client() as client:
             await client.set("key", "value")
             await server.clock.advance(hours=1)
@@ -49,7 +49,7 @@ class TestServer:
             assert await client.object("IDLETIME", "key") in range(3600, 3605)
             assert (await client.info("server"))["uptime_in_seconds"] in range(3600, 3605)
 
-    async def test_blocked_clients_time_out_in_order(self) -> None:
+    async def test_advancing_the_clock_times_out_blocked_clients_in_the_order_of_their_timeouts(self) -> None:
         async with Server() as server:
             ended: list[int] = []
 
@@ -116,7 +116,7 @@ class TestServer:
             with pytest.raises(RuntimeError, match=r"time was moved no further.*keeps repeating"):
                 await server.clock.advance(days=365)
 
-    def test_the_clock_can_be_moved_through_the_blocking_api(self) -> None:
+    def test_the_clock_can_be_advanced_and_frozen_through_the_blocking_api(self) -> None:
         with Server() as server, server.client() as client:
             client.set("key", "value", ex=60)
             server.clock.advance(minutes=1)
@@ -201,7 +201,7 @@ class TestCluster:
             assert asleep.is_replica
 
     @pytest.mark.long
-    async def test_latency_and_partitions_follow_the_advanced_clock(self) -> None:
+    async def test_advancing_the_clock_causes_a_failover_with_a_partition_but_not_with_latency(self) -> None:
         async with Cluster(node_timeout_ms=15_000) as cluster:
             for node in cluster.nodes:
                 node.faults.wire(wires=["bus", "replication"], latency_ms=200)
@@ -212,7 +212,7 @@ class TestCluster:
             assert not cluster.nodes[0].core.ok
             assert cluster.nodes[3] in cluster.primaries
 
-    def test_a_reset_sets_the_clock_back(self) -> None:
+    def test_a_reset_sets_an_advanced_clock_back_to_the_real_time(self) -> None:
         with Cluster(primaries=1) as cluster:
             cluster.clock.advance(days=1)
             cluster.reset()
@@ -247,7 +247,7 @@ def stop_time(monkeypatch: pytest.MonkeyPatch, module: str) -> None:
     monkeypatch.setattr(f"{module}.time", stopped, raising=False)
 
 
-class TestClientsOfClusters:
+class TestClusterClientsAfterFailover:
     """After a failover in skipped time, clients find the new primary, although their clocks stood still."""
 
     @pytest.mark.slow

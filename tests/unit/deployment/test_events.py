@@ -133,7 +133,7 @@ async def test_the_steps_of_a_sentinel_failover_are_recorded() -> None:
         assert f" clients that {group.primary.address} is the primary." in text
 
 
-def test_the_timeline_is_bounded_and_counts_repeated_errors() -> None:
+def test_the_timeline_keeps_the_last_1000_events_and_merges_repeated_errors_with_a_count() -> None:
     now_s = 10.0
     timeline = Timeline(lambda: now_s)
     for number in range(2000):

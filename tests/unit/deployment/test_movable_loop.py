@@ -51,7 +51,7 @@ async def test_moving_the_clock_shortens_the_wait_for_a_later_timer() -> None:
 
 
 @pytest.mark.parametrize("gap_s", [1, 0.001])
-async def test_messages_are_delivered_between_two_timers(gap_s: float) -> None:
+async def test_callbacks_scheduled_by_a_timer_run_before_the_next_timer_fires(gap_s: float) -> None:
     """Messages that one timer causes are processed before the next timer fires."""
     loop = make_movable_loop()
     order: list[str] = []
@@ -131,7 +131,7 @@ async def test_next_long_timer_ignores_short_and_cancelled_timers() -> None:
 
 
 @pytest.mark.parametrize(("is_frozen", "passed_s"), [(False, 5), (True, 1)])
-async def test_real_time_spent_in_advancing_the_clock_counts_unless_the_clock_is_frozen(
+async def test_real_time_that_passes_during_an_advance_is_added_only_if_the_clock_is_not_frozen(
     is_frozen: bool, passed_s: int
 ) -> None:
     loop = make_movable_loop()

@@ -50,7 +50,7 @@ def observe_server(node):
 
 @pytest.mark.parametrize("kind", [Server, Cluster])
 @pytest.mark.long
-def test_a_reset_undoes_any_commands(kind):
+def test_a_reset_undoes_random_sequences_of_data_and_admin_commands(kind):
     with kind(config={"enable-debug-command": "yes", "slowlog-log-slower-than": -1}) as servers:
         nodes = getattr(servers, "nodes", [servers])
         at_first = [observe_server(node) for node in nodes]
@@ -69,7 +69,7 @@ def test_a_reset_undoes_any_commands(kind):
 
 
 @virtual_time
-async def test_a_reset_skips_the_shards_that_were_not_used():
+async def test_a_cluster_reset_flushes_only_the_shard_that_was_used():
     async with Cluster() as cluster:
         await cluster.reset()
         replica = cluster.replicas[0]

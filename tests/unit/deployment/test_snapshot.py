@@ -97,7 +97,7 @@ async def test_a_snapshot_can_be_restored_into_another_cluster_only_with_the_sam
 
 
 @virtual_time
-async def test_restoring_a_replica_and_snapshotting_a_broken_cluster_are_refused() -> None:
+async def test_restoring_a_replica_or_snapshotting_a_cluster_with_a_dead_primary_is_refused() -> None:
     async with Cluster(primaries=1, node_timeout_ms=1000) as cluster:
         primary, replica = cluster.nodes
         snapshot = primary.snapshot()

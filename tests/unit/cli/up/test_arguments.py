@@ -17,6 +17,6 @@ from pyredis_cluster.cli.commands import run_subcommand
         ("--sentinels 3 --sentinel-port 65534", "too high for 3 sentinels"),
     ],
 )
-def test_invalid_options_exit_with_2_and_name_the_cause(options, message, capsys):
+def test_up_exits_with_2_and_names_the_cause_for_invalid_sentinel_options(options, message, capsys):
     assert run_subcommand(["up", *options.split()]) == 2
     assert message in capsys.readouterr().err

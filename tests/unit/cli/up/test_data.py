@@ -100,7 +100,7 @@ async def test_shutdown_during_the_first_aof_rewrite_keeps_the_data(tmp_path, po
     await node.end(in_order=True)
 
 
-async def test_aof_stays_on_after_an_aborted_shutdown(tmp_path, port):
+async def test_the_aof_stays_on_if_a_shutdown_during_the_first_aof_rewrite_is_aborted(tmp_path, port):
     node = Node(tmp_path, port)
     await node.start("no")
     await node.call("CONFIG", "SET", "repl-diskless-sync-delay", "0")
@@ -119,7 +119,9 @@ async def test_aof_stays_on_after_an_aborted_shutdown(tmp_path, port):
         await node.end(in_order=True)
 
 
-async def test_without_a_marker_file_a_newer_snapshot_is_loaded_instead_of_the_aof(tmp_path, port):
+async def test_a_newer_snapshot_is_loaded_instead_of_the_aof_if_the_appendonly_is_off_file_is_missing(
+    tmp_path, port
+):
     """Earlier versions of `up` did not mark an AOF as outdated. Without a mark, the newest file is loaded."""
     node = Node(tmp_path, port)
     await node.start("yes")
@@ -137,7 +139,7 @@ async def test_without_a_marker_file_a_newer_snapshot_is_loaded_instead_of_the_a
     await node.end(in_order=True)
 
 
-async def test_old_snapshot_is_not_loaded_when_the_aof_manifest_is_missing(tmp_path, port):
+async def test_the_aof_is_chosen_over_an_older_snapshot_even_if_the_aof_manifest_is_missing(tmp_path, port):
     node = Node(tmp_path, port)
     await node.start("no")
     await node.end(in_order=True)

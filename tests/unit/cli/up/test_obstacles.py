@@ -16,11 +16,11 @@ def lines_of(statuses):
     return lines
 
 
-def test_quick_start_prints_no_progress():
+def test_up_prints_no_progress_lines_if_a_node_starts_within_a_second():
     assert lines_of(StartStatus(work=DataProgress("is busy", done, 10)) for done in range(10)) == []
 
 
-def test_start_does_not_time_out_while_it_makes_progress():
+def test_up_prints_percentages_and_does_not_time_out_while_a_starting_node_makes_progress():
     lines = lines_of(
         StartStatus(work=DataProgress("is busy", done, 2000), obstacle="waits") for done in range(2000)
     )
@@ -28,7 +28,7 @@ def test_start_does_not_time_out_while_it_makes_progress():
     assert len(lines) == 100
 
 
-def test_start_times_out_if_its_work_keeps_restarting():
+def test_up_times_out_if_the_progress_of_a_starting_node_keeps_falling_back_to_zero():
     with pytest.raises(NotReadyError, match="did not become ready in time: a:1"):
         lines_of(StartStatus(work=DataProgress("is busy", poll % 5, 10)) for poll in range(700))
 

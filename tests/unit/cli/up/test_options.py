@@ -63,7 +63,9 @@ def test_nodes_and_sentinels_announce_a_specific_bind_address_but_not_a_wildcard
     ]
 
 
-def test_config_file_applies_to_all_nodes_and_directives_override_it(tmp_path: Path) -> None:
+def test_the_config_file_sets_directives_except_port_and_logfile_and_the_command_line_overrides_it(
+    tmp_path: Path,
+) -> None:
     conf = tmp_path / "redis.conf"
     conf.write_text("port 1\ncluster-node-timeout 700\nmaxmemory 5mb\nbind 127.0.0.2\nsave 10 1\nlogfile x\n")
     wanted = options(tmp_path, config_file=str(conf), directives=parse_directives(["--maxmemory", "6mb"]))
@@ -101,7 +103,9 @@ def test_config_file_error_names_the_file_and_line(tmp_path: Path) -> None:
         (["--maxmemory", "lots"], '--maxmemory "lots": argument must be a memory value'),
     ],
 )
-def test_invalid_directive_is_rejected_with_its_cause(words: list[str], complaint: str) -> None:
+def test_an_invalid_command_line_directive_is_rejected_with_an_error_that_names_the_cause(
+    words: list[str], complaint: str
+) -> None:
     with pytest.raises(UpError) as raised:
         parse_directives(words)
     assert str(raised.value) == complaint
@@ -135,7 +139,7 @@ def test_bind_and_announce_set_the_announce_rules_and_protected_mode(
     assert config.flag("protected-mode") == wanted.is_local
 
 
-def test_directives_override_the_defaults_of_up(tmp_path: Path) -> None:
+def test_command_line_directives_override_the_defaults_of_up(tmp_path: Path) -> None:
     words = ["--protected-mode", "yes", "--cluster-announce-to-clients", "* box", "--save", "60 1"]
     wanted = options(tmp_path, bind=("0.0.0.0",), directory=None, directives=parse_directives(words))
     config = node_config(wanted, first(wanted, tmp_path))
@@ -181,7 +185,9 @@ def test_given_options_are_merged_with_those_of_the_last_start(tmp_path: Path) -
     assert (both.bind, both.config_file) == ((), None)
 
 
-def test_default_user_password_is_found_unless_only_its_hash_is_known(tmp_path: Path) -> None:
+def test_the_default_user_password_is_read_from_the_config_and_a_hash_alone_is_refused(
+    tmp_path: Path,
+) -> None:
     conf = tmp_path / "redis.conf"
     wanted = options(tmp_path, config_file=str(conf), directives=parse_directives(["--requirepass", "x"]))
     for line, password in (
@@ -213,7 +219,7 @@ ADMIN = "user admin on >s ~* &* +@all\n"
         ("user default on nopass +ping\nuser admin on nopass ~* &* +@all\n", ("admin", ""), ("admin", "")),
     ],
 )
-def test_clients_and_replicas_sign_in_as_a_user_with_enough_rights(
+def test_clients_and_replicas_authenticate_as_a_user_with_enough_acl_permissions(
     tmp_path: Path, lines: str, client: tuple[str, str], replica: tuple[str, str]
 ) -> None:
     """If the default user is off or may do little, clients and replicas sign in as another user."""
@@ -238,7 +244,7 @@ def test_replicas_get_the_password_of_the_given_masteruser(tmp_path: Path) -> No
 
 
 @pytest.mark.slow
-def test_replicas_and_sentinels_require_a_user_with_enough_rights(tmp_path: Path) -> None:
+def test_up_fails_if_no_acl_user_has_the_permissions_that_replicas_or_sentinels_need(tmp_path: Path) -> None:
     conf = tmp_path / "redis.conf"
     conf.write_text("user default off\n" + APP)
     wanted = options(tmp_path, config_file=str(conf))
@@ -285,7 +291,7 @@ def other_value(directive: Directive) -> str | None:
     return None
 
 
-def test_every_directive_is_either_applied_or_rejected(tmp_path: Path) -> None:
+def test_every_accepted_boolean_choice_or_number_directive_reaches_the_node_config(tmp_path: Path) -> None:
     """Each directive is either refused, or is part of the configuration of every node."""
     given = {}
     for name, directive in DIRECTIVES.items():

@@ -6,7 +6,7 @@ from pathlib import Path
 from pyredis_cluster.cli.up.directory.scratch import scratch_directory
 
 
-def test_only_scratch_directories_that_no_process_uses_are_deleted(tmp_path, monkeypatch):
+def test_creating_a_scratch_directory_deletes_abandoned_ones_and_keeps_those_in_use(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     root = tmp_path / "pyredis-cluster-nodes"
     with scratch_directory() as first:
@@ -17,7 +17,7 @@ def test_only_scratch_directories_that_no_process_uses_are_deleted(tmp_path, mon
     assert list(root.iterdir()) == []
 
 
-def test_scratch_directory_falls_back_to_the_temp_folder(tmp_path, monkeypatch):
+def test_the_scratch_directory_is_in_the_temp_folder_if_xdg_state_home_is_unusable(tmp_path, monkeypatch):
     (tmp_path / "file").touch()
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "file"))
     with scratch_directory() as directory:
