@@ -10,7 +10,9 @@ import sys
 import pytest
 
 
-def test_fixtures_work_with_clients_that_are_never_closed(redis_cluster, redis_server, redis_sentinel):
+def test_the_cluster_server_and_sentinel_fixtures_serve_clients_that_are_never_closed(
+    redis_cluster, redis_server, redis_sentinel
+):
     for servers in (redis_cluster, redis_server, redis_sentinel):
         assert servers.client().set("key", "value")
 
@@ -20,7 +22,7 @@ def test_restore_accepts_an_lzf_compressed_payload(redis_server):
     assert redis_server.run("GET", "key") == b"x" * 100
 
 
-def test_data_is_compressed_where_liblzf_is_installed_by_default(redis_server):
+def test_dump_compresses_values_before_python_3_14_where_liblzf_is_installed_by_default(redis_server):
     has_liblzf = importlib.util.find_spec("lzf") is not None
     assert has_liblzf == (sys.version_info < (3, 14))
     redis_server.run("SET", "key", "abc" * 1000)
@@ -30,7 +32,7 @@ def test_data_is_compressed_where_liblzf_is_installed_by_default(redis_server):
     assert redis_server.run("GET", "copy") == b"abc" * 1000
 
 
-def test_scripts_run_or_the_error_names_the_supported_pythons(redis_server):
+def test_eval_runs_before_python_3_15_and_otherwise_raises_an_error_naming_supported_versions(redis_server):
     if sys.version_info < (3, 15):
         assert redis_server.run("EVAL", "return 1", 0) == 1
     else:
@@ -39,7 +41,7 @@ def test_scripts_run_or_the_error_names_the_supported_pythons(redis_server):
 
 
 @pytest.mark.redis_server(tls=True, config={"tls-session-cache-timeout": 77})
-def test_tls_settings_that_call_openssl_directly_work(redis_server):
+def test_tls_session_cache_timeout_sets_the_ticket_lifetime_through_direct_openssl_calls(redis_server):
     from pyredis_cluster.server.tls.openssl import _TESTED_PYTHONS
 
     assert sys.version_info[:2] in _TESTED_PYTHONS

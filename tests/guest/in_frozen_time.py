@@ -95,7 +95,7 @@ def test_a_cluster_in_the_tests_own_loop_fails_over_while_time_is_frozen(frozen)
     asyncio.run(program())
 
 
-def test_a_pause_that_began_before_the_freeze_still_ends(frozen):
+def test_a_server_pause_that_began_before_time_was_frozen_still_ends(frozen):
     async def program():
         async with Server() as server, server.client() as client:
             server.pause(0.2)
@@ -105,7 +105,7 @@ def test_a_pause_that_began_before_the_freeze_still_ends(frozen):
     asyncio.run(program())
 
 
-def test_virtual_time_works_during_and_after_a_freeze(frozen):
+def test_sleep_advances_virtual_time_both_while_and_after_time_is_frozen(frozen):
     @virtual_time
     async def slept():
         began = time.monotonic()

@@ -29,7 +29,7 @@ RACES = """
 import app, asyncio, pytest, redis.asyncio
 
 @pytest.mark.parametrize("add", [app.add, app.add_with_lock])
-def test_add(redis_server, add):
+def test_the_application_increments_a_counter(redis_server, add):
     async def main():
         app.LOCK = asyncio.Lock()
         async with redis.asyncio.Redis.from_url(redis_server.url) as client:
@@ -40,7 +40,7 @@ METHOD = """
 import app, redis
 
 class TestHits:
-    def test_hit(self, redis_server):
+    def test_a_hit_is_counted_with_a_new_instance_of_the_class(self, redis_server):
         assert not vars(self)
         self.client = redis.from_url(redis_server.url)
         app.hit(self.client)
@@ -48,7 +48,7 @@ class TestHits:
 SLOW_AFTER_FAULT = """
 import app, redis, time
 
-def test_hit(redis_server):
+def test_a_hit_sleeps_past_the_timeout_after_a_connection_error(redis_server):
     try:
         app.hit(redis_server.client(retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0)))
     except redis.ConnectionError:
@@ -68,7 +68,7 @@ def search_for_errors(folder, suite, *options):
     return [(each["rule"], each["function"]) for each in report["findings"] if each["level"] == "error"]
 
 
-def test_a_race_is_found_unless_a_decorator_holds_a_lock(tmp_path):
+def test_the_search_reports_a_race_only_in_the_function_without_a_lock_decorator(tmp_path):
     errors = search_for_errors(tmp_path, RACES, "--redis-fault-kinds=concurrent_call")
     assert errors == [("race_condition", "add")]
 

@@ -35,7 +35,10 @@ def test_a_fakeredis_test_suite_passes_with_redis_replace_fakeredis(pytester: py
     assert (result.ret, result.errlines) == (pytest.ExitCode.OK, [])
 
 
-def test_the_bug_search_restores_fakeredis_data_before_each_rerun(pytester: pytest.Pytester) -> None:
+def test_the_bug_search_finds_a_bug_in_a_fakeredis_suite_whose_tests_share_data(
+    pytester: pytest.Pytester,
+) -> None:
+    """The second test needs the first one's data, so the search must restore it before each rerun."""
     pytester.makepyfile(
         shop="""
         import redis
@@ -50,7 +53,7 @@ def test_the_bug_search_restores_fakeredis_data_before_each_rerun(pytester: pyte
         import fakeredis, pytest, shop
 
         @pytest.mark.parametrize("count", [1, 2])
-        def test_visit(count):
+        def test_each_visit_increments_the_shared_counter(count):
             assert shop.visit(fakeredis.FakeRedis("localhost", 1)) == count
         """,
     )
@@ -72,7 +75,7 @@ def test_the_fakeredis_adapter_is_not_imported_without_redis_replace_fakeredis(
     pytester.makepyfile("""
         import sys
 
-        def test_modules():
+        def test_only_the_option_module_of_the_adapter_is_imported():
             assert [name.split(".")[-1] for name in sys.modules if "fakeredis_adapter." in name] == ["option"]
     """)
     run(pytester).assert_outcomes(passed=1)
@@ -87,14 +90,14 @@ def test_an_unused_fake_server_is_stopped_even_if_garbage_collection_is_disabled
         gc.disable()
         nodes = []
 
-        def test_first():
+        def test_a_server_is_left_in_a_reference_cycle():
             server = fakeredis.FakeServer()
             cycle = [fakeredis.FakeRedis(server=server)]
             cycle.append(cycle)
             assert cycle[0].ping()
             nodes.extend(server._server.nodes)
 
-        def test_second():
+        def test_the_server_of_the_previous_test_is_stopped():
             assert not nodes[0].is_up
     """)
     run(pytester, OPTION).assert_outcomes(passed=2)

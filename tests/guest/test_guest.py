@@ -61,12 +61,14 @@ def test_the_failover_and_expiry_examples_pass_with_freezegun_gevent_and_similar
     assert "6 passed" in run_pytest(before, *RECIPES, *options)
 
 
-def test_servers_work_while_the_test_freezes_time() -> None:
+def test_the_server_tests_in_frozen_time_pass_under_freezegun_and_time_machine() -> None:
     run_pytest("", HERE / "in_frozen_time.py")
 
 
 @pytest.mark.parametrize("target", ["threading.Thread", "threading.Thread.start"])
-def test_servers_work_while_threading_is_mocked(target: str, tmp_path: Path) -> None:
+def test_a_server_answers_requests_without_calling_a_mocked_threading_thread(
+    target: str, tmp_path: Path
+) -> None:
     program = f"""
 import asyncio, freezegun, unittest.mock
 patched = unittest.mock.patch({target!r}).start()
@@ -84,13 +86,13 @@ assert not patched.called
     python("-c", program)
 
 
-def test_servers_work_under_gevent_with_django() -> None:
+def test_the_server_tests_of_a_django_project_pass_under_gevent_monkey_patching() -> None:
     run_pytest(GEVENT, HERE / "under_gevent.py", *DJANGO)
 
 
 @posix
 @pytest.mark.parametrize("before", ["", GEVENT], ids=["threads", "gevent"])
-def test_servers_leave_no_open_files(before: str) -> None:
+def test_starting_and_stopping_servers_leaks_no_file_descriptors(before: str) -> None:
     program = """
 import os
 from pyredis_cluster import Server
@@ -105,14 +107,14 @@ assert len(set(counts)) == 1, counts
 
 
 @posix
-def test_clusters_of_many_sizes_fit_in_256_open_files(tmp_path: Path) -> None:
+def test_clusters_of_three_to_eight_primaries_run_within_a_limit_of_256_open_files(tmp_path: Path) -> None:
     (tmp_path / "test_sizes.py").write_text("""
 import pytest
 
 SIZES = [pytest.param(n, marks=pytest.mark.redis_cluster(primaries=n)) for n in (3, 4, 5, 6, 7, 8, 3)]
 
 @pytest.mark.parametrize("primaries", SIZES)
-def test_size(redis_cluster, primaries):
+def test_a_cluster_of_each_size_accepts_writes(redis_cluster, primaries):
     with redis_cluster.client() as client:
         assert all(client.set(key, 1) for key in range(100))
 """)
@@ -132,12 +134,12 @@ def test_servers_change_no_global_setting_of_the_process() -> None:
         *(f"asyncio {name}" for name in ("_get_running_loop", "_set_running_loop", "_callback", "_run")),
     ],
 )
-def test_servers_work_if_a_dependency_lacks_a_private_name(name: str) -> None:
+def test_servers_answer_clients_if_redis_py_or_asyncio_renames_a_private_name(name: str) -> None:
     python(HERE / "without_private_names.py", *name.split())
 
 
 @pytest.mark.parametrize("before", ["", "import pyredis_cluster.testing.plugin"], ids=["all", "some"])
-def test_servers_work_after_their_modules_are_dropped_from_sys_modules(before: str) -> None:
+def test_a_server_runs_commands_after_its_modules_are_dropped_from_sys_modules(before: str) -> None:
     program = """
 import contextlib, sys, unittest.mock
 stack = contextlib.ExitStack()
@@ -175,7 +177,7 @@ import sys, pytest
 
 pytest.register_assert_rewrite("pyredis_cluster")  # as pytest does for a plugin from a wheel
 
-def test_set(redis_server):
+def test_a_set_command_imports_no_unused_or_rewritten_module(redis_server):
     assert redis_server.client().set("key", "value")
     ours = {name: module for name, module in sys.modules.items() if name.startswith("pyredis_cluster")}
     assert [name for name, module in ours.items() if "@pytest_ar" in vars(module)] == []

@@ -41,12 +41,12 @@ def test_a_fastapi_client_created_at_import_reaches_the_fixture_cluster(
         from service import app
 
         @pytest.mark.parametrize("turn", range(4))
-        def test_without_a_fixture(turn):
+        def test_a_test_without_a_fixture_starts_with_an_empty_cluster(turn):
             pathlib.Path(f"port-{os.environ['REDIS_URL'].rpartition(':')[2]}").touch()
             assert TestClient(app).post("/visits").json() == 1
 
         @pytest.mark.parametrize("turn", range(2))
-        def test_failover(redis_cluster, turn):
+        def test_the_visit_count_survives_a_failover(redis_cluster, turn):
             assert len(redis_cluster.replicas) == 3
             assert TestClient(app).post("/visits").json() == 1
             redis_cluster.fail_over(redis_cluster.replicas_for("visits")[0])
@@ -59,7 +59,7 @@ def test_a_fastapi_client_created_at_import_reaches_the_fixture_cluster(
 
 
 @WORKERS
-def test_the_django_cache_uses_the_fixture_server(
+def test_redis_server_env_points_the_django_cache_at_the_fixture_server(
     pytester: pytest.Pytester, workers: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("CACHE_URL", "redis://127.0.0.1:1")
@@ -75,7 +75,7 @@ def test_the_django_cache_uses_the_fixture_server(
         from django.test import SimpleTestCase
 
         @pytest.mark.parametrize("turn", range(4))
-        def test_expiry(redis_server, turn):
+        def test_a_cache_entry_expires_when_the_clock_advances(redis_server, turn):
             assert cache.add("key", "value", timeout=60)
             assert redis_server.client(db=1).dbsize() == 1
             redis_server.clock.advance(61)
@@ -92,27 +92,27 @@ def test_the_django_cache_uses_the_fixture_server(
     run(pytester, ini, "-n", workers).assert_outcomes(passed=6)
 
 
-def test_ini_defaults_apply_unless_a_marker_overrides_them(pytester: pytest.Pytester) -> None:
+def test_ini_options_configure_the_fixtures_and_a_marker_overrides_them(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
         import os, pytest, redis
 
-        def test_defaults(redis_server, redis_cluster):
+        def test_the_fixtures_use_the_ini_options(redis_server, redis_cluster):
             assert (redis_server.url, str(redis_server.port)) == (os.environ["URL"], os.environ["REDIS_PORT"])
             assert redis_server.client().info()["redis_version"].startswith("8.6")
             assert ":two%20words@" in redis_server.url
             assert (len(redis_cluster.primaries), len(redis_cluster.replicas)) == (2, 0)
 
         @pytest.mark.redis_server(valkey_version="9.1", config={"maxmemory": "1mb"})
-        def test_marker(redis_server):
+        def test_a_marker_starts_another_server_that_keeps_the_ini_password(redis_server):
             assert redis_server.url != os.environ["URL"]
             assert redis_server.client().info()["valkey_version"].startswith("9.1")
             assert ":two%20words@" in redis_server.url
 
-        def test_sentinels(redis_sentinel):
+        def test_the_environment_variable_has_the_sentinels_address(redis_sentinel):
             assert os.environ["REDIS_SENTINELS"] == "%s:%d" % redis_sentinel.sentinel_addresses[0]
 
-        def test_fails():
+        def test_an_invalid_command_fails_this_test_on_purpose():
             redis.from_url(os.environ["URL"]).execute_command("INCRBY", "key", "x")
         """
     )
@@ -158,7 +158,7 @@ def test_the_report_header_names_the_version_emulated_for_an_image_tag(pytester:
         """
         import fakeredis
 
-        def test_version(redis_server):
+        def test_the_fixture_and_fakeredis_report_the_version_of_the_image_tag(redis_server):
             assert redis_server.client().info()["redis_version"] == "7.4.7"
             assert fakeredis.FakeRedis().info()["redis_version"] == "7.4.7"
         """

@@ -17,7 +17,7 @@ def test_gevent_has_patched_threading():
 
 
 @pytest.mark.django_db
-def test_the_django_orm_works_under_gevent(redis_server):
+def test_the_django_orm_runs_a_query_while_a_server_runs_under_gevent(redis_server):
     from django.contrib.contenttypes.models import ContentType
 
     assert ContentType.objects.count() == 1
@@ -48,7 +48,7 @@ def test_concurrent_greenlets_lose_no_increment(redis_server):
     assert redis_server.run("GET", "count") == b"1000"
 
 
-def test_aof_and_tls_work_under_gevent(tmp_path):
+def test_a_tls_server_keeps_its_aof_data_across_a_restart_under_gevent(tmp_path):
     config = {"dir": tmp_path, "appendonly": True, "appendfsync": "everysec"}
     with Server(config=config, tls=True) as server, server.client() as client:
         client.set("key", "value")

@@ -20,7 +20,7 @@ def closed_after_the_search():
     yield
     app.close()
 
-def test_it(redis_server):
+def test_save_adds_a_member_to_the_set(redis_server):
     assert app.save(redis_server.client(retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0)))
 """
 

@@ -52,7 +52,7 @@ def test_the_version_argument_selects_the_emulated_version(version, name):
     assert FakeRedis(version=version).info()["redis_version"].startswith(name)
 
 
-def test_new_commands_and_keyspace_events_are_enabled_by_default():
+def test_a_default_fake_client_supports_hsetex_and_gets_keyspace_events():
     client = FakeRedis("defaults")
     listener = client.pubsub()
     listener.subscribe("__keyevent@0__:hset")
@@ -73,7 +73,7 @@ def test_key_expiry_follows_a_patched_clock(start):
     assert 1e9 < client.time()[0] < 4e9
 
 
-def test_no_key_expires_when_a_clock_patch_ends():
+def test_the_expiry_clock_does_not_jump_ahead_when_a_patch_of_time_ends():
     server = FakeServer()
     for patched_s, latest_s in ((4e9, time.time() + 600), (1000, 1000)):
         with mock.patch("time.time", return_value=patched_s):
@@ -102,7 +102,7 @@ def test_importing_a_name_that_fakeredis_lacks_raises_import_error(code):
         exec(code)
 
 
-def test_subscribers_get_messages_without_waiting():
+def test_get_message_returns_a_published_message_at_once_in_any_thread():
     def check():
         for _ in range(50):
             with client.pubsub() as listener:
@@ -118,7 +118,7 @@ def test_subscribers_get_messages_without_waiting():
         thread.submit(check).result()
 
 
-def test_asyncio_subscribers_get_messages_without_waiting():
+def test_asyncio_get_message_returns_a_published_message_at_once():
     async def check(client):
         for _ in range(50):
             async with client.pubsub() as listener:
@@ -131,7 +131,7 @@ def test_asyncio_subscribers_get_messages_without_waiting():
     asyncio.run(check(FakeAsyncRedis()))
 
 
-def test_fake_clients_accept_the_arguments_of_fakeredis():
+def test_fake_clients_accept_the_pool_lua_and_unknown_arguments_that_fakeredis_accepts():
     client = FakeRedis(connection_pool_class=redis.BlockingConnectionPool, max_connections=3, db=1, unknown=1)
     pool = client.connection_pool
     assert (type(pool), pool.max_connections) == (redis.BlockingConnectionPool, 3)
@@ -147,7 +147,7 @@ def test_fake_clients_connect_without_a_dns_lookup():
         assert asyncio.run(FakeAsyncRedis().ping())
 
 
-def test_an_async_client_works_while_get_running_loop_is_patched():
+def test_an_async_client_runs_commands_while_get_running_loop_is_patched():
     async def count():
         with mock.patch("asyncio.get_running_loop", object):
             return await FakeAsyncRedis(socket_timeout=None, socket_connect_timeout=None).incr("k")
@@ -155,7 +155,7 @@ def test_an_async_client_works_while_get_running_loop_is_patched():
     assert asyncio.run(count()) == 1
 
 
-def test_users_saved_to_an_acl_file_reach_the_next_server(tmp_path, monkeypatch):
+def test_users_saved_to_an_acl_file_are_loaded_by_the_next_fake_server(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     config = {b"aclfile": b"users.acl"}
     FakeRedis(server=FakeServer(config=config)).pipeline(False).acl_setuser("ann").acl_save().execute()
@@ -175,14 +175,14 @@ def test_tcp_fake_server_serves_real_clients_until_shutdown():
             connection.read_response()
 
 
-def test_fake_server_applies_its_config_and_has_modules():
+def test_fake_server_enforces_requirepass_from_its_config_and_supports_json_commands():
     server = FakeServer(config={b"requirepass": b"secret"})
     assert FakeRedis(server=server, password="secret").json().set("k", ".", 1)
     with pytest.raises(redis.AuthenticationError):
         FakeRedis(server=server).ping()
 
 
-def test_a_disconnected_server_fails_at_once_and_keeps_its_data():
+def test_a_disconnected_server_raises_connection_error_without_retries_and_keeps_its_data():
     server = FakeServer()
     client = FakeRedis(server=server, retry=redis.retry.Retry(redis.backoff.ConstantBackoff(1000), 3))
     client.set("k", 1)
@@ -199,7 +199,7 @@ def test_a_disconnected_server_fails_at_once_and_keeps_its_data():
     assert client.get("k") == b"1"
 
 
-def test_an_unclosed_client_works_in_several_event_loops():
+def test_an_unclosed_async_client_runs_commands_in_several_event_loops_in_a_row():
     client = fakeredis.aioredis.FakeRedis()
     assert [asyncio.run(client.incr("k")) for _ in range(3)] == [1, 2, 3]
 
@@ -215,7 +215,7 @@ def test_fake_valkey_clients_reach_a_valkey_server():
         fakeredis.FakeValkey(connected=False).ping()
 
 
-def test_unused_servers_are_stopped():
+def test_the_servers_of_discarded_clients_are_stopped_while_the_test_still_runs():
     async def use():
         return [FakeRedis().incr("k") + await FakeAsyncRedis().incr("k") for _ in range(30)]
 

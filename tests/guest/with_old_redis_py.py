@@ -13,7 +13,7 @@ def test_the_installed_redis_py_is_older_than_version_5():
 
 
 @pytest.mark.asyncio
-async def test_asynchronous_clients_work_with_every_fixture(
+async def test_async_clients_run_commands_on_the_server_cluster_and_sentinel_fixtures(
     async_redis_server, async_redis_cluster, async_redis_sentinel
 ):
     for servers in (async_redis_server, async_redis_cluster, async_redis_sentinel):
@@ -32,7 +32,7 @@ def test_a_cluster_client_follows_a_migration_and_a_failover(redis_cluster):
     assert client.get("key") == b"value"
 
 
-def test_each_cluster_client_finds_the_keys_of_a_command(redis_cluster):
+def test_each_new_cluster_client_routes_a_command_by_its_key(redis_cluster):
     for count in (1, 2, 3):
         assert redis_cluster.client().incr("n") == count
 
@@ -57,7 +57,7 @@ async def test_an_async_cluster_client_has_the_same_slot_table_as_a_plain_client
 
 
 @pytest.mark.redis_cluster(config={"requirepass": "secret"}, tls=True)
-def test_cluster_check_works_with_tls_and_a_password(redis_cluster):
+def test_the_cluster_check_command_reports_all_slots_covered_with_tls_and_a_password(redis_cluster):
     node = redis_cluster.nodes[0]
     files = node.certificates
     tls = "--tls", "--cacert", files.ca, "--cert", files.client, "--key", files.client_key

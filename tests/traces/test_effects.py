@@ -17,29 +17,29 @@ WAYS = ("function", "method", "object", "item", "environment", "folder", "local"
 @pytest.mark.parametrize(
     ("test", "reason"),
     [
-        ("file", "change files"),
-        ("open_file", "change files"),
-        ("program", "other processes"),
-        ("other_redis", "the server at 127.0.0.1:"),
-        ("service", "the server at 127.0.0.1:"),
-        ("row", "SQL driver"),
-        ("buffer", "the server at 127.0.0.1:"),
-        ("timer", "in the background"),
-        ("thread", "in the background"),
-        ("other_branch[write_receipt]", "change files"),
-        ("other_branch[write_ledger]", "change files"),
-        ("other_branch[print_to_ledger]", "change files"),
-        ("other_branch[write_ledger_row]", "change files"),
-        ("other_branch[start_timer]", "in the background"),
-        ("other_branch[submit_to_pool]", "in the background"),
-        ("other_branch[leave_to_worker]", "in the background"),
-        ("other_branch[run_program]", "other processes"),
-        ("other_branch[queue_job]", "the server at 127.0.0.1:"),
-        ("other_branch[insert_row]", "SQL driver"),
-        ("patch", MOVED),
-        ("context_manager", MOVED),
-        ("context_variable", MOVED),
-        *[(f"monkeypatch[{way}]", MOVED) for way in WAYS],
+        ("sale_writes_a_new_file", "change files"),
+        ("sale_writes_to_an_open_file", "change files"),
+        ("sale_runs_a_program", "other processes"),
+        ("sale_queues_a_job_in_another_redis", "the server at 127.0.0.1:"),
+        ("sale_calls_a_service_over_a_socket", "the server at 127.0.0.1:"),
+        ("sale_inserts_a_sql_row", "SQL driver"),
+        ("sale_buffers_a_job_that_the_test_sends", "the server at 127.0.0.1:"),
+        ("sale_starts_a_timer", "in the background"),
+        ("sale_starts_a_thread", "in the background"),
+        ("only_the_sold_out_branch_has_an_effect[write_receipt]", "change files"),
+        ("only_the_sold_out_branch_has_an_effect[write_ledger]", "change files"),
+        ("only_the_sold_out_branch_has_an_effect[print_to_ledger]", "change files"),
+        ("only_the_sold_out_branch_has_an_effect[write_ledger_row]", "change files"),
+        ("only_the_sold_out_branch_has_an_effect[start_timer]", "in the background"),
+        ("only_the_sold_out_branch_has_an_effect[submit_to_pool]", "in the background"),
+        ("only_the_sold_out_branch_has_an_effect[leave_to_worker]", "in the background"),
+        ("only_the_sold_out_branch_has_an_effect[run_program]", "other processes"),
+        ("only_the_sold_out_branch_has_an_effect[queue_job]", "the server at 127.0.0.1:"),
+        ("only_the_sold_out_branch_has_an_effect[insert_row]", "SQL driver"),
+        ("only_the_first_call_runs_under_a_patch", MOVED),
+        ("only_the_first_call_runs_in_a_context_manager", MOVED),
+        ("only_the_first_call_sees_a_context_variable", MOVED),
+        *[(f"only_the_first_call_is_monkeypatched[{way}]", MOVED) for way in WAYS],
     ],
 )
 def test_the_race_search_skips_calls_with_external_side_effects_and_says_why(project, test, reason):
@@ -51,8 +51,13 @@ def test_the_race_search_skips_calls_with_external_side_effects_and_says_why(pro
 
 @pytest.mark.parametrize(
     ("test", "has_race"),
-    [("tmp_path", True), ("awaited_work", True), ("decorator", False), ("same_patch", False)],
+    [
+        ("sale_writes_only_to_tmp_path", True),
+        ("sale_waits_for_its_background_work", True),
+        ("sale_takes_a_lock_in_a_decorator", False),
+        ("both_calls_run_under_the_same_patch", False),
+    ],
 )
-def test_the_race_search_checks_calls_without_external_side_effects(project, test, has_race):
+def test_the_race_search_does_not_skip_calls_without_external_side_effects(project, test, has_race):
     assert project.search(f"suite.py::test_{test}") == (has_race, "")
     assert project.output.endswith("\n0 charges\n")

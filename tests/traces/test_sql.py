@@ -27,13 +27,13 @@ def django_settings(project, database, request):
 @pytest.mark.parametrize(
     ("test", "expected"),
     [
-        ("never_committed", RACE),
-        ("outer_transaction", RACE),
-        ("reads_before_the_tables_are_dropped", RACE),
-        ("scoped_session", LEFT_OUT),
-        ("deleted", LEFT_OUT),
-        ("committed_by_fixture", LEFT_OUT),
-        ("other_branch", LEFT_OUT),
+        ("sale_adds_a_row_that_is_never_committed", RACE),
+        ("sale_commits_inside_a_transaction_that_is_rolled_back", RACE),
+        ("sale_only_reads_before_the_tables_are_dropped", RACE),
+        ("sale_commits_through_a_scoped_session", LEFT_OUT),
+        ("sale_commits_a_row_that_the_test_deletes", LEFT_OUT),
+        ("sale_adds_a_row_that_a_fixture_commits", LEFT_OUT),
+        ("only_the_sold_out_branch_commits_a_row", LEFT_OUT),
     ],
 )
 def test_sqlalchemy_code_is_checked_for_races_only_if_its_database_writes_are_undone(
@@ -50,12 +50,12 @@ def test_sqlalchemy_code_is_checked_for_races_only_if_its_database_writes_are_un
 @pytest.mark.parametrize(
     ("test", "expected"),
     [
-        ("test_rolled_back", RACE),
+        ("test_sale_adds_a_row_that_is_rolled_back", RACE),
         ("Case", RACE),
-        ("test_flushed", RACE),
-        ("test_decorator", NO_RACE),
-        ("test_deleted", LEFT_OUT),
-        ("test_other_branch", LEFT_OUT),
+        ("test_sale_adds_a_row_that_django_flushes", RACE),
+        ("test_sale_locks_a_row_under_an_atomic_decorator", NO_RACE),
+        ("test_sale_commits_a_row_that_the_test_deletes", LEFT_OUT),
+        ("test_only_the_sold_out_branch_commits_a_row", LEFT_OUT),
     ],
 )
 @pytest.mark.usefixtures("django_settings")
@@ -69,4 +69,5 @@ def test_django_code_is_checked_for_races_only_if_its_database_writes_are_undone
 def test_rows_that_django_flushed_are_restored_for_the_search_and_removed_afterwards(project):
     options = ("-ppytest_django.plugin", "--ds=settings")
     assert project.search(*options, "django_flushing_suite.py") == RACE
-    project.test(*options, "django_suite.py::test_rolled_back")  # Its fixture checks that there is no row.
+    # This test's fixture checks that there is no row.
+    project.test(*options, "django_suite.py::test_sale_adds_a_row_that_is_rolled_back")

@@ -49,9 +49,9 @@ def find_surplus(project, test):
         runs = trace(project, scratch, test, *search)
         results = json.loads(report.read_text())
     assert results["points"], f"{test} is not searched"
-    if test.endswith(("::test_no_effect", "::test_tmp_path")):
+    if test.endswith(("::test_neither_branch_has_an_effect", "::test_sale_writes_only_to_tmp_path")):
         assert results["findings"], f"{test} gets no extra calls, so the check proves nothing"
-    assert plain.effects or "own_branch" not in test, f"strace does not show the effect of {test}"
+    assert plain.effects or "the_sale_branch" not in test, f"strace does not show the effect of {test}"
     assert len(runs) > 1
     return sum((run.effects - plain.effects for run in runs), Counter())
 

@@ -35,14 +35,14 @@ async def buy(store, on_sale, on_sold_out):
 
 
 @each_effect
-def test_own_branch(run, store, name):
+def test_the_sale_branch_has_an_effect(run, store, name):
     run(buy(store, name, "do_nothing"))
 
 
 @each_effect
-def test_other_branch(run, store, name):
+def test_only_the_sold_out_branch_has_an_effect(run, store, name):
     run(buy(store, "do_nothing", name))
 
 
-def test_no_effect(run, store):
+def test_neither_branch_has_an_effect(run, store):
     run(buy(store, "do_nothing", "do_nothing"))

@@ -13,11 +13,11 @@ def django_db_setup(django_db_blocker):
         visits.add()
 
 
-def test_needs_the_row(db):
+def test_sale_runs_while_the_row_of_the_session_fixture_exists(db):
     assert visits.Visit.objects.count() == 1
     shop.store.set("stock", 1)
     shop.buy(lambda: bool(visits.add()))
 
 
-def test_flushes(transactional_db):
+def test_a_transactional_test_makes_django_flush_all_rows(transactional_db):
     assert visits.add().pk

@@ -22,27 +22,27 @@ def empty(django_db_setup, django_db_blocker):
         yield
 
 
-def test_rolled_back(db):
+def test_sale_adds_a_row_that_is_rolled_back(db):
     shop.buy(lambda: bool(visits.add()))
 
 
 class Case(django.test.TestCase):
-    def test_rolled_back(self):
+    def test_sale_adds_a_row_that_is_rolled_back(self):
         shop.buy(lambda: bool(visits.add()))
 
 
-def test_flushed(transactional_db):
+def test_sale_adds_a_row_that_django_flushes(transactional_db):
     shop.buy(lambda: bool(visits.add()))
 
 
-def test_decorator(transactional_db):
+def test_sale_locks_a_row_under_an_atomic_decorator(transactional_db):
     visits.add()
     visits.buy_under_row_lock()
 
 
-def test_deleted():
+def test_sale_commits_a_row_that_the_test_deletes():
     shop.buy(visits.add).delete()
 
 
-def test_other_branch():
+def test_only_the_sold_out_branch_commits_a_row():
     shop.buy(bool, on_sold_out=transaction.atomic(visits.add))

@@ -15,14 +15,14 @@ def stock():
 
 
 @each_library
-def test_own_branch(name):
+def test_the_sale_branch_has_an_effect(name):
     shop.buy(getattr(libraries, name))
 
 
 @each_library
-def test_other_branch(name):
+def test_only_the_sold_out_branch_has_an_effect(name):
     shop.buy(Mock(), on_sold_out=getattr(libraries, name))
 
 
-def test_no_effect():
+def test_neither_branch_has_an_effect():
     shop.buy(Mock())

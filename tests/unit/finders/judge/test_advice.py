@@ -23,14 +23,14 @@ def test_the_advice_mentions_the_lease_if_a_lock_expired_during_the_fault():
     assert locked() == Fault.KILL.advice
 
 
-def test_connection_that_broke_while_idle_gets_advice_on_health_checks():
+def test_a_reset_of_an_idle_connection_gets_the_advice_to_check_it_before_use():
     reset = replace(EXIT, last_error="ECONNRESET")
     assert "idle connection" in advice_on("restart", "GET a", when=When.AFTER, failure=reset)
     assert advice_on("restart", "GET a", failure=reset) == BROKEN
     assert advice_on("restart", "GET a", when=When.AFTER) == BROKEN
 
 
-def test_advice_for_a_lost_reply_depends_on_the_command():
+def test_the_advice_for_a_lost_reply_differs_for_a_pop_a_retried_write_and_other_requests():
     assert advice_on("lost_reply", "LPOP a", data="RPUSH a 1") == POPPED
     assert advice_on("lost_reply", "INCR a", "INCR a; INCR a @retry") == Fault.LOST_REPLY.advice
     assert advice_on("lost_reply", "GET a", "GET a; GET a @retry") == BROKEN
@@ -47,7 +47,7 @@ def test_the_advice_says_ran_twice_only_if_a_watch_transaction_commits_twice():
     assert "ran twice" not in advice_on("lost_reply", "INCR a", f"INCR a @error; {watched}")
 
 
-def test_advice_for_a_restart_mentions_scripts_and_subscriptions():
+def test_the_advice_for_a_restart_mentions_scripts_or_subscriptions_if_the_test_uses_them():
     assert advice_on("restart", "EVALSHA abc 0") == f"Load scripts again after NOSCRIPT. {BROKEN}"
     assert advice_on("restart", "SUBSCRIBE news") == f"Subscribe again. {BROKEN}"
     assert advice_on("lost_request", "SUBSCRIBE news") == BROKEN
@@ -72,7 +72,7 @@ def fix_of(script, pattern=Pattern.STALE_WRITE):
         ("SCARD set; SADD set a", "Go on only if SADD returns 1"),
     ],
 )
-def test_race_advice_names_the_single_command_that_fixes_it(script, beginning):
+def test_race_advice_names_the_atomic_command_that_replaces_the_read_and_the_write(script, beginning):
     assert fix_of(script).startswith(beginning)
 
 
@@ -89,7 +89,7 @@ def test_race_advice_names_the_single_command_that_fixes_it(script, beginning):
         "LINDEX list 0; RPUSH list b",
     ],
 )
-def test_race_without_a_single_command_fix_is_advised_to_use_a_transaction(script):
+def test_race_advice_suggests_watch_if_no_single_command_can_fix_the_race(script):
     assert fix_of(script).startswith("WATCH the key")
 
 

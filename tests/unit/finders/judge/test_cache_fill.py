@@ -39,22 +39,22 @@ def once(*work, first=None, again=None, value="1"):
 
 
 @pytest.mark.parametrize("request_", ["INCR misses", "HINCRBY stats misses 1"])
-def test_filling_a_cache_twice_is_not_a_race_even_if_it_counts_its_misses(request_):
+def test_filling_a_cache_twice_is_not_a_race_even_if_both_calls_increment_a_miss_counter(request_):
     assert verdict(cached(on_miss=[request_])) is None
 
 
-def test_filling_a_cache_twice_is_an_error_if_it_also_repeats_a_charge_or_a_mail():
+def test_filling_a_cache_twice_is_an_error_if_both_calls_also_charge_money_or_queue_a_mail():
     assert verdict(cached(on_miss=["INCR misses", "INCRBY charged 10"])) == ERROR
     assert verdict(cached(on_miss=["RPUSH mails 1"])) == ERROR
 
 
-def test_filling_a_cache_with_two_different_values_is_reported_unless_the_key_is_named_cache():
+def test_filling_a_key_with_two_different_values_is_accepted_only_if_the_key_name_says_cache():
     assert verdict(cached(is_random=True)) == WARNING
     assert verdict(cached("cache:page", is_random=True)) is None
     assert verdict(cached(is_random=True, ttl="")) == ERROR
 
 
-def test_a_race_on_a_lock_key_is_an_error_although_it_resembles_a_cache_fill():
+def test_a_race_on_a_key_that_acts_as_a_lock_is_an_error_and_not_mistaken_for_a_cache_fill():
     assert verdict(once(first=True, again=False)) == ERROR
     assert verdict(once(first="done", again="skipped")) == ERROR
     assert verdict(once(first=Response(201, b"ann"), again=Response(409, b"ann"), value="ann")) == ERROR
@@ -62,7 +62,7 @@ def test_a_race_on_a_lock_key_is_an_error_although_it_resembles_a_cache_fill():
 
 
 @pytest.mark.parametrize(("result", "value"), [(None, "1"), (True, "1"), (0, "0")])
-def test_a_race_on_an_idempotency_key_is_an_error_although_it_resembles_a_cache_fill(result, value):
+def test_a_race_on_an_idempotency_key_is_an_error_and_not_mistaken_for_a_cache_fill(result, value):
     assert verdict(once("INCR orders", first=result, again=result, value=value)) == ERROR
 
 
@@ -76,7 +76,7 @@ def test_warming_a_cache_twice_is_not_a_race_if_only_hit_and_miss_counters_diffe
     assert verdict(warm) is None
 
 
-def test_filling_a_cache_twice_is_not_a_race_if_it_also_writes_randomly_named_keys():
+def test_filling_a_cache_twice_is_not_a_race_even_if_both_calls_write_randomly_named_keys():
     ids = itertools.count()
 
     def warm(redis):
@@ -91,7 +91,7 @@ def count(redis, *further):
     sends(f"SET n {number + 1} EX 60", *further)(redis)
 
 
-def test_a_lost_counter_update_is_an_error_unless_the_key_is_declared_as_a_cache():
+def test_a_lost_update_is_accepted_only_if_all_affected_keys_are_declared_as_caches():
     assert verdict(count) == ERROR
     assert verdict(count, caches=["n"]) is None
     assert verdict(once("INCR orders"), caches=["done"]) == ERROR
@@ -137,7 +137,9 @@ def test_a_race_that_deletes_a_refilled_key_is_accepted_only_for_a_cache_with_a_
         ("SET cache:other 1", "SET cache:other old", ERROR),
     ],
 )
-def test_a_race_in_a_cache_fill_is_reported_if_it_also_overwrites_a_non_cache_key(write, data, expected):
+def test_a_double_cache_fill_is_reported_if_the_calls_also_write_a_non_cache_or_existing_key(
+    write, data, expected
+):
     get_page = cached("cache:page", on_miss=[write], is_random=True)
 
     def get_both(redis):

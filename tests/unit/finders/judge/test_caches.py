@@ -7,7 +7,7 @@ from pyredis_cluster.finders.record.key_states import KeyState
 
 
 @pytest.mark.parametrize("text", ["'a:*'", "b:*,a:*", "b:* a:*", "a:*, b", '["b:*", "a:*"]', "[a,b]:*"])
-def test_cache_pattern_is_recognized_in_each_spelling(text):
+def test_a_cache_pattern_matches_keys_whether_quoted_or_listed_with_commas_spaces_or_brackets(text):
     caches = Caches([text])
     assert caches.is_declared(b"a:1")
     assert caches.is_declared(b":1:a:1")
@@ -31,11 +31,11 @@ def test_a_cache_key_pattern_may_contain_spaces_and_commas(text, key):
         (",", [","]),
     ],
 )
-def test_cache_declaration_is_split_into_patterns(text, patterns):
+def test_a_cache_declaration_is_split_into_patterns_at_commas_and_spaces(text, patterns):
     assert Caches([text]).patterns == patterns
 
 
-def test_key_with_a_ttl_counts_as_a_cache_unless_it_is_a_queue():
+def test_a_hash_with_a_ttl_is_treated_as_a_cache_but_a_stream_or_a_missing_key_is_not():
     assert Caches().is_cache(b"a", KeyState("hash", has_ttl=True))
     assert not Caches().is_cache(b"a", KeyState("stream", has_ttl=True))
     assert not Caches().is_cache(b"a", None)

@@ -58,7 +58,9 @@ def record(count, time):
         ),
     ],
 )
-def test_comparison_ignores_only_the_parts_that_vary(samples, like, unlike):
+def test_matches_samples_ignores_only_the_parts_of_a_value_that_vary_between_the_samples(
+    samples, like, unlike
+):
     assert [matches_samples(freeze_value(each), freeze_value(samples)) for each in (like, unlike)] == [
         True,
         False,
@@ -87,7 +89,7 @@ def test_any_value_is_accepted_if_the_normal_runs_returned_different_types():
         ([b"same", b"same"], False),
     ],
 )
-def test_a_value_counts_as_entirely_random_if_no_part_is_stable_between_runs(samples, expected):
+def test_varies_entirely_is_true_only_if_no_part_of_a_value_is_stable_between_runs(samples, expected):
     assert varies_entirely(samples) is expected
 
 

@@ -34,21 +34,22 @@ def is_told(normal="GET a", *, listeners=(), repetition=Run(), **of_call):  # no
     return has_error_reached_test(evidence)
 
 
-def test_a_connection_error_counts_as_reaching_the_test_but_a_failed_assertion_does_not():
+def test_an_error_reaches_the_test_if_the_call_raises_it_but_not_if_an_assertion_fails():
     assert is_told(error=CLOSED)
     assert is_told(error=CLOSED, listeners=[SUBSCRIBER])
     assert not is_told(error=WRONG)
     assert not is_told()
 
 
-def test_an_error_response_or_a_connection_error_in_a_view_counts_as_reaching_the_test():
+def test_an_error_reaches_the_test_if_a_view_raises_it_or_returns_an_error_response():
     not_found = Response(404, b"", is_error=True)
     assert is_told(call("GET a", result=not_found), result=not_found)
     assert is_told(view_error=CLOSED)
     assert not is_told(view_error=error("Http404"))
 
 
-def test_a_changed_return_value_signals_the_error_unless_it_could_mean_nothing_to_do():
+def test_a_changed_return_value_signals_the_error_only_if_it_cannot_mean_an_ordinary_outcome():
+    """None, an empty queue and a WATCH conflict are ordinary outcomes."""
     assert is_told(call("GET a", result=True), result=False)
     assert not is_told(call("GET a", result=True), result=None)
     assert not is_told(call("GET a; LPOP jobs", result=True), result=False)
@@ -99,7 +100,10 @@ def test_a_connection_error_reaches_the_test_if_a_later_call_raises_it():
         (replace(HANG, is_connection_error=True), [], False),
     ],
 )
-def test_a_test_that_fails_with_a_connection_error_counts_as_having_received_it(failure, listeners, expected):
+def test_a_connection_error_that_fails_the_test_has_reached_the_test_but_a_hang_has_not(
+    failure, listeners, expected
+):
+    """Nor has a TimeoutError while a subscriber is disconnected: the test may have waited for it."""
     assert (
         has_error_reached_test(faulted("restart", "GET a", failure=failure, listeners=listeners)) == expected
     )

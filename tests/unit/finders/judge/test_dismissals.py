@@ -27,7 +27,7 @@ def failing(*scripts, **fields):
     return verdict(faulted(*scripts, **{"failure": WRONG, **fields}))
 
 
-def test_passing_test_that_catches_the_error_is_not_counted_as_dismissed():
+def test_a_connection_error_that_reaches_the_test_is_dismissed_only_if_the_test_fails():
     run = call("GET a @error", error=CLOSED)
     assert failing("lost_request", "GET a", run) == "dismissed error_reported"
     assert failing("lost_request", "GET a", failure=CLOSED, is_traced=False) == "dismissed error_reported"
@@ -54,11 +54,11 @@ def test_a_failure_after_a_lost_reply_is_dismissed_if_the_write_ran_exactly_once
 
 
 class TestKeyExpired:
-    def test_failure_after_the_expiry_fault_is_dismissed(self):
+    def test_a_failed_assertion_after_the_expiry_fault_is_dismissed_but_a_bad_exit_code_is_not(self):
         assert failing("expiry", "GET a") == "dismissed key_expired"
         assert failing("expiry", "GET a", failure=EXIT) == "warning command_failed"
 
-    def test_a_failure_is_dismissed_if_a_key_it_reads_expired_during_the_failover(self):
+    def test_a_failure_is_dismissed_if_the_test_reads_a_key_that_expired_during_the_failover(self):
         during_failover = partial(failing, "kill", expired={b"a"})
         assert during_failover("GET b; GET a") == "dismissed key_expired"
         assert during_failover("KEYS *") == "dismissed key_expired"
@@ -94,6 +94,6 @@ class TestDelay:
         )
         assert failing("late_reply", "GET a", was_only_slow=True, failure=HANG) == "warning hang"
 
-    def test_a_failure_in_a_race_run_is_dismissed_only_if_the_paused_request_timed_out(self):
+    def test_a_failure_under_the_race_fault_is_dismissed_only_if_the_paused_request_timed_out(self):
         assert failing("race", "SET a 1", "SET a 1 @error") == "dismissed delay"
         assert failing("race", "SET a 1", was_only_slow=True) == REPORTED

@@ -22,12 +22,12 @@ def test_without_call_tracing_a_request_is_a_retry_if_sent_earlier_or_more_often
     assert faulted("lost_reply", normal, run, is_traced=False).is_resent == is_resent
 
 
-def test_a_request_repeated_after_a_late_reply_arrived_does_not_count_as_a_retry():
+def test_a_request_that_is_repeated_after_its_late_reply_arrived_is_not_a_retry():
     evidence = faulted("late_reply", "GET a", "GET a; GET a @other", is_traced=False, was_only_slow=True)
     assert not evidence.is_resent
 
 
-def test_client_retries_are_told_apart_from_application_retries():
+def test_a_retry_is_attributed_to_the_application_only_if_the_client_raised_an_error_first():
     by_client = faulted("lost_reply", "GET a", "GET a; GET a @retry")
     assert (len(by_client.client_repeats), len(by_client.application_repeats)) == (1, 0)
     by_application = faulted("lost_reply", "GET a", "GET a @error; GET a")
@@ -41,7 +41,7 @@ def test_a_call_in_a_fault_run_is_matched_to_the_nearest_call_of_its_function_in
     assert evidence.find_counterpart(evidence.run.calls[-1]) is evidence.normal.calls[-1]
 
 
-def test_calls_are_compared_only_if_both_the_normal_run_and_the_fault_run_traced_them():
+def test_knows_calls_is_true_only_if_the_call_was_traced_both_with_and_without_the_fault():
     assert faulted("restart", "GET a").knows_calls
     assert not faulted("restart", "GET a", "GET a @untraced").knows_calls
     assert not faulted("restart", "GET a @untraced", "GET a").knows_calls

@@ -29,7 +29,7 @@ RETRIED_JOB = '{"job":"mail","tries":2}'
         pytest.param("RPUSH a job; XADD log * n 1", f"XLEN log; {MOVE}", id="beside a stream that is read"),
     ],
 )
-def test_crash_between_removing_and_storing_data_is_reported(data, script):
+def test_a_crash_between_removing_data_and_storing_it_again_is_reported_as_lost_data(data, script):
     assert verdict(crash(script, data=data)) == "error lost_data"
 
 
@@ -54,11 +54,11 @@ def test_crash_between_removing_and_storing_data_is_reported(data, script):
         pytest.param("XADD a * n 1", "DEL a; SET b 1 @fault", id="a deleted stream"),
     ],
 )
-def test_crash_that_loses_no_data_is_not_reported(data, script):
+def test_a_crash_is_not_reported_if_the_removed_data_has_a_copy_or_is_not_needed_again(data, script):
     assert verdict(crash(script, data=data)) is None
 
 
-def test_connection_error_is_not_reported_as_lost_data():
+def test_a_lost_request_between_a_pop_and_a_push_is_not_reported_as_lost_data():
     assert verdict(faulted("lost_request", MOVE, f"{MOVE} @lost", data="RPUSH a job")) is None
 
 

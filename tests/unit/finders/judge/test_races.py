@@ -31,7 +31,7 @@ def remove(redis, found=None, missing=False):
 
 
 class TestStaleWrite:
-    def test_lost_update_is_a_race(self):
+    def test_two_overlapping_get_and_set_increments_of_one_counter_are_reported_as_a_stale_write(self):
         assert verdict(count) == ERROR
         assert verdict(count, sends("SET other 1")) is None
         assert verdict(sends("GET n", "INCR n")) is None
@@ -39,7 +39,7 @@ class TestStaleWrite:
     def test_no_race_is_reported_if_running_the_calls_one_by_one_gives_the_same_outcome(self):
         assert verdict(sends("GET n", "SET n 1"), sends("SET n 2")) is None
 
-    def test_a_random_reply_such_as_srandmember_does_not_count_as_a_stale_read(self):
+    def test_a_read_with_a_random_reply_such_as_srandmember_is_not_treated_as_stale(self):
         def draw(redis):
             redis("SRANDMEMBER numbers -20")
             count(redis)
@@ -63,7 +63,7 @@ class TestStaleWrite:
 
         assert verdict(partial(set_default, value="ann"), partial(set_default, value="bob")) == ERROR
 
-    def test_race_is_reported_only_if_each_repetition_shows_it(self):
+    def test_no_race_is_reported_if_one_repetition_of_the_overlapping_calls_shows_none(self):
         overlap = overlap_of(count)
         overlap.runs[-1] = overlap_of(sends("GET n", "INCR n")).runs[0]
         assert find_race(overlap, Caches()) is None
@@ -115,7 +115,7 @@ class TestStaleWrite:
 
         assert bool(verdict(register, other)) == is_race
 
-    def test_duplicated_work_on_randomly_named_keys_is_a_race(self):
+    def test_two_calls_that_both_pass_a_check_and_create_a_randomly_named_key_are_a_race(self):
         ids = itertools.count()
 
         def order(redis):
@@ -124,7 +124,7 @@ class TestStaleWrite:
 
         assert verdict(order) == ERROR
 
-    def test_a_race_finding_names_the_write_to_the_wrong_key_or_else_to_the_key_that_was_read(self):
+    def test_a_race_finding_names_the_write_to_the_damaged_key_or_else_to_the_key_that_was_read(self):
         def visit(redis):
             redis("GET seen")
             number = int(redis("GET n") or 0)
@@ -149,7 +149,7 @@ class TestStaleWrite:
         assert race_of(remove, data="SET a 1").identity is None
 
 
-class TestComingLate:
+class TestCallThatLosesTheRace:
     def test_two_calls_that_both_delete_the_same_key_get_only_a_warning(self):
         assert verdict(remove, data="SET a 1") == WARNING
 
@@ -213,7 +213,7 @@ class TestComingLate:
             ("SET log 1", TypeError, ERROR),
         ],
     )
-    def test_a_race_is_only_a_warning_if_the_losing_call_refuses_without_changing_data(
+    def test_a_race_is_only_a_warning_if_the_losing_call_raises_on_purpose_and_damages_no_data(
         self, write, exception, expected
     ):
         def claim(redis):
@@ -236,7 +236,7 @@ def cancel(redis):
         redis("INCRBY started 10")
 
 
-class TestDifferentOperations:
+class TestRaceBetweenDifferentFunctions:
     def test_a_race_between_two_different_functions_is_only_a_warning(self):
         assert verdict(start, cancel) == WARNING
 
@@ -263,7 +263,7 @@ class TestDifferentOperations:
         ("requests", "connection", "expected"),
         [(["WATCH a", "GET a"], 0, ERROR), (["WATCH a", "UNWATCH"], 0, WARNING), (["WATCH a"], 1, WARNING)],
     )
-    def test_a_race_between_two_functions_is_an_error_if_it_happens_despite_watch(
+    def test_a_race_between_two_functions_is_an_error_if_the_stale_read_was_made_under_watch(
         self, requests, connection, expected
     ):
         def watch_and_start(redis):
@@ -316,7 +316,7 @@ class TestTornRead:
     def test_a_result_that_is_impossible_without_concurrency_is_reported_as_a_torn_read(self):
         assert while_finishing(state) == "error torn_read"
 
-    def test_a_page_or_collection_that_mixes_old_and_new_data_is_not_a_torn_read_error(self):
+    def test_a_mix_of_old_and_new_data_is_a_warning_in_a_response_and_ignored_in_a_list_or_text(self):
         assert while_finishing(lambda redis: Response(200, state(redis).encode())) == "warning torn_read"
         assert while_finishing(lambda redis: [state(redis)]) is None
         assert while_finishing(lambda redis: f"{redis('SCARD done')} {redis('SCARD todo')}") is None
@@ -337,7 +337,7 @@ class TestTornRead:
         overlap = overlap_of(age, sends("SMOVE todo done 1"), data="SADD todo 1")
         assert not _has_impossible_result(PausedCall(overlap, overlap.runs[0], Caches()))
 
-    def test_call_that_reports_the_conflict_is_not_a_torn_read(self):
+    def test_a_call_that_detects_inconsistent_reads_and_raises_on_purpose_is_not_a_torn_read(self):
         def checked_state(redis):
             if (answer := state(redis)) == "unknown":
                 raise RefusedError
@@ -357,7 +357,7 @@ def load(redis):
 
 
 class TestHalfWritten:
-    def test_partial_write_is_reported_only_if_the_reader_crashes(self):
+    def test_half_written_data_is_reported_only_if_the_call_that_reads_the_data_crashes(self):
         store = sends("SET body hello", "SET status 200")
         assert verdict(store, load) == "error half_written"
         assert verdict(store, lambda redis: redis("MGET body status")) is None

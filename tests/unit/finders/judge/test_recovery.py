@@ -45,7 +45,7 @@ class TestDeadListener:
         for follow_up in (listening(failure=None), listening(listeners=[])):
             assert verdict(listening(follow_up=follow_up.run)) == "dismissed slow_listener"
 
-    def test_subscriber_whose_thread_dies_after_resubscribing_is_reported(self):
+    def test_a_subscriber_whose_thread_dies_after_resubscribing_is_reported_as_a_dead_listener(self):
         ending = [call(BROKEN_READ, is_fatal=True), BROKEN_READ]
         assert (
             verdict(listening(ending, listeners=[SUBSCRIBER._replace(is_absent=False)]))
@@ -71,11 +71,11 @@ class TestDeadListener:
         follow_up = replace(untraced.run, injection=untraced.run.injection._replace(faulted_request=None))
         assert verdict(replace(untraced, follow_up=follow_up)) == "warning command_failed"
 
-    def test_a_finding_of_another_rule_does_not_show_the_failure_of_the_listener_rerun(self):
+    def test_a_finding_of_another_rule_omits_the_failure_of_the_rerun_that_checks_listeners(self):
         evidence = listening(call("GET a", error=CRASH), failure=CRASH, follow_up=Run(failure=WRONG))
         assert match_of(evidence).failure is None
 
-    def test_a_dead_listener_is_reported_at_the_except_clause_of_the_listener(self):
+    def test_a_dead_listener_is_reported_at_its_except_clause_or_else_at_its_call(self):
         assert (
             match_of(listening([BROKEN_READ, call(BROKEN_READ, handler=ELSEWHERE, is_fatal=True)])).location
             == ELSEWHERE
@@ -124,7 +124,7 @@ class TestNoRecovery:
         assert verdict(relapsing(second_call)) == "error no_recovery"
 
     @pytest.mark.parametrize("failure", [None, WRONG, NOSCRIPT])
-    def test_no_recovery_is_not_reported_if_the_later_failure_is_not_a_connection_error(self, failure):
+    def test_no_recovery_is_not_reported_if_a_second_call_passes_or_fails_for_another_reason(self, failure):
         assert verdict(relapsing(SecondCall(failure))) == "dismissed error_reported"
 
     @pytest.mark.parametrize("control", [SecondCall(CLOSED, keeps_connections=True), SecondCall()])

@@ -17,7 +17,7 @@ def flushed(run, normal=CALL, fault="script_flush", **fields):
 
 
 class TestLostScript:
-    def test_script_that_is_never_reloaded_is_reported(self):
+    def test_a_script_that_is_not_reloaded_after_noscript_is_reported_as_lost_script(self):
         assert verdict(flushed(REFUSED, failure=NOSCRIPT)) == "error lost_script"
         assert verdict(flushed(f"{REFUSED}; {REFUSED}; GET a", is_traced=False)) == "error lost_script"
         assert verdict(flushed(REFUSED, failure=NOSCRIPT, is_allowed=True)) == "dismissed allowed"
@@ -28,13 +28,13 @@ class TestLostScript:
     @pytest.mark.parametrize(
         "reaction", [LOAD, f"SCRIPT EXISTS {SHA}", "GET a; EVAL return 0", f"{LOAD} @other"]
     )
-    def test_client_that_handles_noscript_is_not_reported(self, reaction):
+    def test_a_client_that_loads_checks_or_sends_the_script_after_noscript_is_not_reported(self, reaction):
         assert verdict(flushed(f"{REFUSED}; {reaction}")) is None
 
     def test_lost_script_is_still_reported_if_the_client_loads_a_different_script(self):
         assert verdict(flushed(f"{REFUSED}; SCRIPT LOAD return(1)")) == "warning lost_script"
 
-    def test_without_call_tracing_only_an_adjacent_script_load_counts_as_handling_noscript(self):
+    def test_without_call_tracing_only_a_nearby_script_load_on_the_same_connection_is_accepted(self):
         untraced = partial(flushed, is_traced=False)
         assert verdict(untraced(f"{LOAD}; {REFUSED}")) is None
         assert verdict(untraced(f"{LOAD}; GET a; {REFUSED}")) == "error lost_script"
@@ -44,7 +44,7 @@ class TestLostScript:
         assert verdict(flushed(REFUSED, fault="outage", is_traced=False)) is None
         assert verdict(flushed(REFUSED, fault="outage")) == "warning lost_script"
 
-    def test_noscript_without_a_fault_is_not_reported(self):
+    def test_a_noscript_error_that_also_occurs_without_a_fault_is_not_reported(self):
         assert verdict(flushed(REFUSED, normal=REFUSED)) is None
         assert verdict(derived("no_fault", f"SET a 1 @fault; {REFUSED}")) is None
 
@@ -60,7 +60,7 @@ class TestLostScript:
 class TestScriptReload:
     RELOAD = f"{REFUSED}; {LOAD}; {REFUSED} @fault"
 
-    def test_a_failure_from_a_script_flush_right_after_script_load_is_a_warning(self):
+    def test_a_failure_from_a_script_flush_right_after_script_load_is_a_script_reload_warning(self):
         assert verdict(flushed(self.RELOAD, failure=WRONG)) == "warning script_reload"
         assert verdict(flushed(self.RELOAD)) is None
         assert verdict(flushed(f"GET a; {CALL} @fault", failure=WRONG)) == "warning wrong_result"
@@ -96,5 +96,5 @@ class TestDemotedPrimary:
     def test_a_second_readonly_error_is_not_reported_if_pipelined_reconnected_or_retried(self, ending):
         assert self.verdict_on(self.TWICE + ending) is None
 
-    def test_deliberate_write_to_a_replica_is_not_reported(self):
+    def test_readonly_errors_are_not_reported_if_the_normal_run_also_gets_them(self):
         assert self.verdict_on(self.TWICE, normal=f"{self.TWICE}; GET a") is None

@@ -10,7 +10,7 @@ from tests.unit.finders.judge.examples import EXIT, HANG, SUBSCRIBER, WRONG, fau
 
 
 class TestNoTimeout:
-    def test_client_that_keeps_waiting_on_a_silent_connection_is_a_warning(self):
+    def test_a_client_that_hangs_on_a_silent_connection_gets_a_no_timeout_warning(self):
         assert verdict(faulted("black_hole", "GET a", failure=HANG)) == "warning no_timeout"
         assert verdict(faulted("outage", "GET a", failure=HANG)) == "warning hang"
         assert verdict(faulted("black_hole", "GET a", "GET a @error", failure=HANG)) == "warning hang"
@@ -34,11 +34,11 @@ class TestClientRetry:
     LOCK = "SET lock 1 NX EX 60"
 
     @pytest.mark.parametrize("is_traced", [True, False])
-    def test_write_applied_twice_by_the_client_is_a_warning(self, is_traced):
+    def test_a_client_retry_that_changes_the_data_a_second_time_is_a_warning(self, is_traced):
         assert retried("INCR a", is_traced=is_traced) == "warning client_retry"
         assert retried("SET a 1", is_traced=is_traced) is None
 
-    def test_retry_of_a_lost_write_or_request_is_not_reported(self):
+    def test_a_client_retry_is_not_reported_if_the_first_write_was_lost_or_never_arrived(self):
         assert retried("INCR a", "lost_write") is None
         assert verdict(faulted("lost_request", "INCR a", "INCR a @lost; INCR a @retry")) is None
 
@@ -53,14 +53,14 @@ class TestClientRetry:
         assert verdict(faulted("lost_reply", "SET a 1; DEL a", "SET a 1; SET a 1 @retry")) is None
 
     @pytest.mark.parametrize("is_traced", [True, False])
-    def test_failure_after_a_repeated_write_is_blamed_on_the_retry(self, is_traced):
+    def test_a_test_failure_after_the_client_resends_a_write_is_reported_as_client_retry(self, is_traced):
         failing = {"failure": WRONG, "is_traced": is_traced}
         assert retried("SADD a 1", **failing) == "warning client_retry"
         assert retried("PUBLISH news a", **failing) == "warning client_retry"
         assert retried("GET a", **failing) == "warning wrong_result"
         assert verdict(faulted("lost_reply", "SADD a 1", **failing)) == "warning wrong_result"
 
-    def test_retry_is_not_blamed_if_a_listener_was_disconnected(self):
+    def test_a_test_failure_is_not_blamed_on_a_client_retry_if_a_subscriber_was_disconnected(self):
         listeners = [SUBSCRIBER._replace(is_absent=False)]
         assert retried("SADD a 1", failure=WRONG, listeners=listeners) == "dismissed slow_listener"
 
@@ -74,7 +74,7 @@ class TestClientRetry:
             ("PUBLISH a 1 @other; PUBLISH a 1 @piped @fault", "warning wrong_result"),
         ],
     )
-    def test_pipelined_write_is_reported_only_if_it_ran_twice(self, run, expected):
+    def test_a_pipelined_write_is_reported_as_client_retry_only_if_the_write_ran_twice(self, run, expected):
         assert verdict(faulted("lost_request", "SADD a 1; GET b @piped", run, failure=WRONG)) == expected
 
 

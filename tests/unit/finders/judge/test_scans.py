@@ -40,7 +40,7 @@ class TestDroppedCursor:
             call("SCAN 0", result=(2147483646, ())),
         ],
     )
-    def test_cursor_that_is_used_or_returned_is_not_reported(self, run):
+    def test_a_cursor_that_is_used_stored_or_returned_is_not_reported_as_dropped(self, run):
         assert verdict(paged(run)) == "warning wrong_result"
 
     def test_dropped_cursor_is_still_reported_if_a_later_call_runs_a_complete_scan(self):
@@ -73,13 +73,13 @@ def test_scan_duplicate_is_reported_only_if_the_test_passes_without_the_duplicat
     assert match_of(scan(follow_up=Run(failure=CRASH))).failure is CRASH
 
 
-def test_a_test_is_rerun_without_duplicates_only_after_a_reordered_scan_fails_it():
+def test_no_rerun_without_duplicates_is_requested_for_a_non_scan_another_fault_or_a_passing_test():
     assert find_follow_up(reordered("HKEYS a", ())) is None
     assert find_follow_up(reordered("SCAN 0", (), "kill")) is None
     assert find_follow_up(reordered("SCAN 0", (), failure=None)) is None
 
 
-def test_same_elements_in_another_order_give_a_reply_order_warning():
+def test_a_failure_is_a_reply_order_warning_if_the_call_returns_the_same_elements_reordered():
     assert verdict(reordered("HKEYS a", (2, 1))) == "warning reply_order"
     assert verdict(reordered("HKEYS a", (2, 1), failure=None)) is None
     assert verdict(reordered("HKEYS a", (2, 1), "kill")) == "warning wrong_result"

@@ -25,7 +25,7 @@ HALF_COUNT = "INCR a; EXPIRE a 60 @lost @error"
 
 
 class TestLostTtl:
-    def test_fault_between_a_write_and_its_expire_is_reported(self):
+    def test_a_fault_between_a_write_and_its_expire_is_reported_as_a_lost_ttl(self):
         assert verdict(crash(COUNT)) == "error lost_ttl"
         assert verdict(faulted("lost_request", COUNT, HALF_COUNT)) == "error lost_ttl"
         assert verdict(faulted("lost_request", COUNT, f"{HALF_COUNT}; EXPIRE a 60")) is None
@@ -38,10 +38,10 @@ class TestLostTtl:
         assert verdict(faulted("outage", COUNT, call(HALF_COUNT, ended=math.inf))) is None
         assert "lost_ttl" not in verdict(faulted("outage", COUNT, HALF_COUNT, failure=HANG))
 
-    def test_expiry_fault_is_not_reported_as_a_lost_ttl(self):
+    def test_a_key_left_without_a_ttl_after_the_expiry_fault_is_not_reported_as_a_lost_ttl(self):
         assert verdict(faulted("expiry", f"GET b; {COUNT}", "GET b; INCR a")) is None
 
-    def test_key_that_normally_lacks_a_ttl_is_not_reported(self):
+    def test_a_lost_ttl_is_not_reported_if_the_key_also_lacks_a_ttl_before_or_after_a_normal_call(self):
         assert verdict(crash(f"DEL a; {COUNT}", data="SET a 1")) is None
         assert verdict(crash(f"{COUNT}; PERSIST a")) is None
 
@@ -54,7 +54,7 @@ class TestLostTtl:
     def test_a_lost_ttl_is_not_reported_if_the_key_already_had_a_ttl(self):
         assert verdict(crash(COUNT, data="SET a 1 EX 9")) is None
 
-    def test_lost_ttl_is_only_a_warning_within_a_single_pipeline(self):
+    def test_a_lost_ttl_is_only_a_warning_if_the_write_and_the_expire_share_a_pipeline(self):
         assert verdict(crash(f"{COUNT} @piped")) == "warning lost_ttl"
         assert verdict(crash(f"INCR a; {COUNT} @piped")) == "error lost_ttl"
 
@@ -63,7 +63,7 @@ class TestLostTtl:
         assert verdict(crash("SET job queued; SET job done EX 60 @fault")) == "error lost_ttl"
         assert verdict(crash(f"{COUNT} @worker")) == "error lost_ttl"
 
-    def test_write_and_expire_in_different_calls_are_not_reported(self):
+    def test_a_lost_ttl_is_not_reported_if_the_write_and_the_expire_come_from_different_calls(self):
         assert verdict(crash(["SET a 1", "EXPIRE a 60 @fault"])) is None
         assert verdict(crash(f"{COUNT} @worker", is_traced=False, caller=CALLER)) is None
 
@@ -78,7 +78,7 @@ class TestLostTtl:
         assert verdict(faulted("lost_request", COUNT, "INCR a; GET b @lost", is_traced=False)) is None
         assert verdict(crash("SET a 1; SET a 2 EX 60 @fault", is_traced=False)) is None
 
-    def test_without_call_tracing_an_expire_on_another_connection_is_not_a_lost_ttl(self):
+    def test_without_call_tracing_a_write_and_an_expire_on_two_connections_are_not_reported(self):
         assert verdict(crash("INCR a @other; EXPIRE a 60 @fault", is_traced=False)) is None
 
     def test_lost_ttl_findings_without_a_call_site_are_grouped_by_key(self):
@@ -90,11 +90,11 @@ class TestRemovedTtl:
     def verdict_on(self, scripts, **fields):
         return verdict(derived("no_fault", scripts, data="SET a 1 EX 60", **fields))
 
-    def test_update_that_removes_the_ttl_is_an_error(self):
+    def test_reading_a_key_and_overwriting_it_without_keepttl_is_reported_as_removed_ttl(self):
         assert self.verdict_on("GET a; SET a 2 @fault") == "error removed_ttl"
         assert self.verdict_on("GET a; SET a 2 KEEPTTL @fault") is None
 
-    def test_removing_a_ttl_by_overwriting_the_key_without_reading_it_is_only_a_warning(self):
+    def test_a_removed_ttl_is_only_a_warning_if_the_key_was_not_read_first_or_a_library_writes_it(self):
         assert self.verdict_on("SET a 2; GET a") == "warning removed_ttl"
         assert self.verdict_on("GET a; SET a 2 @fault @package") == "warning removed_ttl"
 
@@ -132,7 +132,7 @@ def expiring(script, *, data="SET a 1 EX 60", **of_call):
 class TestExpiryRace:
     RECORD = "HSET a name ann state new; EXPIRE a 60"
 
-    def test_crash_after_checking_a_key_that_expires_is_reported(self):
+    def test_a_crash_on_a_key_that_expires_right_after_a_check_is_reported_as_expiry_race(self):
         assert expiring("EXISTS a; !GET a @fault", error=CRASH) == "error expiry_race"
         assert expiring("EXISTS a; !GET a @fault") is None
 
@@ -142,7 +142,7 @@ class TestExpiryRace:
         assert expiring(script, data="SET a 1 EX 60; SET b 1", error=CRASH) is None
         assert expiring("MGET a b; !GET a @fault", error=CRASH) == "error expiry_race"
 
-    def test_crash_is_reported_only_if_the_expiry_caused_it(self):
+    def test_a_crash_is_reported_as_expiry_race_only_if_the_expiry_fault_caused_the_crash(self):
         crashing = call("EXISTS a; GET a @fault", error=CRASH)
         assert verdict(faulted("expiry", crashing, data="SET a 1 EX 60")) is None
         assert verdict(faulted("kill", "EXISTS a; GET a", crashing, data="SET a 1 EX 60")) is None
@@ -161,7 +161,9 @@ class TestExpiryRace:
             "GET a; !GET a @fault; SET a 2",
         ],
     )
-    def test_expiry_race_is_not_reported_unless_a_checked_key_is_recreated_without_its_ttl(self, script):
+    def test_expiry_race_is_not_reported_if_the_key_was_not_checked_or_ends_as_in_the_normal_run(
+        self, script
+    ):
         assert expiring(script) is None
 
     def test_expiry_race_is_not_reported_for_a_write_that_the_normal_run_does_not_send(self):
@@ -174,7 +176,7 @@ class TestExpiryRace:
         assert on_record("EXISTS a; !HSET a name ann state done @fault") == "warning expiry_race"
         assert on_record("EXISTS a; GET b; !HSET a state done @fault") == "warning expiry_race"
 
-    def test_heartbeat_that_renews_the_ttl_before_its_write_is_reported(self):
+    def test_an_expire_sent_before_the_write_that_recreates_the_key_is_reported_as_expiry_race(self):
         on_record = partial(expiring, data=self.RECORD)
         assert on_record("!EXPIRE a 60; HSET a beat 1") == "error expiry_race"
         assert on_record("MULTI; EXPIRE a 60; HSET a beat 1; !EXEC @fault") == "error expiry_race"
@@ -196,14 +198,14 @@ class TestStuckLock:
         assert verdict(crash("SETNX lock 1; DEL lock @fault")) == "warning stuck_lock"
         assert verdict(crash("SET lock 1 NX EX 60; DEL lock @fault")) is None
 
-    def test_key_that_is_never_released_is_not_treated_as_a_lock(self):
+    def test_a_setnx_key_that_the_normal_run_never_deletes_is_not_reported_as_a_stuck_lock(self):
         assert verdict(crash("SETNX name ann; INCR users @fault")) is None
 
     def test_stuck_lock_is_reported_only_if_the_lock_was_acquired_before_the_fault(self):
         assert verdict(crash("SETNX lock 1; DEL lock @fault", data="SET lock 1")) is None
         assert verdict(faulted("kill", "GET a; SETNX lock 1; DEL lock", "GET a; SETNX lock 1")) is None
 
-    def test_call_stopped_before_releasing_its_lock_is_not_reported(self):
+    def test_a_call_that_is_cancelled_before_releasing_its_lock_is_not_reported_as_stuck_lock(self):
         run = call("SETNX lock 1; DEL lock @lost", error=CANCELLED)
         assert verdict(faulted("outage", "SETNX lock 1; DEL lock", run)) is None
 
