@@ -16,8 +16,11 @@ from pyredis_cluster.protocol.words import quote_word, split_words
 from pyredis_cluster.version import DEFAULT
 
 
-def parse_directives(words: Sequence[str]) -> bytes:
-    """Turn `--directive value …` into configuration lines. Raise UpError for the first invalid one."""
+def parse_directives(words: Sequence[str], option_names: Sequence[str] = ()) -> bytes:
+    """Turn `--directive value …` into configuration lines. Raise UpError for the first invalid one.
+
+    For a misspelled name, the error suggests a directive, or one of the command's own `option_names`.
+    """
     if not words:
         return b""
     if not words[0].startswith("--"):
@@ -28,7 +31,9 @@ def parse_directives(words: Sequence[str]) -> bytes:
         text = name.decode("utf-8", "replace")
         directive = find(name)
         if directive is None:
-            raise UpError(f"No such option or directive: --{text}.{_suggest_option(text)}")
+            similar = similar_name(text, option_names)
+            suggestion = f" Did you mean --{similar}?" if similar else ""
+            raise UpError(f"No such option or directive: --{text}.{suggestion}")
         if directive.name in SET_BY_UP:
             raise UpError(f"--{text}: each node needs its own value, so `up` sets it.")
     try:
@@ -50,33 +55,3 @@ def _make_path_absolute(line: bytes) -> bytes:
     if directive_name(line) in INPUT_FILES and len(values) == 1 and os.path.exists(values[0]):
         return b"%b %b " % (name, quote_word(os.path.abspath(values[0])))
     return line
-
-
-def _suggest_option(name: str) -> str:
-    """Return " Did you mean --OPTION?" for an option or directive similar to `name`, or "" if none is."""
-    options = (
-        "primaries",
-        "replicas",
-        "sentinels",
-        "master-name",
-        "sentinel-port",
-        "cluster-port",
-        "sentinel-password",
-        "quorum",
-        "down-after-ms",
-        "standalone",
-        "endpoint",
-        "hosted",
-        "processes",
-        "announce",
-        "config",
-        "load",
-        "load-db",
-        "load-fresh-ttls",
-        "load-skip-errors",
-        "json",
-        "detach",
-        "env",
-    )
-    similar = similar_name(name, options)
-    return f" Did you mean --{similar}?" if similar else ""

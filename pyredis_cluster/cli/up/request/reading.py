@@ -218,8 +218,10 @@ def _read_directives(context: click.Context) -> bytes:
         words += [f"--{directive}", number]
     if context.params["modules"]:
         words += ["--modules", context.params["modules"]]
+    flags = [flag for parameter in context.command.params for flag in parameter.opts]
+    option_names = [flag.removeprefix("--") for flag in flags if flag.startswith("--")]
     try:
-        return parse_directives(words)
+        return parse_directives(words, option_names)
     except UpError as error:
         raise click.UsageError(str(error)) from None
 

@@ -6,7 +6,9 @@ from hashlib import sha256
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
+from pyredis_cluster.cli.commands import up
 from pyredis_cluster.cli.up.config.layers import node_config, sentinel_lines
 from pyredis_cluster.cli.up.config.login import CLIENTS, choose_login, default_user_password
 from pyredis_cluster.cli.up.config.sentinels import write_group_files
@@ -107,8 +109,15 @@ def test_an_invalid_command_line_directive_is_rejected_with_an_error_that_names_
     words: list[str], complaint: str
 ) -> None:
     with pytest.raises(UpError) as raised:
-        parse_directives(words)
+        parse_directives(words, ["replicas"])
     assert str(raised.value) == complaint
+
+
+@pytest.mark.parametrize(("typed", "meant"), [("--replica", "--replicas"), ("--webb", "--web")])
+def test_up_suggests_its_own_option_for_a_misspelled_one(typed: str, meant: str) -> None:
+    result = CliRunner().invoke(up, [typed])
+    assert result.exit_code == 2
+    assert f"Did you mean {meant}?" in result.output
 
 
 def test_requirepass_also_sets_masterauth(tmp_path: Path) -> None:
