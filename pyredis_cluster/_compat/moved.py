@@ -448,7 +448,7 @@ MOVED: dict[str, str] = {
     "testing.remote_clock": "testing.handles.remote_clock testing.handles.blocking testing.handles.awaitable",
     "testing.remote_sentinels": "testing.handles.remote_sentinels",
     "testing.report": "testing.fixtures.report",
-    "testing.request_texts": "deployment.events.request_texts",
+    "testing.request_texts": "deployment.events.request_texts diagnosis.wording",
     "testing.sentinel_clients": "testing.clients.sentinels",
     "testing.sentinel_group": "testing.servers.sentinel_group",
     "testing.server": "testing.servers.server",

@@ -262,7 +262,7 @@ class LocalNode(ABC):
 
     @final
     def kill(self) -> None:
-        """End the server at once, as `kill -9` does: it saves nothing and tells no other node."""
+        """Stop the server at once, as `kill -9` does: it saves nothing and tells no other node."""
         self._cancel_restart()
         if self.is_up:
             self._before_kill()
@@ -272,7 +272,7 @@ class LocalNode(ABC):
 
     @final
     def stop(self, *, save: bool | None = None) -> None:
-        """End the server as SHUTDOWN NOW does.
+        """Stop the server as SHUTDOWN NOW does.
 
         It saves its data if it has save points. `save` overrides that: True saves, False does not.
         """

@@ -372,7 +372,7 @@ def _find_step(point: Point, test: Test, run: Run) -> Step | None:
     if point.fault is not Fault.CONCURRENT_CALL:
         sent = run.request_at(point)
         return Step(test, point, sent) if sent else None
-    call_at = {sent.moment: run.call_of(sent) for sent in run.requests}
+    call_at = {sent.position: run.call_of(sent) for sent in run.requests}
     call = call_at.get(point.at)
     earlier_call = call_at.get(point.since or point.at)
     if call is None or earlier_call is None:
@@ -389,7 +389,7 @@ def _may_have_random_result(evidence: Evidence) -> bool:
     """
     if evidence.run.failure is None:
         return False
-    calls = [connection_failure.call for connection_failure in evidence.run.breaks]
+    calls = [connection_failure.call for connection_failure in evidence.run.connection_failures]
     calls_without_error = [call for call in calls if not (call.error or call.returns_error)]
     return any(evidence.has_unusual_result(call) for call in calls_without_error)
 
@@ -404,7 +404,7 @@ def _is_conclusive(evidence: Evidence) -> bool:
     run = evidence.run
     if not evidence.knows_calls or run.injection.listeners:
         return False
-    if run.breaks:
+    if run.connection_failures:
         return has_error_reached_test(evidence)
     if run.failure is not None:
         return False

@@ -67,11 +67,11 @@ class SpilledCopy(NamedTuple):
     expires_ms: int | None
 
 
-Kept = dict[Location, KeyCopy | SpilledCopy | None]
+SpillableCopies = dict[Location, KeyCopy | SpilledCopy | None]
 """Like `Copies`, but a value may have been moved to a `SpillFile`."""
 
 
-def shelve(copies: Kept, spill_file: SpillFile) -> None:
+def spill_large_values(copies: SpillableCopies, spill_file: SpillFile) -> None:
     """Move the large values in `copies` to `spill_file`, to save memory. Raises OSError."""
     for location, copy in copies.items():
         if not isinstance(copy, KeyCopy) or not isinstance(copy.content, bytes):
@@ -82,7 +82,7 @@ def shelve(copies: Kept, spill_file: SpillFile) -> None:
             )
 
 
-def unshelve(copy: KeyCopy | SpilledCopy | None) -> KeyCopy | None:
+def load_spilled_copy(copy: KeyCopy | SpilledCopy | None) -> KeyCopy | None:
     """Return `copy` with its value in memory, reading it from the `SpillFile` if needed. Raises OSError."""
     if isinstance(copy, SpilledCopy):
         return KeyCopy(copy.spill_file.get(copy.extent), copy.is_string, copy.expires_ms)
@@ -147,9 +147,9 @@ class LazySnapshot:
                 locations.update((db.index, key) for key in _find_expiring_keys(db))
         return locations
 
-    def shelve(self, spill_file: SpillFile) -> None:
+    def spill_large_values(self, spill_file: SpillFile) -> None:
         """Move the large values of all snapshots of the keyspace to `spill_file`. Raises OSError."""
-        self._log.shelve(spill_file)
+        self._log.spill_large_values(spill_file)
 
     def existing(self, locations: Iterable[Location]) -> Iterator[tuple[Location, KeyCopy]]:
         """Yield each key in `locations` with the value that it had when the snapshot was created.
@@ -160,7 +160,7 @@ class LazySnapshot:
         for location in locations:
             number, key = location
             if location in originals:
-                copy = unshelve(originals[location])
+                copy = load_spilled_copy(originals[location])
             else:  # The key has not changed.
                 copy = copy_key(databases[number], key)
             if copy is not None and not (self._hidden and self._hidden.hides(key)):
@@ -176,7 +176,7 @@ class UndoLog:
     """
 
     def __init__(self, keyspace: Keyspace) -> None:
-        self._layers: list[tuple[weakref.ref[LazySnapshot], Kept]] = []
+        self._layers: list[tuple[weakref.ref[LazySnapshot], SpillableCopies]] = []
         self._spilled_layer_count = 0
         """How many of the oldest layers have had no new values since they were written to the spill file."""
         self._dropped: list[weakref.ref[LazySnapshot]] = []
@@ -208,15 +208,15 @@ class UndoLog:
         if self._dropped:
             self._merge_dropped_layers()
 
-    def shelve(self, spill_file: SpillFile) -> None:
+    def spill_large_values(self, spill_file: SpillFile) -> None:
         """Move the large values to `spill_file`. O(layers that have grown). Raises OSError."""
         for _, layer in self._layers[self._spilled_layer_count :]:
-            shelve(layer, spill_file)
+            spill_large_values(layer, spill_file)
         self._spilled_layer_count = len(self._layers) - 1
 
-    def collect_originals(self, snapshot: LazySnapshot) -> Kept:
+    def collect_originals(self, snapshot: LazySnapshot) -> SpillableCopies:
         """Return the old value of each key that has been written since `snapshot` was created."""
-        originals: Kept = {}
+        originals: SpillableCopies = {}
         for owner, layer in reversed(self._layers):
             originals.update(layer)
             if owner() is snapshot:

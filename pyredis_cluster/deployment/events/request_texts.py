@@ -76,8 +76,3 @@ def _make_key_pattern(key: bytes) -> str:
 def command_text(name: str) -> str:
     """Format a command name as users write it: `script|load` gives `SCRIPT LOAD`."""
     return name.replace("|", " ").upper()
-
-
-def counted(count: int, noun: str) -> str:
-    """Format a number with its noun, such as `1 error` or `2 errors`."""
-    return f"{count} {noun}{'' if count == 1 else 's'}"

@@ -54,7 +54,7 @@ class ClusterDeployment(Deployment[MemberT]):
         """All nodes that the cluster has ever had, because a snapshot may bring a removed one back."""
         self._unfinished_migrations: list[Any] = []
         """The atomic migrations that `half_migrate` has begun. Finished ones have no `pending_slots`."""
-        self.is_half_founded = False
+        self.is_partly_created = False
         """Whether new nodes.conf files were written, but not all nodes have started with them."""
 
     async def start(self) -> None:
@@ -70,7 +70,7 @@ class ClusterDeployment(Deployment[MemberT]):
         """
         self._unfinished_migrations.clear()
         await self._call_each(self.nodes, _prepare)
-        is_new = self.is_half_founded = all(await self._call_each(self.nodes, founding.is_new))
+        is_new = self.is_partly_created = all(await self._call_each(self.nodes, founding.is_new))
         if is_new:
             if not self._initial_nodes_conf:
                 new_nodes = await self._call_each(self.nodes, founding.describe_new_node)
@@ -81,7 +81,7 @@ class ClusterDeployment(Deployment[MemberT]):
                 await node.call(founding.write_nodes_conf, text)
         await self._call_each(self.nodes, founding.start_without_failure_detection, is_new)
         await self._call_each(self.nodes, founding.enable_failure_detection)
-        self.is_half_founded = False
+        self.is_partly_created = False
         await self._wait_during_start(are_serving, self.nodes)
         await until(self._announce_replicas, self.node_host.start_limit_s, "CLUSTER SLOTS shows all replicas")
 

@@ -96,7 +96,7 @@ class Host(Protocol):
         """
 
     def crash(self, signal_name: str, message: str) -> None:
-        """End the server at once, as if that signal had killed it: nothing is saved, no client gets a reply.
+        """Stop the server at once, as if that signal had killed it: nothing is saved, no client gets a reply.
 
         If `signal_name` is empty, the program exits with code 1.
         """

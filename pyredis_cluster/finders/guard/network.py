@@ -34,8 +34,8 @@ class _OpenSocket(NamedTuple):
 class NetworkWatch:
     """Reports traffic to servers outside this process. `handlers` maps audit events to checks."""
 
-    def __init__(self, boundary: SideEffectPolicy) -> None:
-        self._policy = boundary
+    def __init__(self, policy: SideEffectPolicy) -> None:
+        self._policy = policy
         self._own_ports_and_paths: set[object] = set()
         """The ports and paths that sockets of this process have had."""
         self.handlers: dict[str, Callable[..., None]] = dict.fromkeys(

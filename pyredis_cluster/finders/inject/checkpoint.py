@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked, get_cached_scripts
 from pyredis_cluster.deployment.data.undo_log import (
     Copies,
-    Kept,
     KeyCopy,
     LazySnapshot,
     Location,
+    SpillableCopies,
     copy_key,
-    shelve,
-    unshelve,
+    load_spilled_copy,
+    spill_large_values,
 )
 from pyredis_cluster.protocol.slots import key_slot
 
@@ -36,7 +36,7 @@ class Checkpoint:
         self.deployment = deployment
         states = [node.server.state for node in self._primaries()]
         self._snapshots = [LazySnapshot(state.keyspace) for state in states]
-        self._keys_with_ttl: Kept = {}
+        self._keys_with_ttl: SpillableCopies = {}
         """The original copies of restored keys with a TTL. `restore` moves their expiry in the snapshots."""
         self._scripts = {source for node in self._primaries() for source in get_cached_scripts(node.server)}
         if states:
@@ -72,15 +72,15 @@ class Checkpoint:
                 location: copy for location, copy in originals.items() if copy and copy.is_timed
             }
 
-    def shelve(self, spill_file: SpillFile) -> None:
+    def spill_large_values(self, spill_file: SpillFile) -> None:
         """Save memory by moving the large values of this and older checkpoints to a temporary file.
 
         If the disk is full, they stay in memory.
         """
         with contextlib.suppress(OSError):
-            shelve(self._keys_with_ttl, spill_file)
+            spill_large_values(self._keys_with_ttl, spill_file)
             for snapshot in self._snapshots:
-                snapshot.shelve(spill_file)
+                snapshot.spill_large_values(spill_file)
 
     def changed(self) -> set[Location]:
         """Return the database number and name of each key that may differ from the checkpoint."""
@@ -115,7 +115,7 @@ class Checkpoint:
                     originals[location] = copy
         # `restore` has moved the expiry times in the snapshots, so `_keys_with_ttl` takes precedence.
         return {
-            location: unshelve(self._keys_with_ttl.get(location, copy))
+            location: load_spilled_copy(self._keys_with_ttl.get(location, copy))
             for location, copy in originals.items()
         }
 

@@ -161,7 +161,7 @@ class Injector:
         shard = find_shard(incoming.session, self._deployments())
         sent = self._recording.recorder.add(incoming, possible_faults(incoming, shard))
         gets_fault = self.point is not None and sent.is_at(self.point)
-        self._recording.note_context(incoming, sent, is_hit=gets_fault)
+        self._recording.note_context(incoming, sent, is_faulted=gets_fault)
         if self._fault is None:
             self._recording.own_faults.watch(shard.deployment)
             self._execute(incoming, sent)

@@ -115,7 +115,7 @@ class StaleRead(FaultKind):
     def prepared_at(sent: SentRequest, history: History) -> RequestPosition | None:
         write = history.last_write_before(sent)
         assert write is not None
-        return write.moment
+        return write.position
 
     def intercept_other(self, request: PendingRequest) -> bool:
         """Pause replication just before the write that the replica must miss.
@@ -123,7 +123,7 @@ class StaleRead(FaultKind):
         If the client later sends WAIT, resume replication and give the fault up, since the read can no longer
         be stale.
         """
-        if request.sent.moment == self.point.since:
+        if request.sent.position == self.point.since:
             self.driver.shard = request.shard
             self.driver.delay_requests_during(request, self._pause_replication(request.shard))
             return True

@@ -31,10 +31,10 @@ class CallAborted(BaseException):
 class Turn:
     """One round trip to Redis by one of several concurrent calls.
 
-    `actor` is the number of that call, and `ready` lists all calls that were ready to send at that time.
+    `call_number` names that call, and `ready` lists all calls that were ready to send at that time.
     """
 
-    actor: int
+    call_number: int
     ready: list[int]
     caller: Caller | None
     """The call site that sends the request; None if the call has not reached its Redis client yet."""
@@ -98,7 +98,7 @@ class Schedule:
         if self.is_abandoned or self.is_overdue:
             self.is_abandoned = True
             raise CallAborted
-        if last_turn is not None and last_turn.actor == call_number and not last_turn.requests:
+        if last_turn is not None and last_turn.call_number == call_number and not last_turn.requests:
             last_turn.caller = caller  # The start of a call or a handshake does not use up a turn.
             return True
         if call_number not in self._waiting:
@@ -136,9 +136,9 @@ class Schedule:
         the plan names, then the call that had the last turn, and then the lowest number.
         """
         last_turn = self.turns[-1] if self.turns else None
-        if last_turn is not None and last_turn.actor not in self.ended:
+        if last_turn is not None and last_turn.call_number not in self.ended:
             if self._is_serial:
-                return last_turn.actor
+                return last_turn.call_number
             if self._is_working(last_turn):
                 if not self.load_timeout.is_exceeded(self._now_s() - self._turn_began_s, self.stall_s):
                     return None
@@ -146,8 +146,8 @@ class Schedule:
         turn_number = len(self.turns)
         if turn_number < len(self._plan) and self._plan[turn_number] in ready:
             return self._plan[turn_number]
-        if last_turn is not None and last_turn.actor in ready:
-            return last_turn.actor
+        if last_turn is not None and last_turn.call_number in ready:
+            return last_turn.call_number
         if ready:
             return ready[0]
         return next(iter(self._waiting))  # All calls poll, so the one that has waited longest goes on.
@@ -158,7 +158,7 @@ class Schedule:
         It is not busy if it waits for its next turn, or is blocked in a command such as BLPOP.
         """
         is_blocked = any(sent.keys and sent.ending is When.WAITING for sent in turn.requests)
-        return turn.actor not in self._waiting and not is_blocked
+        return turn.call_number not in self._waiting and not is_blocked
 
     def _is_polling(self, call_number: int) -> bool:
         """Return whether a call keeps sending the same request while no data changes.
@@ -174,7 +174,7 @@ class Schedule:
             if any(sent.has_written and sent.ending is not When.WAITING for sent in turn.requests):
                 break
             is_same_site = turn.caller is not None and turn.caller.path == caller.path
-            if turn.actor == call_number and is_same_site:
+            if turn.call_number == call_number and is_same_site:
                 key = tuple(map(_polling_key, turn.requests))
                 repeats[key] += 1
                 if repeats[key] == _POLLING_REPEATS:

@@ -121,7 +121,7 @@ class ScheduledCall:
         operations = []
         own_requests: list[SentRequest] = []
         for turn in self._schedule.turns:
-            if turn.actor == self._number:
+            if turn.call_number == self._number:
                 # The turn's own copies may lack replies and key states that were added later.
                 completed = tuple(requests[sent.number - 1] for sent in turn.requests)
                 operations.append(Call(completed))
@@ -155,13 +155,13 @@ def _caller_within_call(stack: Stack) -> Caller:
 class ScheduledRun(NamedTuple):
     """The result of running the concurrent calls in one order.
 
-    `run` is the record of their requests, and `actors` has each call's return value or exception. `is_stuck`
-    means that the calls hung, or were aborted.
+    `run` is the record of their requests, and `scheduled_calls` has each call's return value or exception.
+    `is_stuck` means that the calls hung, or were aborted.
     """
 
     run: Run
     schedule: Schedule
-    actors: list[ScheduledCall]
+    scheduled_calls: list[ScheduledCall]
     is_stuck: bool
 
 
@@ -269,7 +269,7 @@ class CallScheduler:
         current = self._current
         if current is None or not current.schedule.turns:
             return None
-        number = current.schedule.turns[-1].actor
+        number = current.schedule.turns[-1].call_number
         if number in current.schedule.ended:
             return None
         return current.scheduled_calls[number]

@@ -18,14 +18,14 @@ def swallowed_errors(evidence: Evidence) -> Sequence[ConnectionFailure]:
     """
     if evidence.failure is None or has_error_reached_test(evidence):
         return []
-    return evidence.run.breaks
+    return evidence.run.connection_failures
 
 
 def has_error_reached_test(evidence: Evidence) -> bool:
     """Return whether a connection error has reached the test, which may have caught it."""
     if _fails_with_connection_error(evidence):
         return True
-    return any(_has_error_reached_caller(evidence, error) for error in evidence.run.breaks)
+    return any(_has_error_reached_caller(evidence, error) for error in evidence.run.connection_failures)
 
 
 def _fails_with_connection_error(evidence: Evidence) -> bool:

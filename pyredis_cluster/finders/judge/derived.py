@@ -22,7 +22,7 @@ def derive_evidence(point: Point, normal: Run) -> Evidence:
     request = normal.request_at(point)
     assert request is not None
     if point.fault is Fault.NO_FAULT:
-        return Evidence(normal, replace(normal, injection=Injection(point, request), breaks=()))
+        return Evidence(normal, replace(normal, injection=Injection(point, request), connection_failures=()))
     return _simulate_crash_before(request, point, normal)
 
 

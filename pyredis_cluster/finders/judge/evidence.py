@@ -245,7 +245,7 @@ def find_absent_listeners(run: Run) -> list[Listener]:
     subscribers count, too.
     """
     # redis-py subscribes again before it raises the error, so the server sees such a listener come back.
-    has_fatal_error = any(failure.is_fatal for failure in run.breaks)
+    has_fatal_error = any(failure.is_fatal for failure in run.connection_failures)
     return [
         listener
         for listener in run.injection.listeners

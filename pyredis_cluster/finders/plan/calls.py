@@ -57,7 +57,7 @@ def overwrite_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
             situation = _situation_key(sent), keeps_ttl
             if situation not in seen:
                 seen.add(situation)
-                yield Step(test, Point(Fault.NO_FAULT, sent.moment), sent)
+                yield Step(test, Point(Fault.NO_FAULT, sent.position), sent)
 
 
 def _may_remove_ttl(sent: SentRequest) -> bool:
@@ -78,7 +78,7 @@ def crash_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
             situation = _situation_key(previous), _situation_key(write)
             if situation not in seen and not _are_sent_together(run, previous, write):
                 seen.add(situation)
-                yield Step(test, Point(Fault.APP_CRASH, write.moment), write)
+                yield Step(test, Point(Fault.APP_CRASH, write.position), write)
 
 
 def _successive_writes(run: Run) -> Iterator[tuple[SentRequest, SentRequest]]:

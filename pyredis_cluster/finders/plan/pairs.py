@@ -80,8 +80,8 @@ def _code_paths_key(step: Step) -> object:
 def pair_step(test: Test, call: Call, earlier: Call) -> Step:
     """Return the step that runs `call` concurrently with `earlier`, which may be the same call."""
     first = call.requests[0]
-    since = None if earlier is call else earlier.requests[0].moment
-    return Step(test, Point(Fault.CONCURRENT_CALL, first.moment, since), first, (call, earlier))
+    since = None if earlier is call else earlier.requests[0].position
+    return Step(test, Point(Fault.CONCURRENT_CALL, first.position, since), first, (call, earlier))
 
 
 def find_unpairable_calls(test: Test, run: Run) -> Iterator[tuple[Step, Obstacle]]:

@@ -60,7 +60,7 @@ def _all_points(
                 continue
             since = declaration.prepared_at(sent, history)
             for when in _fault_timings(fault, sent, is_last=sent is requests[-1]):
-                yield Point(fault, sent.moment, since=since, when=when, exact=exact), sent, previous
+                yield Point(fault, sent.position, since=since, when=when, exact=exact), sent, previous
         history.advance(sent)
 
 

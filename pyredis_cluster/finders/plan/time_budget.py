@@ -202,7 +202,7 @@ def _has_application_waited(run: Run) -> bool:
 
     That is assumed if the client has raised a connection error, and is not known to have taken long.
     """
-    if not run.breaks:
+    if not run.connection_failures:
         return False
     operation = run.operation_of(run.faulted_request) if run.faulted_request else None
     return operation is None or operation.duration_s <= _MIN_WAIT_S

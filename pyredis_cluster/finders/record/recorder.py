@@ -58,7 +58,7 @@ class Recorder:
         requests = incoming.requests
         sent = SentRequest(
             number=len(self.requests) + 1,
-            moment=self._next_position(command),
+            position=self._next_position(command),
             words=tuple(map(_truncate_request, requests[:_MAX_RECORDED])),
             digest=hash(tuple(map(_retry_identity, requests))),
             keys=incoming.keys,

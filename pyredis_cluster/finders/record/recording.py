@@ -31,17 +31,17 @@ class Recording:
         self._began_s = real_time.monotonic()
         self._run: Run | None = None
 
-    def note_context(self, incoming: IncomingRequest, sent: SentRequest, *, is_hit: bool) -> None:
+    def note_context(self, incoming: IncomingRequest, sent: SentRequest, *, is_faulted: bool) -> None:
         """Record the call site and database of a new request, and the passwords of its server.
 
-        `is_hit` means that this request will get the fault. A report will then show it, so its call site is
-        always looked up.
+        `is_faulted` means that this request will get the fault. A report will then show it, so its call site
+        is always looked up.
         """
-        if is_hit or self._callers.should_find(incoming, sent):
+        if is_faulted or self._callers.should_find(incoming, sent):
             previous = self.recorder.request_before(sent)
             caller = self._callers.find(incoming, sent, previous, self.tracer)
             self.recorder.update(sent.number, caller=caller)
-        if is_hit or sent.number == 1:
+        if is_faulted or sent.number == 1:
             self.passwords.read_config(incoming.session.server.config)
         self.expiries.note_use(sent.keys, incoming.session.call.db)
 
@@ -70,13 +70,13 @@ class Recording:
         self.own_faults.stop()
         requests = tuple(self.recorder.requests)
         calls: tuple[Call, ...] = ()
-        breaks: tuple[ConnectionFailure, ...] = ()
+        connection_failures: tuple[ConnectionFailure, ...] = ()
         if self.tracer is not None:
-            calls, breaks = self.tracer.calls(requests)
+            calls, connection_failures = self.tracer.calls(requests)
         self._run = Run(
             requests,
             calls,
-            breaks,
+            connection_failures,
             duration_s=real_time.monotonic() - self._began_s,
             passwords=frozenset(self.passwords.found),
             has_own_faults=self.own_faults.has_seen_fault,

@@ -45,7 +45,7 @@ class SentRequest:
     """The record of one request of the application. `number` is its position in the run, from 1."""
 
     number: int
-    moment: RequestPosition
+    position: RequestPosition
     """Its command and count, such as `incr:2` for the second INCR of the run."""
     words: tuple[Words, ...]
     """The request, cut off if it is long. For EXEC, all requests of the transaction, starting with MULTI."""
@@ -61,7 +61,7 @@ class SentRequest:
     ending: When | None = None
     """The client's state afterwards: `WAITING` if blocked or subscribed, None within MULTI, else `AFTER`."""
     exact: RequestPosition | None = None
-    """Like `moment`, but counts only requests with the same script and key pattern: `eval@9f2c:1`."""
+    """Like `position`, but counts only requests with the same script and key pattern: `eval@9f2c:1`."""
     is_claim: bool = False
     """Whether it is SET NX or SETNX, which is how locks are taken."""
     is_pipelined: bool = False
@@ -75,7 +75,7 @@ class SentRequest:
     @property
     def command(self) -> str:
         """The command in lower case, such as `script-load`."""
-        return self.moment.command
+        return self.position.command
 
     @property
     def commands(self) -> set[str]:
@@ -109,7 +109,7 @@ class SentRequest:
 
     def is_at(self, point: Point) -> bool:
         """Return whether this is the request at which an injection point places its fault."""
-        is_named = (point.exact or point.at) in (self.moment, self.exact)
+        is_named = (point.exact or point.at) in (self.position, self.exact)
         return is_named and (point.fault in self.faults or point.fault.has(Trait.OF_CALL))
 
 
@@ -307,12 +307,12 @@ class PairEvidence(NamedTuple):
 class Run:
     """The record of one run of a test, or of a pair of its calls.
 
-    Only a traced run has `calls` and `breaks`.
+    Only a traced run has `calls` and `connection_failures`.
     """
 
     requests: tuple[SentRequest, ...] = ()
     calls: tuple[Call, ...] = ()
-    breaks: tuple[ConnectionFailure, ...] = ()
+    connection_failures: tuple[ConnectionFailure, ...] = ()
     """The connection errors that the Redis client has raised."""
     injection: Injection = Injection()  # noqa: RUF009 - a tuple
     failure: Failure | None = None

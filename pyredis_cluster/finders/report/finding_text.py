@@ -6,7 +6,7 @@ import textwrap
 from dataclasses import dataclass
 from typing import Final
 
-from pyredis_cluster.deployment.events.request_texts import counted
+from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.report.findings import Replay, SearchFinding
 from pyredis_cluster.finders.report.results import MatchedRun

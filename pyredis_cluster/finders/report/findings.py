@@ -81,7 +81,7 @@ def _rank_as_example(matched: MatchedRun) -> tuple[str, bool, bool, list[int]]:
 
     It prefers errors, then runs that fail the search, then confirmed ones, and then simple ones.
     """
-    return matched.level, not matched.fails, not matched.is_confirmed, matched.effort
+    return matched.level, not matched.fails, not matched.is_confirmed, matched.complexity
 
 
 def _position_in_report(finding: SearchFinding) -> tuple[str, int, str]:

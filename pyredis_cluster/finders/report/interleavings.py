@@ -9,7 +9,8 @@ import os
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
-from pyredis_cluster.deployment.events.request_texts import counted, request_text, word_text
+from pyredis_cluster.deployment.events.request_texts import request_text, word_text
+from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.finders.faults import When
 from pyredis_cluster.finders.judge.races import Race
 from pyredis_cluster.finders.record.key_states import KeyState

@@ -73,7 +73,7 @@ def _was_findable(rule: Rule, evidence: Evidence) -> bool:
         return rule not in (handlers.wrong_except, handlers.broken_handler)
     if rule is recovery.no_recovery:
         return failure.is_connection_error
-    if evidence.run.breaks or failure.is_connection_error:
+    if evidence.run.connection_failures or failure.is_connection_error:
         return False  # That version accepted a connection error that was raised or logged.
     if fault is Fault.EXPIRY or evidence.run.injection.expired:
         # After an expiry, that version reported only crashes.

@@ -85,7 +85,7 @@ class MatchedRunBuilder:
             seen=sanitize_for_report(run, explanation).splitlines(),
             timeline=summarize_timeline(run.injection.events),
             advice=match.advice or rule.advice,
-            effort=_complexity_rank(evidence),
+            complexity=_complexity_rank(evidence),
             shows_in_test=failure is not None and rule.shows_in_test,
         )
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from pyredis_cluster.deployment.events.request_texts import counted
+from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.server import real_time
 
 _INTERVAL_S: Final = 30.0

@@ -68,7 +68,7 @@ class MatchedRun(ReportedRun):
     """The lines in which the rule explains what it has observed."""
     timeline: list[str]
     advice: str
-    effort: list[int]
+    complexity: list[int]
     """A sort key for how complicated the run is. The report shows the simplest run of each finding."""
     shows_in_test: bool
     """Whether the bug makes the test itself fail, so that it can be replayed without the search."""

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
-from pyredis_cluster.deployment.events.request_texts import counted
+from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.points import DIFFERING
 from pyredis_cluster.finders.report.finding_text import TextOptions

@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
-from pyredis_cluster.deployment.events.request_texts import counted
+from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.finders.points import DIFFERING, Point
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Run

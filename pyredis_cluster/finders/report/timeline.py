@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.events.timeline import Event
+from pyredis_cluster.diagnosis.wording import counted
 
 _FIRST_LINES: Final = 14
 _LAST_LINES: Final = 6

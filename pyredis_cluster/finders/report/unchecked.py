@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from pyredis_cluster.deployment.events.request_texts import counted
+from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME
 from pyredis_cluster.finders.report.results import Results
 

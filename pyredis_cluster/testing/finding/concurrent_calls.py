@@ -348,7 +348,7 @@ async def _replay_until_resume(scheduler: CallScheduler, evidence: PairEvidence)
     first_turn_of_other = plan.index(other)
     resuming_turn = plan.index(paused, first_turn_of_other)
     async with scheduler.run_schedule(plan, stop_at=resuming_turn) as scheduled:
-        return scheduled.actors[paused].error
+        return scheduled.scheduled_calls[paused].error
 
 
 def _order_of_turns(evidence: PairEvidence) -> list[int]:

@@ -11,8 +11,8 @@ from typing import Any, Final, NamedTuple
 
 import pytest
 
-from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
+from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.faults import Trait
 from pyredis_cluster.finders.from_options import build_choice, choice_overrides

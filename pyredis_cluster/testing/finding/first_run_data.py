@@ -151,7 +151,7 @@ class FirstRunData:
         """Save the current data of all servers under this label."""
         for group, checkpoints in self._checkpoints_by_group().items():
             checkpoints[label] = SHARED.call(Checkpoint, group.deployment)
-            SHARED.call(checkpoints[label].shelve, self._spill_file)
+            SHARED.call(checkpoints[label].spill_large_values, self._spill_file)
 
     def _record_new_servers(self, group: ServerGroup[Any]) -> None:
         """Save the data of servers that the running test has just started, for the test's repetitions."""
@@ -176,7 +176,7 @@ class FirstRunData:
             checkpoints[label] = Checkpoint(group.deployment)
         checkpoint = checkpoints[label]
         checkpoint.restore()
-        checkpoint.shelve(self._spill_file)
+        checkpoint.spill_large_values(self._spill_file)
         checkpoint.load_scripts()
         for differences in self._changed_keys.values():
             checkpoint.write(differences.get(group, {}))

@@ -6,8 +6,8 @@ import inspect
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
-from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
+from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.finders.inject.stage import CallScheduler, ScheduledRun
 from pyredis_cluster.finders.plan.interleavings import OrderGenerator
 from pyredis_cluster.finders.points import NotReachedError
@@ -85,10 +85,10 @@ class _Expectation(NamedTuple):
         """
         if scheduled.is_stuck:
             return TimeoutError("the calls wait without making progress")
-        results = [call.value if call.error is None else call.error for call in scheduled.actors]
+        results = [call.value if call.error is None else call.error for call in scheduled.scheduled_calls]
         if not is_async:
             _refuse_coroutines(results)
-        for call in scheduled.actors:
+        for call in scheduled.scheduled_calls:
             if call.error is not None and not isinstance(call.error, self.allowed):
                 return call.error
         if not any(turn.caller and turn.requests for turn in scheduled.schedule.turns):
@@ -157,7 +157,7 @@ async def _try_all_orders(
                 async with scheduler.run_schedule(plan) as scheduled:
                     if error := await expectation.find_error(scheduled, is_async=is_async):
                         failures.append(_FailingOrder(orders.interruptions, scheduled, error))
-                orders.add(plan, [(turn.actor, turn.ready) for turn in scheduled.schedule.turns])
+                orders.add(plan, [(turn.call_number, turn.ready) for turn in scheduled.schedule.turns])
                 order_count += 1
         except NotReachedError as refusal:
             raise ValueError(

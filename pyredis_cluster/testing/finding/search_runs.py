@@ -251,7 +251,7 @@ def _needs_second_call(spec: RunSpec, run: Run) -> bool:
         return spec.point is None and run.failure is None
     if run.faulted_request is None or run.failure is None or run.failure.is_timeout:
         return False
-    return bool(run.breaks) or run.failure.is_connection_error
+    return bool(run.connection_failures) or run.failure.is_connection_error
 
 
 def _call_test_again(item: pytest.Item, checkpoints: list[Checkpoint], spec: RunSpec) -> Failure | None:

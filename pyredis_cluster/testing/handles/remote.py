@@ -91,11 +91,11 @@ class RemoteNode:
         return self._thread.call(lambda: self._node.is_replica)
 
     def kill(self) -> None:
-        """End the server at once, as `kill -9` does: it saves nothing and tells no other node."""
+        """Stop the server at once, as `kill -9` does: it saves nothing and tells no other node."""
         self._thread.call(self._node.kill)
 
     def stop(self, *, save: bool | None = None) -> None:
-        """End the server as SHUTDOWN NOW does.
+        """Stop the server as SHUTDOWN NOW does.
 
         It saves its data if it has save points. `save` overrides that: True saves, False does not.
         """

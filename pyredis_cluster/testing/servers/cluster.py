@@ -83,7 +83,7 @@ class Cluster(ServerGroup[ClusterNode]):
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
     `load` names an RDB file, an AOF, a data folder or a file of commands, or a list of them. Each reset
-    returns to their data. `load_db` loads only that database, `load_fresh_ttls` counts TTLs from the time of
+    restores that data. `load_db` loads only that database, `load_fresh_ttls` counts TTLs from the time of
     the dump, and `load_skip_errors` skips lines that fail.
 
     With `endpoint=True`, `url` and `client` use one further address, which always leads to a running node,

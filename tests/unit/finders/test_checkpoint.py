@@ -199,10 +199,10 @@ async def test_checkpoints_moved_to_disk_do_not_keep_their_values_in_memory(serv
             node.run("FLUSHALL")
             node.run("SET", "blob", bytes([number]) * size, *expiry)
             checkpoints.append(Checkpoint(servers.deployment))
-            checkpoints[-1].shelve(shelf)
+            checkpoints[-1].spill_large_values(shelf)
         for number, checkpoint in enumerate(checkpoints):
             checkpoint.restore()
-            checkpoint.shelve(shelf)
+            checkpoint.spill_large_values(shelf)
             assert node.run("GETRANGE", "blob", size - 1, size) == bytes([number])
         gc.collect()
         assert tracemalloc.get_traced_memory()[0] < 10 * size

@@ -18,5 +18,5 @@ def test_a_socket_closed_by_another_thread_is_not_mistaken_for_a_c_extensions_co
 
     monkeypatch.setattr(network, "_open_sockets", sockets.copy)
     monkeypatch.setattr(network, "_watched_descriptors", watched_descriptors)
-    obstacle = network.NetworkWatch(boundary=None).find_unwatched_connection()
+    obstacle = network.NetworkWatch(policy=None).find_unwatched_connection()
     assert (obstacle is None) == is_closed_meanwhile

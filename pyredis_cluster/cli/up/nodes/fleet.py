@@ -353,7 +353,7 @@ class Fleet(NodeHost[Any]):
         self._end_progress()
         self._directory.close()
         self._port_reservation.close()
-        if isinstance(deployment, ClusterDeployment) and deployment.is_half_founded:
+        if isinstance(deployment, ClusterDeployment) and deployment.is_partly_created:
             # The new cluster was never complete. Empty each nodes.conf: the next start may use other ports.
             for plan in self._plans:
                 with contextlib.suppress(OSError):

@@ -76,13 +76,13 @@ def delay(evidence: Evidence) -> bool:
     """An assertion fails after a slow fault that the client has survived, or before the client gives up."""
     if not evidence.ends_with(Verdict.WRONG_RESULT) or _has_application_crashed(evidence):
         return False
-    breaks = evidence.run.breaks
-    if any(not connection_failure.call.has_ended for connection_failure in breaks):
+    connection_failures = evidence.run.connection_failures
+    if any(not connection_failure.call.has_ended for connection_failure in connection_failures):
         return True  # The application was still retrying.
     if evidence.fault is Fault.RACE:
         # A connection error means that the delayed request has timed out. Without one, the test has failed
         # because of the new order of the requests.
-        return bool(breaks)
+        return bool(connection_failures)
     if not evidence.fault.has(Trait.SLOW):
         return False
     if evidence.run.injection.was_only_slow or evidence.is_resent:

@@ -23,7 +23,7 @@ from pyredis_cluster.finders.record.runs import Call, ConnectionFailure, SentReq
 )
 def wrong_except(evidence: Evidence) -> Match | None:
     """`except ConnectionError` misses the client's error, because it names Python's built-in class."""
-    for connection_failure in evidence.run.breaks:
+    for connection_failure in evidence.run.connection_failures:
         if connection_failure.missed_handler is not None:
             return Match(
                 "`except ConnectionError` did not catch the error", location=connection_failure.missed_handler
@@ -38,7 +38,7 @@ def broken_handler(evidence: Evidence) -> Match | None:
     """After a connection error, the application crashes with an error such as AttributeError or TypeError."""
     if evidence.run.is_allowed:
         return None
-    for connection_failure in evidence.run.breaks:
+    for connection_failure in evidence.run.connection_failures:
         if crash := connection_failure.call.crash:
             return Match("the call raised {}", (crash,), location=crash.crash_location)
     return None
@@ -49,7 +49,9 @@ def applied_twice(evidence: Evidence) -> Match | None:
     """The application repeats a write whose reply was lost, and both attempts change the data."""
     if not evidence.has_unanswered_write or not evidence.is_applied_twice(evidence.application_repeats):
         return None
-    handler_functions = (error.handler.function for error in evidence.run.breaks if error.handler)
+    handler_functions = (
+        error.handler.function for error in evidence.run.connection_failures if error.handler
+    )
     return Match(
         "the application sent the request again, and it changed the data again",
         cause=next(handler_functions, ""),  # One retry loop may serve many call sites.

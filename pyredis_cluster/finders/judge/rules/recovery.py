@@ -55,7 +55,7 @@ def _match_stopped_listeners(evidence: Evidence, latest_run: Run) -> Match | Non
         return None  # The listener may be gone only because its test has ended.
     # The same fault may have broken other connections, whose handlers are not to blame.
     connection_failure = max(
-        evidence.run.breaks, key=lambda error: (error.is_fatal, error.call.is_root), default=None
+        evidence.run.connection_failures, key=lambda error: (error.is_fatal, error.call.is_root), default=None
     )
     template = "\n".join("the client that waited in {} has stopped listening" for _ in stopped_listeners)
     if connection_failure is None:
@@ -79,7 +79,7 @@ def _may_have_failed_because_of_listener(evidence: Evidence) -> bool:
         or has_error_reached_test(evidence)
     ):
         return False
-    if evidence.fault.has(Trait.SILENT) and not evidence.run.breaks:
+    if evidence.fault.has(Trait.SILENT) and not evidence.run.connection_failures:
         return False  # The client has not noticed the fault, which `no_timeout` reports.
     return _second_call_failure(evidence) is None  # Otherwise, `no_recovery` decides.
 

@@ -27,7 +27,7 @@ def no_timeout(evidence: Evidence) -> Match | None:
     """The network drops all packets of a connection, and the client keeps waiting on it."""
     if not evidence.fault.has(Trait.SILENT) or evidence.failure is None:
         return None
-    if evidence.run.breaks:
+    if evidence.run.connection_failures:
         return None  # The client has raised an error, so it has noticed.
     if not evidence.failure.is_timeout and not evidence.absent_listeners:
         return None

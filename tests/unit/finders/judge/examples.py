@@ -135,7 +135,7 @@ def run_of(scripts, fault="no_fault", *, data="", is_traced=True, caller=None, *
     tags = {sent: tags for tagged in recorded for sent, tags in tagged.items()}
     faulted_request = max(tags, key=lambda sent: ("fault" in tags[sent], bool(tags[sent] & _FAULT_TAGS)))
     injection = Injection(
-        Point(Fault[fault.upper()], faulted_request.moment),
+        Point(Fault[fault.upper()], faulted_request.position),
         faulted_request,
         **_take(Injection._fields, fields),
     )
