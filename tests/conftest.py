@@ -9,7 +9,7 @@ import sys
 import threading
 from collections.abc import Generator
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import pytest
 
@@ -17,6 +17,9 @@ from tests.support.installed import put_tools_on_path
 from tests.support.lacking import Lacking
 from tests.support.levels import Levels, add_options
 from tests.support.seed import SEED
+
+if TYPE_CHECKING:
+    from pyredis_cluster.testing.fixtures.pool import Pool
 
 _HERE: Final = Path(__file__).parent
 
@@ -76,3 +79,13 @@ def _interruptible() -> None:
         import ctypes
 
         ctypes.windll.kernel32.SetConsoleCtrlHandler(None, False)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _stop_pooled_servers(_redis_pool: Pool) -> Generator[None, None, None]:
+    """Stop the fixtures' idle servers after each file.
+
+    Their thread would disturb later tests that measure memory, or that watch all transports.
+    """
+    yield
+    _redis_pool.close()

@@ -107,7 +107,7 @@ class TestCluster:
             with cluster.client() as client:
                 for number in range(100):
                     client.set(f"key:{number}", number)
-            assert sorted(node.client().dbsize() for node in cluster.nodes) > [0, 0]
+            assert all(node.client().dbsize() > 0 for node in cluster.nodes)
             assert cluster.node_for(0) is cluster.nodes[0]
             assert cluster.node_for(16383) is cluster.nodes[1]
 
@@ -217,7 +217,9 @@ class TestCluster:
             await cluster.reset()
             assert [node.run("DBSIZE") for node in cluster.nodes] == [0] * 6
             assert [node.run("CONFIG", "GET", "maxmemory")[1] for node in cluster.nodes] == [b"0"] * 6
-            assert [node.run("CLIENT", "ID") for node in cluster.nodes] > ids
+            # After a restart, a node would count its clients from the beginning.
+            for node, earlier_id in zip(cluster.nodes, ids, strict=True):
+                assert node.run("CLIENT", "ID") > earlier_id
             assert await client.set("key", "value")
 
     async def test_reset_restores_the_original_nodes_and_slots_after_topology_changes(self) -> None:
