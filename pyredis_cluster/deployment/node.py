@@ -116,7 +116,7 @@ class LocalNode(ABC):
     def _require_own_files(self) -> None:  # noqa: B027
         """Raise RuntimeError if the node's files belong to the user, and so must not be deleted."""
 
-    def _started(self) -> None:  # noqa: B027
+    def _on_started(self) -> None:  # noqa: B027
         """Hook for subclasses, called when the server has begun to accept clients."""
 
     def _explain_start(self) -> str:
@@ -224,6 +224,7 @@ class LocalNode(ABC):
 
         Raises StartError if it cannot start (`log` then says why), and RuntimeError if it already runs.
         """
+        # The caller may have created the server with `prepare`. From then on, it counts as up.
         if not (self._is_prepared and self.is_up):
             self.prepare()
             self._record_event("started")
@@ -236,7 +237,7 @@ class LocalNode(ABC):
             )
             raise StartError(self._explain_start() or str(error) or fallback_message) from None
         self._handover = None
-        self._started()
+        self._on_started()
 
     def _start_after(self, delay_s: float) -> None:
         """Schedule a start in `delay_s` seconds, for DEBUG RESTART.

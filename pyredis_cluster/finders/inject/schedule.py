@@ -126,7 +126,7 @@ class Schedule:
 
     @property
     def is_overdue(self) -> bool:
-        """Whether the calls have only waited or polled for `timeout_s`."""
+        """Whether no call has made progress for `timeout_s`. Waiting and polling are not progress."""
         return self.load_timeout.is_exceeded(self._now_s() - self._last_progress_s, self.timeout_s)
 
     def _choose_next(self, ready: list[int]) -> int | None:

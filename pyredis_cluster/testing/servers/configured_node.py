@@ -85,7 +85,7 @@ class SentinelNode(ConfiguredNode):
         self._sentinel_lines = list(lines)
         self._write_config_file()
 
-    def _started(self) -> None:
+    def _on_started(self) -> None:
         """After each start, shorten the intervals of the sentinel's periodic messages (see `__init__`)."""
         state, pace_ms = self.view, self._pace_ms
         state.periods.publish_period_ms = pace_ms

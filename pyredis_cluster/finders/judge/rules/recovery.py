@@ -139,8 +139,10 @@ def no_recovery(evidence: Evidence) -> Match | None:
     if second_failure is None:
         return None
     assert evidence.follow_up is not None
-    without_fault = evidence.follow_up.second_call
-    if without_fault.failure is not None or not without_fault.keeps_connections:
+    # The follow-up run has called the test twice without a fault. If the second call fails there, too, or
+    # uses new connections, the failure says nothing about the old clients.
+    normal_second_call = evidence.follow_up.second_call
+    if normal_second_call.failure is not None or not normal_second_call.keeps_connections:
         return None
     return Match(cause=second_failure.kind, failure=second_failure)
 

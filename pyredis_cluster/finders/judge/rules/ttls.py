@@ -177,7 +177,10 @@ def expiry_race(evidence: Evidence) -> Match | None:
 
 
 def _match_write_after_missed_renewal(evidence: Evidence) -> Match | None:
-    """Return a match if a call's EXPIRE finds the key expired, and the call recreates it without a TTL."""
+    """Return a match if the call recreates a key without a TTL, because its EXPIRE came too late.
+
+    The fault has expired the key just before that EXPIRE. In a normal run, the key keeps a TTL.
+    """
     for renewal in _faulted_commands(evidence):
         if renewal.command not in EXPIRES:
             continue
@@ -185,7 +188,7 @@ def _match_write_after_missed_renewal(evidence: Evidence) -> Match | None:
         if _is_permanent(evidence.call.after.get(key)) and _normally_updates_with_ttl(evidence, key):
             advice = "Write first, and then send EXPIRE, both in one MULTI."
             match = Match(_RECREATED_TEMPLATE, (renewal, key), advice=advice, is_proven=evidence.knows_calls)
-            return match.blame_requests(renewal, renewal)
+            return match.blame_requests(first=renewal, second=renewal)  # Only its line is to blame.
     return None
 
 
