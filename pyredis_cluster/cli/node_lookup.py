@@ -13,7 +13,7 @@ from pyredis_cluster.admin.address import Address, address_of
 from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.tls import TlsOptions
-from pyredis_cluster.cli.up.background.home import ClusterSelector, StateDirectory, is_valid_name
+from pyredis_cluster.cli.up.background.state_directory import ClusterSelector, StateDirectory, is_valid_name
 from pyredis_cluster.cli.up.request.arguments import FIRST_PORT
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.cli.urls import split_url

@@ -11,8 +11,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, overload
 
 from pyredis_cluster.deployment.data.clearing import clear, delete_data, was_used
-from pyredis_cluster.deployment.data.lasting import UnclearableState
 from pyredis_cluster.deployment.data.snapshot import Data, restore_snapshot, take_snapshot
+from pyredis_cluster.deployment.data.unclearable import UnclearableState
 from pyredis_cluster.deployment.events.timeline import Timeline, observe
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.local_client import LocalClient

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from pyredis_cluster.finders.inject.stage import CallScheduler, ScheduledRun
+from pyredis_cluster.finders.inject.call_scheduler import CallScheduler, ScheduledRun
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.races import Race, find_race, may_hide_race
 from pyredis_cluster.finders.plan.pauses import choose_pauses

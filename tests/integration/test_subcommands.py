@@ -16,7 +16,7 @@ from pyredis_cluster import Cluster, Server
 from pyredis_cluster.cli.cluster_subcommands import cluster as cluster_group
 from pyredis_cluster.cli.commands import program
 from pyredis_cluster.cli.main import SUBCOMMANDS
-from pyredis_cluster.cli.up.background.home import HOME_VARIABLE
+from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE
 from tests.support.ports import free_port
 from tests.support.program import LIMIT_S, connect, started, wait_until
 from tests.support.servers import Program

@@ -14,7 +14,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from pyredis_cluster.cli.up.background.home import HOME_VARIABLE
+from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import Shape
 from pyredis_cluster.protocol.slots import key_slot

@@ -17,7 +17,11 @@ import pytest
 import redis
 
 from pyredis_cluster.cli.up.background import own_ports
-from pyredis_cluster.cli.up.background.home import HOME_VARIABLE, StateDirectory, list_detached_clusters
+from pyredis_cluster.cli.up.background.state_directory import (
+    HOME_VARIABLE,
+    StateDirectory,
+    list_detached_clusters,
+)
 from tests.support.program import LIMIT_S, started, wait_until
 from tests.support.servers import our_program
 

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from pyredis_cluster.cli.up.background.home import HOME_VARIABLE
+from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE
 from tests.deployment.drivers import ask
 from tests.support.program import run, started, wait_until
 from tests.support.servers import our_program

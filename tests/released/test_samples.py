@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from pyredis_cluster.cli.up.background.home import HOME_VARIABLE, StateDirectory
+from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE, StateDirectory
 from tests.clients.driver.processes import place
 from tests.released.samples import DATA, HERE, MOST_NODES, PASSWORD, RELEASES, ask, up, with_ports
 from tests.support.program import LIMIT_S, connect, wait_until

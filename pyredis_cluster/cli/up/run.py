@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NoReturn
 from pyredis_cluster.cli.parent import watch_parent
 from pyredis_cluster.cli.signals import handle_ending_signals
 from pyredis_cluster.cli.up.background.detaching import down_command
-from pyredis_cluster.cli.up.background.home import POLL_S, DetachedCluster, StateDirectory
+from pyredis_cluster.cli.up.background.state_directory import POLL_S, DetachedCluster, StateDirectory
 from pyredis_cluster.cli.up.hosting import PreparedNodes, host_nodes
 from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain, format_json, format_table, is_stderr_a_terminal

@@ -12,7 +12,7 @@ from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.persistence.rdb.dump import dump_payload
 
 if TYPE_CHECKING:
-    from pyredis_cluster.deployment.data.shelf import Extent, SpillFile
+    from pyredis_cluster.deployment.data.spill_file import Extent, SpillFile
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash
 

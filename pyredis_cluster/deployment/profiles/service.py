@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.deployment.events.request_texts import pick_one_key_per_slot
 from pyredis_cluster.deployment.local_client import LocalClient
-from pyredis_cluster.deployment.profiles import breaches
+from pyredis_cluster.deployment.profiles import rule_checks
 from pyredis_cluster.execution.clients.gate_bits import GATE_UNAUTHENTICATED
 from pyredis_cluster.protocol.errors import (
     CROSS_SLOT,
@@ -54,12 +54,12 @@ class ProfiledService:
 
     def refusal(self, session: Session, entry: Entry, argv: Request) -> CommandError | None:
         """Return the error for a client's request, or None if it may run."""
-        name = breaches.full_name(entry, argv)
+        name = rule_checks.full_name(entry, argv)
         is_from_node = name in _NODE_COMMANDS and session.local_address.endswith(self._own_port_suffix)
         identifies_as_tool = name == "client|setname" and argv[2:] == [TOOL_NAME]
         if is_from_node or identifies_as_tool or _is_internal_client(session):
             return None
-        violation = breaches.find_in_request(self._profile, session, entry, argv)
+        violation = rule_checks.find_in_request(self._profile, session, entry, argv)
         if (
             violation is not None
             and violation.kind in ("refused_command", "newer_command")
@@ -88,7 +88,7 @@ class ProfiledService:
         """Return the error for a command of a script, or None if it may run."""
         if _is_internal_client(caller):
             return None
-        violation = breaches.find_in_script_call(self._profile, caller, script, entry, argv)
+        violation = rule_checks.find_in_script_call(self._profile, caller, script, entry, argv)
         if violation is not None:
             return _make_error(violation, script)
         return self._disconnect_if_writing_to_replica(caller, entry)
@@ -113,7 +113,7 @@ def _is_internal_client(session: Session) -> bool:
     return session.obeys or type(session.connection) is LocalClient or session.name == TOOL_NAME
 
 
-def _make_error(violation: breaches.RuleViolation, argv: Request) -> CommandError:
+def _make_error(violation: rule_checks.RuleViolation, argv: Request) -> CommandError:
     """Return the error for a violation: the rule's own text with its fields filled in, or the default."""
     if not violation.rule.error:
         return violation.error or _DEFAULT_ERRORS[violation.kind]

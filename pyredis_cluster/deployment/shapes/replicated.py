@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from pyredis_cluster.deployment.node import LocalNode, is_replica
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.readiness import NodeState, are_serving, collect_states, is_ready, read_state
-from pyredis_cluster.deployment.shapes.provider import ManagedFailover, set_replicaof
+from pyredis_cluster.deployment.shapes.managed_failover import ManagedFailover, set_replicaof
 from pyredis_cluster.deployment.shapes.single import STEP_LIMIT_S, Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.server.errors import MissingError, UnsupportedError

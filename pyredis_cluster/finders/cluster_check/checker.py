@@ -19,7 +19,7 @@ from pyredis_cluster.finders.cluster_check import of_service, rules, violations
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
 from pyredis_cluster.finders.cluster_check.findings import Finding, Findings, add_caller, slots_by_key
 from pyredis_cluster.finders.cluster_check.report import Report
-from pyredis_cluster.finders.cluster_check.spread import SlotDistribution
+from pyredis_cluster.finders.cluster_check.slot_distribution import SlotDistribution
 from pyredis_cluster.finders.command_sets import EVALSHAS, FLUSHES
 
 if TYPE_CHECKING:

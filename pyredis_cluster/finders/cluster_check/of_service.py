@@ -6,7 +6,7 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.deployment.profiles import breaches
+from pyredis_cluster.deployment.profiles import rule_checks
 from pyredis_cluster.finders.callers import is_internal_client_name
 from pyredis_cluster.finders.cluster_check import rules
 from pyredis_cluster.finders.cluster_check.violations import Violation, transaction_requests
@@ -45,28 +45,28 @@ _ADVICE_BY_COMMAND: Final = {
 
 def check_request(profile: Profile, session: Session, entry: Entry, argv: Request) -> list[Violation]:
     """Return a violation for each rule of the service that a request breaks. Call this before it runs."""
-    name = breaches.full_name(entry, argv)
+    name = rule_checks.full_name(entry, argv)
     if name in _OPTIONAL_HANDSHAKE or name in _SENT_BY_NODES:
         return []
     if name == "client|setname" and is_internal_client_name(argv[-1]):
         return []
     if entry.subcommands and len(argv) > 1:
         return []  # This server does not know the subcommand either.
-    breach = breaches.find_in_request(profile, session, entry, argv)
-    if breach is None:
+    rule_violation = rule_checks.find_in_request(profile, session, entry, argv)
+    if rule_violation is None:
         return _check_fixed_settings(profile, name, argv)
     requests = [argv]
-    if breach.kind == "transaction":
+    if rule_violation.kind == "transaction":
         name = "multi"
         requests = transaction_requests(session)
-    violation = Violation(rules.RULES[breach.kind], name, breach.keys, requests)
-    return [_reword_for_service(violation, profile, breach.rule)]
+    violation = Violation(rules.RULES[rule_violation.kind], name, rule_violation.keys, requests)
+    return [_reword_for_service(violation, profile, rule_violation.rule)]
 
 
 def _check_fixed_settings(profile: Profile, name: str, argv: Request) -> list[Violation]:
     """Return a violation if a request needs a database or keyspace events that the service lacks.
 
-    `breaches` does not check these, because they follow from the service's configuration.
+    `rule_checks` does not check these, because they follow from the service's configuration.
     """
     setting = profile.find_fixing_rule("databases")
     if setting is not None and _highest_database(name, argv) >= int(setting.value["databases"]):
@@ -89,13 +89,13 @@ def check_script_call(
 
     `script` is the request that runs the script, such as EVAL, and `caller` is the client that has sent it.
     """
-    breach = breaches.find_in_script_call(profile, caller, script, entry, argv)
-    if breach is None:
+    rule_violation = rule_checks.find_in_script_call(profile, caller, script, entry, argv)
+    if rule_violation is None:
         return []
-    name = breaches.full_name(entry, argv)
-    if breach.rule.kind == "version":
-        rule = rules.RULES[breach.kind]
-    elif breach.kind == "undeclared_key":
+    name = rule_checks.full_name(entry, argv)
+    if rule_violation.rule.kind == "version":
+        rule = rules.RULES[rule_violation.kind]
+    elif rule_violation.kind == "undeclared_key":
         script_command, _, key_count, *_ = script
         if key_count == b"0" and profile.rule("script_needs_key"):
             return []  # The request that runs the script has already been reported as `keyless_script`.
@@ -103,8 +103,8 @@ def check_script_call(
         name = script_command.decode("latin-1").lower()
     else:
         rule = rules.REFUSED_IN_SCRIPT
-    violation = Violation(rule, name, breach.keys, [argv])
-    return [_reword_for_service(violation, profile, breach.rule)]
+    violation = Violation(rule, name, rule_violation.keys, [argv])
+    return [_reword_for_service(violation, profile, rule_violation.rule)]
 
 
 def _highest_database(name: str, argv: Request) -> int:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 from unittest.mock import patch
 
-from pyredis_cluster.finders.guard.boundary import SideEffectPolicy
+from pyredis_cluster.finders.guard.policy import SideEffectPolicy
 from pyredis_cluster.finders.guard.sql import NOT_ROLLED_BACK, Statement, is_temporary_sqlite
 
 

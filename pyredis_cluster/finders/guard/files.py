@@ -14,7 +14,7 @@ from pathlib import PurePath
 from typing import Any, Final
 from unittest.mock import patch
 
-from pyredis_cluster.finders.guard.boundary import (
+from pyredis_cluster.finders.guard.policy import (
     MOCK_IT,
     SideEffectPolicy,
     calling_package,

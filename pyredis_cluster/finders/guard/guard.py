@@ -24,17 +24,17 @@ from functools import cache
 from types import FrameType
 from typing import Any, Final
 
-from pyredis_cluster.finders.guard.boundary import Phase, SideEffectPolicy, SideEffectRefused
 from pyredis_cluster.finders.guard.django_sql import DjangoWatch
 from pyredis_cluster.finders.guard.files import WRITING_METHODS, FileWatch
 from pyredis_cluster.finders.guard.handovers import HANDOVERS, HandoverWatch
 from pyredis_cluster.finders.guard.loops import LoopWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
+from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy, SideEffectRefused
 from pyredis_cluster.finders.guard.references import is_plain
 from pyredis_cluster.finders.guard.sql import DRIVER_METHODS, check_driver_call, is_driver, is_driver_class
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
 from pyredis_cluster.finders.guard.unseen import UnseenWatch
-from pyredis_cluster.finders.inject.stage import ScheduledCall
+from pyredis_cluster.finders.inject.call_scheduler import ScheduledCall
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role
 from pyredis_cluster.finders.record.gates import GATE

@@ -18,7 +18,7 @@ from types import FrameType
 from typing import Any, Final
 
 from pyredis_cluster.finders.guard import harmless
-from pyredis_cluster.finders.guard.boundary import SideEffectPolicy, is_called_by
+from pyredis_cluster.finders.guard.policy import SideEffectPolicy, is_called_by
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
 from pyredis_cluster.finders.record import tracer

@@ -10,10 +10,10 @@ from functools import wraps
 from typing import Any
 from unittest.mock import patch
 
-from pyredis_cluster.finders.guard.boundary import SideEffectPolicy
 from pyredis_cluster.finders.guard.files import PROCESSES
 from pyredis_cluster.finders.guard.handovers import HandoverWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
+from pyredis_cluster.finders.guard.policy import SideEffectPolicy
 from pyredis_cluster.finders.points import Obstacle
 
 _Checks = dict[str, Callable[..., None]]

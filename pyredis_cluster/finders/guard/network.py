@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
-from pyredis_cluster.finders.guard.boundary import MOCK_IT, SideEffectPolicy, is_called_by
+from pyredis_cluster.finders.guard.policy import MOCK_IT, SideEffectPolicy, is_called_by
 from pyredis_cluster.finders.guard.sql import ORMS, is_driver_class
 from pyredis_cluster.finders.points import Obstacle
 

@@ -11,7 +11,7 @@ import sys
 from enum import Enum, auto
 from typing import Any, Final
 
-from pyredis_cluster.finders.guard.boundary import SideEffectPolicy, is_called_by
+from pyredis_cluster.finders.guard.policy import SideEffectPolicy, is_called_by
 from pyredis_cluster.finders.points import Obstacle
 
 ORMS: Final = ("django.db.backends", "sqlalchemy")

@@ -11,7 +11,7 @@ from typing import Any, Final
 from weakref import WeakSet
 
 from pyredis_cluster.finders.frameworks.base import NO_ROW_LOCKS
-from pyredis_cluster.finders.guard.boundary import Phase, SideEffectPolicy
+from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy
 from pyredis_cluster.finders.guard.sql import NOT_ROLLED_BACK, Statement, first_keyword, is_temporary_sqlite
 
 _ROW_LOCK: Final = re.compile(r"\bFOR (NO KEY )?(UPDATE|SHARE)\b|\bpg_advisory", re.IGNORECASE)

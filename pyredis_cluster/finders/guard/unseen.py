@@ -15,11 +15,11 @@ from types import BuiltinFunctionType, CodeType, FrameType, ModuleType
 from typing import Any, Final
 
 from pyredis_cluster.finders.guard import harmless
-from pyredis_cluster.finders.guard.boundary import Phase, SideEffectPolicy, is_called_by, is_called_by_runner
 from pyredis_cluster.finders.guard.origins import compiled_modules_behind, defining_module
+from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy, is_called_by, is_called_by_runner
 from pyredis_cluster.finders.guard.references import reachable_from
 from pyredis_cluster.finders.guard.sql import is_driver
-from pyredis_cluster.finders.inject.stage import ScheduledCall
+from pyredis_cluster.finders.inject.call_scheduler import ScheduledCall
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
 from pyredis_cluster.finders.record.gates import GATE

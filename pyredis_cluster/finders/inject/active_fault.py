@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.listeners import Listeners
     from pyredis_cluster.finders.inject.shard import Shard
     from pyredis_cluster.finders.inject.traffic import Traffic
-    from pyredis_cluster.finders.record.arrival import IncomingRequest
+    from pyredis_cluster.finders.record.incoming import IncomingRequest
 
 
 class FaultSettings(NamedTuple):

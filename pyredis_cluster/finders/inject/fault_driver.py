@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.own_errors import OwnErrors
     from pyredis_cluster.finders.inject.shard import Shard
     from pyredis_cluster.finders.inject.traffic import Traffic
-    from pyredis_cluster.finders.record.arrival import IncomingRequest
+    from pyredis_cluster.finders.record.incoming import IncomingRequest
 
 INJECTION_ERRORS: Final = (
     TimeoutError,

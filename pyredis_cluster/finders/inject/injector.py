@@ -22,9 +22,9 @@ from pyredis_cluster.finders.inject.shard import find_shard
 from pyredis_cluster.finders.inject.traffic import Traffic
 from pyredis_cluster.finders.inject.waiters import Waiter
 from pyredis_cluster.finders.points import Point
-from pyredis_cluster.finders.record.arrival import IncomingRequest
 from pyredis_cluster.finders.record.caller_finder import CallerFinder
 from pyredis_cluster.finders.record.failures import Failure, Verdict
+from pyredis_cluster.finders.record.incoming import IncomingRequest
 from pyredis_cluster.finders.record.recording import Recording
 from pyredis_cluster.finders.record.runs import Run, SecondCall, SentRequest
 
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.interceptor import Proceed
     from pyredis_cluster.execution.session import Request, Session
     from pyredis_cluster.execution.table import Entry
-    from pyredis_cluster.finders.inject.declaration import FaultKind
+    from pyredis_cluster.finders.inject.fault_kind import FaultKind
     from pyredis_cluster.finders.record.tracer import Tracer
 
 

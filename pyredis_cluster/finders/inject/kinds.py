@@ -17,7 +17,7 @@ from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.finders.command_sets import EVALSHAS
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.connections import kill_silently, withhold_replies
-from pyredis_cluster.finders.inject.declaration import AsyncFaultKind, FaultKind
+from pyredis_cluster.finders.inject.fault_kind import AsyncFaultKind, FaultKind
 from pyredis_cluster.finders.inject.reordering import can_reorder, reorder_replies
 from pyredis_cluster.finders.inject.restart import Restart
 from pyredis_cluster.finders.inject.waiters import find_waiters
@@ -30,8 +30,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.active_fault import ActiveFault
     from pyredis_cluster.finders.inject.fault_driver import PendingRequest
     from pyredis_cluster.finders.inject.shard import Shard
-    from pyredis_cluster.finders.record.arrival import IncomingRequest
     from pyredis_cluster.finders.record.history import History
+    from pyredis_cluster.finders.record.incoming import IncomingRequest
     from pyredis_cluster.finders.record.runs import SentRequest
 
 _MAX_REPLY_DELAY_S: Final = 6.0

@@ -14,7 +14,7 @@ from pyredis_cluster.server import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.waiters import Waiter
-    from pyredis_cluster.finders.record.arrival import IncomingRequest
+    from pyredis_cluster.finders.record.incoming import IncomingRequest
     from pyredis_cluster.finders.record.runs import Listener
 
 _RECONNECT_S: Final = 4.0

@@ -14,7 +14,7 @@ from pyredis_cluster.server import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
-    from pyredis_cluster.finders.record.arrival import IncomingRequest
+    from pyredis_cluster.finders.record.incoming import IncomingRequest
 
 _RESUBSCRIBE_GRACE_S: Final = 0.4
 """How long a renewed subscription must last before we trust that it will stay.

@@ -8,7 +8,7 @@ from pyredis_cluster.finders.callers import Caller, Locate, common_caller
 from pyredis_cluster.finders.senders import find_sender_stacks
 
 if TYPE_CHECKING:
-    from pyredis_cluster.finders.record.arrival import IncomingRequest
+    from pyredis_cluster.finders.record.incoming import IncomingRequest
     from pyredis_cluster.finders.record.runs import SentRequest
     from pyredis_cluster.finders.record.tracer import Tracer
 

@@ -19,7 +19,7 @@ from pyredis_cluster.finders.values import MAX_BYTES, Digest, ErrorReply, Value
 from pyredis_cluster.protocol.request import hiredis
 
 if TYPE_CHECKING:
-    from pyredis_cluster.finders.record.arrival import IncomingRequest
+    from pyredis_cluster.finders.record.incoming import IncomingRequest
     from pyredis_cluster.keyspace.database import Database
 
 _MAX_RECORDED: Final = 64

@@ -12,8 +12,8 @@ from pyredis_cluster.finders.record.secrets import PasswordCollector
 from pyredis_cluster.server import real_time
 
 if TYPE_CHECKING:
-    from pyredis_cluster.finders.record.arrival import IncomingRequest
     from pyredis_cluster.finders.record.caller_finder import CallerFinder
+    from pyredis_cluster.finders.record.incoming import IncomingRequest
     from pyredis_cluster.finders.record.tracer import Tracer
 
 

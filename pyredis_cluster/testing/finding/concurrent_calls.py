@@ -19,6 +19,7 @@ from typing import Any, Final, NamedTuple
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.guard.guard import Guard
 from pyredis_cluster.finders.guard.patch_snapshot import PatchSnapshot
+from pyredis_cluster.finders.inject.call_scheduler import CallScheduler
 from pyredis_cluster.finders.inject.invocations import (
     all_arguments,
     capture_invocation,
@@ -29,7 +30,6 @@ from pyredis_cluster.finders.inject.invocations import (
     shared_state,
     snapshot_arguments,
 )
-from pyredis_cluster.finders.inject.stage import CallScheduler
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.races import Race
 from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from pyredis_cluster.deployment.data.shelf import SpillFile
+from pyredis_cluster.deployment.data.spill_file import SpillFile
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE

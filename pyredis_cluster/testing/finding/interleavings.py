@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.diagnosis.wording import counted
-from pyredis_cluster.finders.inject.stage import CallScheduler, ScheduledRun
+from pyredis_cluster.finders.inject.call_scheduler import CallScheduler, ScheduledRun
 from pyredis_cluster.finders.plan.interleavings import OrderGenerator
 from pyredis_cluster.finders.points import NotReachedError
 from pyredis_cluster.finders.record.failures import Failure

@@ -12,8 +12,8 @@ from typing import Final, NamedTuple
 import pytest
 
 from pyredis_cluster.finders.engine import RunSpec
-from pyredis_cluster.finders.guard.boundary import RehearsalResult, SideEffectPolicy
 from pyredis_cluster.finders.guard.guard import Guard
+from pyredis_cluster.finders.guard.policy import RehearsalResult, SideEffectPolicy
 from pyredis_cluster.finders.guard.rehearsal import CallId, Rehearsal
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.plan.choice import FaultChoice

@@ -9,7 +9,7 @@ import pytest
 
 from pyredis_cluster import Cluster, Server
 from pyredis_cluster.deployment.data import undo_log
-from pyredis_cluster.deployment.data.shelf import SpillFile
+from pyredis_cluster.deployment.data.spill_file import SpillFile
 from pyredis_cluster.deployment.local_client import LocalClient
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.finders.inject.restart import Restart

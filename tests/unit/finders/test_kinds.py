@@ -3,7 +3,7 @@
 import pytest
 
 from pyredis_cluster.finders.faults import Fault, Trait
-from pyredis_cluster.finders.inject.declaration import AsyncFaultKind
+from pyredis_cluster.finders.inject.fault_kind import AsyncFaultKind
 from pyredis_cluster.finders.inject.kinds import DECLARATIONS, Kill, declare
 
 

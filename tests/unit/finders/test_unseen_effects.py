@@ -11,8 +11,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from pyredis_cluster.finders.guard.boundary import SideEffectPolicy, SideEffectRefused
 from pyredis_cluster.finders.guard.guard import Guard
+from pyredis_cluster.finders.guard.policy import SideEffectPolicy, SideEffectRefused
 
 pytest_plugins = "pytester"
 

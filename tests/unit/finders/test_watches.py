@@ -17,11 +17,11 @@ from types import SimpleNamespace
 import hiredis
 import pytest
 
-from pyredis_cluster.finders.guard.boundary import Phase, SideEffectPolicy, SideEffectRefused
 from pyredis_cluster.finders.guard.handovers import HandoverWatch
 from pyredis_cluster.finders.guard.loops import LoopWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
 from pyredis_cluster.finders.guard.origins import compiled_modules_behind
+from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy, SideEffectRefused
 from pyredis_cluster.finders.guard.references import reachable_from
 from pyredis_cluster.finders.guard.unseen import UnseenWatch
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from pyredis_cluster.cli.exit_codes import NOT_READY
-from pyredis_cluster.cli.up.background.home import (
+from pyredis_cluster.cli.up.background.state_directory import (
     HOME_VARIABLE,
     POLL_S,
     ClusterSelector,

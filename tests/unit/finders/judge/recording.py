@@ -3,7 +3,7 @@
 from functools import cache
 
 from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.record.arrival import IncomingRequest
+from pyredis_cluster.finders.record.incoming import IncomingRequest
 from pyredis_cluster.finders.record.recorder import Recorder
 from tests.support.inprocess import Harness
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
-from pyredis_cluster.deployment.profiles.forms import find_form_error
+from pyredis_cluster.deployment.profiles.variants import find_form_error
 from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.protocol.slots import slots_of
 from pyredis_cluster.version import has

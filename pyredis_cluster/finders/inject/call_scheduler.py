@@ -21,9 +21,9 @@ from pyredis_cluster.finders.callers import Caller, common_caller, is_applicatio
 from pyredis_cluster.finders.frameworks.base import ThreadSetUp
 from pyredis_cluster.finders.inject.schedule import CallAborted, Schedule
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
-from pyredis_cluster.finders.record.arrival import IncomingRequest
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.gates import GATE
+from pyredis_cluster.finders.record.incoming import IncomingRequest
 from pyredis_cluster.finders.record.recorder import Recorder
 from pyredis_cluster.finders.record.runs import Call, Run, SentRequest
 from pyredis_cluster.finders.senders import Stack, frames_from, stack_awaiting

@@ -10,8 +10,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.fault_driver import FaultDriver, PendingRequest
     from pyredis_cluster.finders.inject.shard import Shard
     from pyredis_cluster.finders.points import Point, RequestPosition
-    from pyredis_cluster.finders.record.arrival import IncomingRequest
     from pyredis_cluster.finders.record.history import History
+    from pyredis_cluster.finders.record.incoming import IncomingRequest
     from pyredis_cluster.finders.record.runs import SentRequest
 
 
