@@ -40,10 +40,13 @@ def skip_backoff(injector: Injector) -> Iterator[None]:
     Once the injector's fault has begun, a client sleeps only while the servers recover.
     """
     process_id = os.getpid()
+    has_paused = False
 
     def real_pauses(seconds: float) -> Iterator[float]:
+        nonlocal has_paused
         if os.getpid() != process_id:  # A forked child has only a copy of the injector.
             return iter([seconds])
+        has_paused = True
         return injector.backoff_pauses(seconds)
 
     def sleep(seconds: float) -> None:
@@ -58,7 +61,26 @@ def skip_backoff(injector: Injector) -> Iterator[None]:
         for library in ("redis", "valkey"):
             _replace_sleep(patches, library, time, sleep)
             _replace_sleep(patches, f"{library}.asyncio", asyncio, sleep_in_task)
+        for package in ("redis", "redis.asyncio"):
+            _allow_early_refreshes(patches, package, lambda: has_paused)
         yield
+
+
+def _allow_early_refreshes(patches: pytest.MonkeyPatch, package: str, is_allowed: Callable[[], bool]) -> None:
+    """Let the cluster clients of `package` reload their slot table at any time, while `is_allowed()` is true.
+
+    Since version 8.2, redis-py does that at most once a second. With its pauses skipped, a client would use
+    up all its retries within that second, and never find the new primary.
+    """
+    manager_class = getattr(sys.modules.get(f"{package}.cluster"), "NodesManager", None)
+    original = getattr(manager_class, "_refresh_due", None)
+    if original is None:
+        return
+
+    def is_refresh_due(*arguments: Any, **options: Any) -> bool:
+        return is_allowed() or original(*arguments, **options)
+
+    patches.setattr(manager_class, "_refresh_due", is_refresh_due)
 
 
 def _replace_sleep(

@@ -35,8 +35,12 @@ from pyredis_cluster.testing.finding.time_limit import raise_after
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
-_CALLS_AFTER_FAULT: Final = 2
-"""How often a test may be called again after its fault. The first try may still get a broken connection."""
+_PAUSES_BEFORE_CALLS_S: Final = (0, 0, 1.2)
+"""The pause before each attempt to call a test again after its fault.
+
+The first attempt may still get a broken connection. The second may be too early for a client that looks for a
+new primary at most once a second, such as the cluster client of redis-py.
+"""
 _SLOW_FIXTURE: Final = Obstacle("the time limit ended the setup of their test", "Set a higher fault timeout.")
 
 
@@ -257,9 +261,11 @@ def _needs_second_call(spec: RunSpec, run: Run) -> bool:
 def _call_test_again(item: pytest.Item, checkpoints: list[Checkpoint], spec: RunSpec) -> Failure | None:
     """Restore the servers' data, and call the test again with the same fixtures, and so the same clients.
 
-    After a connection error, try once more. Returns the last failure, or None if the test passes.
+    After a connection error, try up to two more times. Returns the last failure, or None if the test passes.
     """
-    for _ in range(_CALLS_AFTER_FAULT):
+    for pause_s in _PAUSES_BEFORE_CALLS_S:
+        if pause_s:
+            SHARED.run(real_time.sleep(pause_s))
         for checkpoint in checkpoints:
             SHARED.call(checkpoint.restore)
         remaining_s = max(spec.end_s - real_time.monotonic(), 0)

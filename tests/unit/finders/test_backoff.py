@@ -5,6 +5,7 @@ import inspect
 from types import SimpleNamespace
 
 import pytest
+import redis
 
 from pyredis_cluster.testing.finding.backoff import skip_backoff
 
@@ -37,6 +38,24 @@ async def test_skip_backoff_intercepts_the_retry_pauses_of_cluster_clients_and_p
         call = client.pipeline().set("key", 1).execute if is_pipeline else lambda: client.set("key", 1)
         assert await pauses_in(call)
         assert node.run("GET", "key") == b"1"
+    finally:
+        await done(getattr(client, "aclose", client.close)())
+
+
+@pytest.mark.skipif(redis.VERSION < (8, 2), reason="older versions refresh after each error")
+@pytest.mark.parametrize("package", ["redis", "redis.asyncio"])
+async def test_a_cluster_client_finds_the_new_primary_although_its_pauses_are_skipped(redis_cluster, package):
+    module = importlib.import_module(package)
+    retry = module.retry.Retry(redis.backoff.ConstantBackoff(60), 3)
+    client = module.RedisCluster.from_url(redis_cluster.url, retry=retry, topology_refresh_min_interval=60)
+    try:
+        await done(client.get("key"))
+        (replica,) = redis_cluster.replicas_for("key")
+        redis_cluster.node_for("key").kill()
+        redis_cluster.fail_over(replica, force=True)
+        redis_cluster.clock.advance(30)
+        assert await pauses_in(lambda: client.set("key", 1))
+        assert replica.run("GET", "key") == b"1"
     finally:
         await done(getattr(client, "aclose", client.close)())
 

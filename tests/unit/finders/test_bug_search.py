@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+import redis
 
 from pyredis_cluster.finders.inject.kinds import LateReply
 from pyredis_cluster.finders.record.last_error import exception_class_names, last_error
@@ -281,6 +282,27 @@ def test_a_client_pinned_to_a_dead_primary_is_reported_but_a_sentinel_client_is_
         assert client.incr("a") == 1
     """
     assert search(suite, "--redis-fault-kinds=dead")["outcomes"] == outcomes
+
+
+@pytest.mark.long
+@pytest.mark.skipif(redis.VERSION < (8, 2), reason="older versions refresh after each error")
+@pytest.mark.parametrize(("retry_count", "failure_count"), [(10, 0), (0, 1)])
+def test_a_cluster_client_that_limits_its_slot_refreshes_is_not_reported_as_no_recovery(
+    search, retry_count, failure_count
+):
+    suite = f"""
+    @pytest.fixture
+    def client(redis_cluster):
+        retry = redis.retry.Retry(PAUSES, {retry_count})
+        with redis.RedisCluster.from_url(redis_cluster.url, retry=retry) as client:
+            yield client
+
+    def test_it(client):
+        assert app.count(client) == 1
+    """
+    report = search(suite, "--redis-fault-at=dead:incrby:1", app="def count(client): return client.incr('a')")
+    assert (report["tried"], report["findings"]) == (1, [])
+    assert len(report["dismissed"]) == failure_count
 
 
 @pytest.mark.long

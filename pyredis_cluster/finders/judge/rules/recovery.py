@@ -144,7 +144,8 @@ def no_recovery(evidence: Evidence) -> Match | None:
     normal_second_call = evidence.follow_up.second_call
     if normal_second_call.failure is not None or not normal_second_call.keeps_connections:
         return None
-    return Match(cause=second_failure.kind, failure=second_failure)
+    text = "after the fault, the test was called again with the same clients, and still failed"
+    return Match(text, cause=second_failure.kind, failure=second_failure)
 
 
 def _second_call_failure(evidence: Evidence) -> Failure | None:
