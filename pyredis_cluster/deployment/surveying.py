@@ -33,20 +33,24 @@ _DOUBT_FLAGS: Final = sum(_DOUBT_BY_FLAG)
 _ROLES: Final[dict[bytes, Role]] = {b"master": "primary", b"slave": "replica", b"sentinel": "sentinel"}
 
 
-async def describe_problems(nodes: Iterable[Member]) -> list[str]:
-    """Return a sentence for each problem of these nodes, the most important first. O(nodes²)."""
+async def describe_problems(nodes: Iterable[Member], *, has_managed_failover: bool = False) -> list[str]:
+    """Return a sentence for each problem of these nodes, the most important first. O(nodes²).
+
+    `has_managed_failover` says that a replica takes over without sentinels.
+    """
     facts = [await node.query(collect_node_facts) or _make_unresponsive_node_facts(node) for node in nodes]
-    return [reason.text for reason in reasons(Survey(facts)) if reason.level != "good"]
+    survey = Survey(facts, has_managed_failover=has_managed_failover)
+    return [reason.text for reason in reasons(survey) if reason.level != "good"]
 
 
-async def explain_why_not_ready(nodes: Sequence[Member]) -> list[str]:
+async def explain_why_not_ready(nodes: Sequence[Member], *, has_managed_failover: bool = False) -> list[str]:
     """Return the reasons why these nodes are not ready, the most important first.
 
     The list is empty if they are ready.
     """
     if is_ready(await collect_states(nodes)):
         return []
-    return await describe_problems(nodes) or [
+    return await describe_problems(nodes, has_managed_failover=has_managed_failover) or [
         "A node is starting, or has not heard of the present roles yet."
     ]
 

@@ -32,7 +32,11 @@ def group_reasons(outlook: Outlook) -> Iterator[Reason]:
         return
     name = outlook.name(primary)
     leader = next((node for node in outlook.survey.running if node.is_failing_over), None)
-    if outlook.is_missing(primary):
+    facts = outlook.survey.facts_of(primary)
+    if outlook.survey.has_managed_failover and facts is not None and not facts.is_up:
+        text = f"{name} {outlook.absence(primary)}. A replica is about to take over, and gets the endpoint."
+        yield Reason("waiting", "bad", text)
+    elif outlook.is_missing(primary):
         lead = f"No failover: {name} {outlook.absence(primary)}, and"
         obstacle = _no_vote(outlook, lead) or _no_candidate(outlook, primary, lead)
         yield obstacle or _progress(outlook, primary, is_led=leader is not None)

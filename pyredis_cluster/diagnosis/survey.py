@@ -131,9 +131,15 @@ class Facts:
 
 
 class Survey:
-    """The facts of all nodes. `viewer` is the node whose view counts; by default the best informed one."""
+    """The facts of all nodes. `viewer` is the node whose view counts; by default the best informed one.
 
-    def __init__(self, nodes: Iterable[Facts], viewer: Facts | None = None) -> None:
+    `has_managed_failover` says that a replica takes over without sentinels, as on a managed service.
+    """
+
+    def __init__(
+        self, nodes: Iterable[Facts], viewer: Facts | None = None, *, has_managed_failover: bool = False
+    ) -> None:
+        self.has_managed_failover = has_managed_failover
         self.nodes = list(nodes)
         self.running = [node for node in self.nodes if node.is_up]
         self._by_id = {node.node_id: node for node in self.nodes if node.node_id}
@@ -175,7 +181,7 @@ class Survey:
 
     def seen_by(self, viewer: Facts) -> Survey:
         """The same facts, with the view of another node."""
-        return Survey(self.nodes, viewer)
+        return Survey(self.nodes, viewer, has_managed_failover=self.has_managed_failover)
 
     def at(self, address: str) -> Facts | None:
         """The node at an address."""

@@ -26,6 +26,11 @@ class ReplicatedDeployment(Deployment[MemberT]):
         """Replaces a failed primary if there is an endpoint but no sentinels; otherwise None."""
 
     @property
+    def has_managed_failover(self) -> bool:
+        """Whether there is an endpoint but no sentinel, so that `ManagedFailover` replaces the primary."""
+        return self._managed_failover is not None
+
+    @property
     def servers(self) -> list[MemberT]:
         """The primary and the replicas."""
         return [node for node in self.nodes if node not in self._sentinels]

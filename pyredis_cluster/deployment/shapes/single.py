@@ -158,6 +158,11 @@ class Deployment(Generic[MemberT]):
 
         await until(check, limit_s or self.node_host.start_limit_s, "the nodes have started")
 
+    @property
+    def has_managed_failover(self) -> bool:
+        """Whether a replica replaces a failed primary without sentinels, as on a managed service."""
+        return False
+
     async def is_ready(self) -> bool:
         """Return whether the running nodes agree on their roles, serve all keys, and are in sync."""
         return is_ready(await collect_states(self.nodes))
@@ -170,7 +175,8 @@ class Deployment(Generic[MemberT]):
             # Imported here, because only tests that fail need it.
             from pyredis_cluster.deployment.surveying import explain_why_not_ready
 
-            raise TimeoutError(" ".join([f"{error}.", *await explain_why_not_ready(self.nodes)])) from None
+            reasons = await explain_why_not_ready(self.nodes, has_managed_failover=self.has_managed_failover)
+            raise TimeoutError(" ".join([f"{error}.", *reasons])) from None
         await self.move_endpoint()
 
     async def _wait_ready(self, limit_s: float) -> None:

@@ -109,6 +109,17 @@ async def test_a_sentinel_group_in_trouble(killed: tuple[int, ...], code: str, t
 
 
 @virtual_time
+async def test_a_group_with_an_endpoint_and_no_sentinels_is_said_to_fail_over() -> None:
+    async with SentinelGroup(sentinels=0, endpoint=True, down_after_ms=5000) as group:
+        primary = group.primary
+        primary.kill()
+        with pytest.raises(TimeoutError, match=f"{primary.address} is down. A replica is about to take over"):
+            await group.wait_ready(1)
+        await group.wait_ready()
+        assert group.primary is not primary
+
+
+@virtual_time
 async def test_servers_without_sentinels() -> None:
     async with SentinelGroup(replicas=2) as group:
         stage = InProcess(group)
