@@ -121,7 +121,9 @@ class _Parser:
 def _pytest() -> Iterator[str]:
     parser = _Parser()
     for name in (plugin.__name__, *plugin.pytest_plugins):
-        importlib.import_module(name).pytest_addoption(parser)
+        module = importlib.import_module(name)
+        if hasattr(module, "pytest_addoption"):
+            module.pytest_addoption(parser)
     yield "## Options of pytest"
     yield (
         "These belong to [fixed ports](../tasks/connecting.md#a-fixed-port),"

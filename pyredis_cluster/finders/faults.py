@@ -70,7 +70,7 @@ _NEEDS_CLUSTER: Final = Requirement(
 _NEEDS_ENDPOINT: Final = Requirement(
     "an endpoint that keeps connections open after a failover",
     "--standalone --replicas 1 --endpoint",
-    "the marker redis_sentinel(sentinels=0, endpoint=True)",
+    "redis_sentinel with the options sentinels=0 and endpoint=True",
 )
 IDEMPOTENT: Final = "Make the write idempotent, for example with an id for each operation."
 BROKEN: Final = "Let the connection error reach the caller, or retry until the work is done."

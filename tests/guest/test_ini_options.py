@@ -166,3 +166,29 @@ def test_the_report_header_names_the_version_emulated_for_an_image_tag(pytester:
     result = run(pytester, "redis_version = redis:7-alpine", "-v", "--redis-replace-fakeredis")
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["pyredis-cluster: Emulating Redis 7.4.7 for redis:7-alpine."])
+
+
+@pytest.mark.parametrize(
+    ("marker", "workers", "note_count"),
+    [
+        ("redis_server(seed=1)", "0", 1),
+        ("redis_server(seed=1)", "2", 1),
+        ("redis_server(seed=7)", "0", 0),
+        ("redis_sentinel(sentinels=0)", "0", 0),
+    ],
+)
+def test_the_summary_says_once_if_a_marker_bypasses_the_applications_servers(
+    pytester: pytest.Pytester, marker: str, workers: str, note_count: int
+) -> None:
+    pytester.makepyfile(f"""
+        import pytest
+
+        @pytest.mark.{marker}
+        @pytest.mark.parametrize("turn", range(2))
+        def test_it({marker.partition("(")[0]}, turn):
+            pass
+    """)
+    ini = "redis_server_env = REDIS_URL\nredis_server_options =\n    seed = 7"
+    result = run(pytester, ini, "-n", workers)
+    result.assert_outcomes(passed=2)
+    assert result.stdout.str().count("has started separate servers") == note_count
