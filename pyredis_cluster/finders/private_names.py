@@ -21,6 +21,7 @@ class Part(Enum):
 
     RUNS = "all repeated runs"
     RACES = "concurrent_call"
+    PAUSES = "the skipping of pauses between retries"
     DISPLAY = "the progress counter, colours, JUnit entries or debugger"
 
 
@@ -79,6 +80,9 @@ PRIVATE_NAMES: Final = (
     PrivateName(Part.DISPLAY, "_pytest.terminal", "TerminalReporter._tw"),
     PrivateName(Part.DISPLAY, "_pytest._io", "TerminalWriter._file"),
     PrivateName(Part.DISPLAY, "_pytest._io", "TerminalWriter.width_of_current_line"),
+    # testing/finding/backoff.py skips the pauses of a client's retries.
+    PrivateName(Part.PAUSES, "redis.cluster", "NodesManager._refresh_due", since=(8, 2)),
+    PrivateName(Part.PAUSES, "redis.asyncio.cluster", "NodesManager._refresh_due", since=(8, 2)),
     # The rest of testing/finding/ keeps runs from affecting each other, and the project's coverage.
     PrivateName(Part.RUNS, "concurrent.futures.process", "_threads_wakeups"),
     PrivateName(Part.RUNS, "coverage.control", "Coverage._instances"),

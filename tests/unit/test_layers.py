@@ -164,6 +164,7 @@ def test_one_module_uses_the_private_parts_of_pytest(
     assert {name: used for name, used in uses.items() if used} == {
         "ini_values.py": {"_inicfg"},  # of pytest: every run reads it, and should not import the rest
         "hooks.py": {"_servers"},  # of our fakeredis adapter
+        "backoff.py": {"_refresh_due"},  # of redis-py
         "child_processes.py": {"_threads_wakeups"},  # of concurrent.futures
         "coverage_pause.py": {"_collector", "_instances"},  # of coverage.py
         "flushed_rows.py": {"_blocking_manager", "_databases_names", "_fixture_setup", "_meta"},  # of Django

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from pyredis_cluster.finders.inject.injector import Injector
+from pyredis_cluster.finders.private_names import Part, missing_names
 
 
 class _WithQuickSleep:
@@ -39,6 +40,9 @@ def skip_backoff(injector: Injector) -> Iterator[None]:
 
     Once the injector's fault has begun, a client sleeps only while the servers recover.
     """
+    if missing_names(Part.PAUSES):
+        yield
+        return
     process_id = os.getpid()
     has_paused = False
 

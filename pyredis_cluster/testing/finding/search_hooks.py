@@ -227,8 +227,9 @@ class SearchHooks:
         if self._report is not None:
             terminalreporter.section("Redis bugs", red=bool(self._report.failures))
             hints = [] if self._results.requests else fakeredis_hint(self._config)
-            if reason := describe_missing_names(Part.DISPLAY):
-                hints.append(f"Left out: {Part.DISPLAY.value}, because {reason}.")
+            for part in (Part.PAUSES, Part.DISPLAY):
+                if reason := describe_missing_names(part):
+                    hints.append(f"Left out: {part.value}, because {reason}.")
             terminalreporter.line("\n".join([*hints, str(self._report)]))
             FailureReports(_TOOL, self._report.failures).add_to_summary(terminalreporter)
 
