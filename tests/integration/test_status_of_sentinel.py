@@ -42,7 +42,15 @@ def test_status_lists_the_problems_of_each_monitored_primary(capsys, tmp_path, i
             sentinel.sentinel_monitor("good", "127.0.0.1", server.port, 1)
             wait_until(lambda: status_of(capsys, port)[0] == 0)
             sentinel.sentinel_monitor("bad", "127.0.0.1", dead, 2)
-        exit_code, text = status_of(capsys, port, "--json")
+        reports = []
+
+        def reports_disconnection():
+            # While a sentinel tries to connect, it does not count the primary as disconnected.
+            reports.append(status_of(capsys, port, "--json"))
+            return "is disconnected" in reports[-1][1]
+
+        wait_until(reports_disconnection)
+    exit_code, text = reports[-1]
     told = json.loads(text)
     assert (exit_code, told["ok"]) == (1, False)
     assert [(each["name"], each["port"]) for each in told["primaries"]] == [

@@ -259,7 +259,12 @@ LANGUAGES = (
             " dependency:build-classpath -Dmdep.outputFile=classpath",
         ),
         (
-            _java("Jedis", _JEDIS, suite="env MAVEN_OPTS=-XX:TieredStopAtLevel=1 mvn -q -B test"),
+            _java(
+                "Jedis",
+                _JEDIS,
+                # Maven must not rebuild the classes of the programs that run at the same time.
+                suite="env MAVEN_OPTS=-XX:TieredStopAtLevel=1 mvn -q -B -Dmaven.main.skip=true test",
+            ),
             _java("Lettuce", _LETTUCE, has_tls=True),
         ),
     ),
