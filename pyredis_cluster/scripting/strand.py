@@ -87,7 +87,10 @@ class Strand:
         if greenlet is None:
             return function()
         if self._greenlet is None or self._greenlet.dead:
-            self._greenlet = _StrandStack(_serve)
+            # The first use of greenlet in a thread allocates objects. If the constructor were that first use,
+            # a garbage collection could find the half-built greenlet, and crash the process.
+            parent = getcurrent()
+            self._greenlet = _StrandStack(_serve, parent)
             self._greenlet.switch()
         return self._switch(function)
 
