@@ -131,17 +131,20 @@ def test_nonsense_at_the_bus_port_harms_nobody() -> None:
         start_server(our_program(), *options, cluster=True) as peer,
         target.connect() as client,
         peer.connect() as observer,
+        contextlib.ExitStack() as open_attackers,
     ):
         assert client.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383) == b"+OK\r\n"
         assert client.call("CLUSTER", "MEET", "127.0.0.1", peer.port) == b"+OK\r\n"
         deadline = time.monotonic() + LIMIT_S
-        while b"cluster_state:ok" not in observer.call("CLUSTER", "INFO"):
+        while not all(b"cluster_state:ok" in node.call("CLUSTER", "INFO") for node in (client, observer)):
             assert time.monotonic() < deadline
             time.sleep(0.02)
         node_id = observer.call("CLUSTER", "MYID").split(b"\r\n")[1].decode()
         before = resident_bytes(target)
 
         attackers = [Attacker(target.port + 10000, strings(node_id, seed)) for seed in range(CONNECTIONS)]
+        for attacker in attackers:
+            open_attackers.callback(attacker.close)
         for number in range(STRINGS // CONNECTIONS):
             for attacker in attackers:
                 attacker.send()
@@ -153,8 +156,7 @@ def test_nonsense_at_the_bus_port_harms_nobody() -> None:
             if number % 100 == 0:
                 nodes = parse_nodes(observer.call("CLUSTER", "NODES").decode().partition("\r\n")[2].rstrip())
                 assert not any("fail" in view.flags for view in nodes.values())
-        for attacker in attackers:
-            attacker.close()
+        open_attackers.close()
 
         assert client.call("GET", "key") == b"$5\r\nvalue\r\n"
         assert b"cluster_state:ok" in client.call("CLUSTER", "INFO")
