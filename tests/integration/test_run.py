@@ -42,7 +42,7 @@ def python(program: str) -> tuple[str, ...]:
 def variables(directory: Path, *options: str, **inherited: str) -> dict[str, str]:
     with started(OURS, "run", *options, *python(SHOW), directory=directory, environment=inherited) as process:
         assert process.wait() == 0, process.text()
-        return json.loads(process.text())
+        return json.loads(process.text().splitlines()[-1])  # A slow start prints its progress first.
 
 
 def listens(address: str) -> bool:
