@@ -18,7 +18,6 @@ import pytest
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server as RunningServer
-from pyredis_cluster.testing.fixtures.pool import Pool
 from pyredis_cluster.testing.loop_thread import SHARED
 
 pytestmark = pytest.mark.slow
@@ -135,8 +134,7 @@ ASYNCHRONOUS: dict[Callable[[], Coroutine[Any, Any, None]], int] = {
 
 
 @pytest.fixture
-def everything_is_gone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, _redis_pool: Pool) -> Any:
-    _redis_pool.close()
+def everything_is_gone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     server()

@@ -15,14 +15,8 @@ import pytest
 
 from pyredis_cluster import Cluster, Server
 from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
-from pyredis_cluster.testing.fixtures.pool import Pool
 from pyredis_cluster.testing.handles.blocking import BlockingNode
 from pyredis_cluster.testing.loop_thread import SHARED
-
-
-@pytest.fixture(autouse=True)
-def nobody_has_servers(_redis_pool: Pool) -> None:
-    _redis_pool.close()
 
 
 def is_running() -> bool:

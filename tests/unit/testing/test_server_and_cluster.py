@@ -16,7 +16,6 @@ from pyredis_cluster import Cluster, Server
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.testing.fixtures.pool import Pool
 
 NODE_TIMEOUT_MS = 200
 
@@ -31,8 +30,7 @@ class TestServer:
             assert shown == {"maxmemory": str(10 << 20), "maxmemory-policy": "allkeys-lru"}
         assert not server.is_up
 
-    def test_a_server_runs_without_an_event_loop_and_leaves_no_thread(self, _redis_pool: Pool) -> None:  # noqa: PT019 - it is used
-        _redis_pool.close()
+    def test_a_server_runs_without_an_event_loop_and_leaves_no_thread(self) -> None:
         with Server() as server:
             with server.client() as client:
                 assert client.ping()
