@@ -22,7 +22,7 @@ from pyredis_cluster.cli.up.background.state_directory import (
     StateDirectory,
     list_detached_clusters,
 )
-from tests.support.program import LIMIT_S, started, wait_until
+from tests.support.program import LIMIT_S, started, wait_until, with_lasting_ports
 from tests.support.servers import our_program
 
 KILL = getattr(signal, "SIGKILL", signal.SIGTERM)
@@ -37,7 +37,7 @@ def call(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Call]:
 
     def run(*words: str, directory: str = "project") -> subprocess.CompletedProcess[str]:
         (tmp_path / directory).mkdir(exist_ok=True)
-        argv = [*our_program().argv, *words]
+        argv = [*our_program().argv, *with_lasting_ports(words, tmp_path / directory)]
         return subprocess.run(
             argv, cwd=tmp_path / directory, capture_output=True, text=True, timeout=4 * LIMIT_S
         )

@@ -75,7 +75,7 @@ def wait_until(holds: Callable[[], bool], limit_s: float = LIMIT_S) -> None:
         time.sleep(0.002)
 
 
-def _with_lasting_ports(arguments: tuple[str, ...], directory: Path) -> list[str]:
+def with_lasting_ports(arguments: tuple[str, ...], directory: Path) -> list[str]:
     """Replace `--port auto` for a new `--dir` by ports that stay reserved.
 
     The directory remembers its ports. Between two starts, `--port auto` of another test would take them.
@@ -103,7 +103,7 @@ def started(
     With `apart`, it gets a session of its own, without a terminal.
     """
     output = directory / f"output-{time.monotonic_ns()}.txt"
-    argv = [*program.argv, *_with_lasting_ports(arguments, directory)]
+    argv = [*program.argv, *with_lasting_ports(arguments, directory)]
     if sys.platform == "win32" and argv[0] == sys.executable:
         # The python.exe of a virtual environment would only start the process that the test wants to see.
         argv[0] = sys._base_executable
