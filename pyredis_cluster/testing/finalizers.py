@@ -9,7 +9,8 @@ collection in another thread frees the garbage.
 No other thread may run while these references exist. It could create new garbage, or find an unexpected
 reference to a tuple that it is still building. Python switches threads only in Python code: when a function
 or loop begins, and after a call. So the last callback before the collection takes the references, and the
-first callback after it, which is a C function, drops them.
+first callback after it, which is a C function, drops them. An audit hook is Python code, too. Ours is muted
+while the references are taken; another library's hook cannot be.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from types import FunctionType, MethodType
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.server import real_time
+from pyredis_cluster.server.audit_hook import AUDIT_HOOK, MUTED
 
 if TYPE_CHECKING:
     from threading import local as _ThreadLocal  # noqa: N812
@@ -118,7 +120,11 @@ class FinalizerGuard:
             _CALLBACKS.append(self._callback)
         else:
             self._callback.next_hook = skipping_stop
-            (self._held_objects["stop"],) = objects  # Unlike a call, unpacking cannot switch threads.
+            try:
+                AUDIT_HOOK.handler = MUTED  # Each call of `gc.get_objects` is an audit event.
+                (self._held_objects["stop"],) = objects  # Unlike a call, unpacking cannot switch threads.
+            finally:
+                del AUDIT_HOOK.handler
 
     def _collect_in_new_thread(self) -> None:
         """Run a full garbage collection in a new thread, because the test's threads may all be waiting."""
