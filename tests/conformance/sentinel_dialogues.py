@@ -143,7 +143,7 @@ SENTINEL SET mymaster down-after-milliseconds x
 SENTINEL SET mymaster down-after-milliseconds 30000
 SENTINEL SET mymaster down-after-period 1
 SENTINEL SET mymaster failover-timeout 0
-SENTINEL SET mymaster failover-timeout 12345
+SENTINEL SET mymaster failover-timeout 54321
 SENTINEL SET mymaster parallel-syncs 0
 SENTINEL SET mymaster parallel-syncs -2
 SENTINEL SET mymaster parallel-syncs 2
@@ -169,7 +169,7 @@ SENTINEL SET mymaster quorum 4 nope 1
 SENTINEL SET mymaster quorum 3 parallel-syncs
 SENTINEL SET mymaster quorum 2 failover-timeout x
 SENTINEL MASTER mymaster
-SENTINEL SET mymaster quorum 2 failover-timeout 20000 down-after-milliseconds 1500
+SENTINEL SET mymaster quorum 2 failover-timeout 40000 down-after-milliseconds 1500
 """
 
 CONFIGURING = """
@@ -218,7 +218,7 @@ SENTINEL DEBUG info-period -5
 SENTINEL DEBUG INFO-PERIOD 9000 ping-period 900
 SENTINEL DEBUG info-period 9000 nope 1
 SENTINEL DEBUG ask-period 990 publish-period 1990 default-down-after 29000 tilt-trigger 2100
-SENTINEL DEBUG tilt-period 29000 slave-reconf-timeout 9000 min-link-reconnect-period 14000
+SENTINEL DEBUG tilt-period 29000 slave-reconf-timeout 9000 min-link-reconnect-period 34000
 SENTINEL DEBUG default-failover-timeout 170000 election-timeout 9000 script-max-runtime 59000
 SENTINEL DEBUG script-retry-delay 29000
 SENTINEL DEBUG

@@ -40,7 +40,10 @@ def with_each(names: Sequence[str], do: Callable[[str], _T]) -> dict[str, _T]:
 
 
 class Names:
-    """Replaces ports and ids, which differ between runs, by names such as P0, S0 and ID0."""
+    """Replaces ports and ids, which differ between runs, by names such as P0, S0 and ID0.
+
+    Any number that equals a port is replaced, so other numbers in requests should be outside the port range.
+    """
 
     def __init__(self, watched: Watched) -> None:
         self._names = {str(server.port): f"P{n}" for n, server in enumerate(watched.servers)}

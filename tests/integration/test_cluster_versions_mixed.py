@@ -257,6 +257,8 @@ def fix_after_a_timeout(cluster):
 def _replicate(replica, primary):
     assert talk(replica, f"CLUSTER REPLICATE {id_of(primary)}") == "OK"
     until(lambda: is_in_sync(replica) and views(primary)[id_of(replica)].primary == id_of(primary))
+    # The primary needs a moment longer. Until then, it would not pass SETSLOT on to the replica.
+    until(lambda: f"port={replica.port},state=online" in text_of(primary, "INFO replication"))
 
 
 def reshard_both_ways(cluster):
