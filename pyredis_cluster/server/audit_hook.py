@@ -5,14 +5,9 @@ from __future__ import annotations
 import operator
 import sys
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from pyredis_cluster.server import real_time
-
-if TYPE_CHECKING:
-    from threading import local as _ThreadLocal  # noqa: N812
-else:
-    _ThreadLocal = real_time.unpatched("threading", "local")
 
 Handler = Callable[[str, tuple[Any, ...]], object]
 """A function that is called with the name and the arguments of an audit event."""
@@ -21,7 +16,7 @@ MUTED: Final[Handler] = operator.is_
 """A handler that has no effect, and is written in C."""
 
 
-class _PerThreadHook(_ThreadLocal):
+class _PerThreadHook(real_time.ThreadLocal):
     """An audit hook that calls `handler`.
 
     A thread mutes it by setting `handler` to `MUTED`, and unmutes it by deleting that attribute again.

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Iterator
 from importlib.machinery import BuiltinImporter, ModuleSpec
 from types import SimpleNamespace
-from typing import Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 _time: Final[Any] = importlib.util.module_from_spec(ModuleSpec("time", BuiltinImporter))  # type: ignore[arg-type]
 """A second instance of the module `time`, whose functions nobody has replaced, even before this import."""
@@ -86,6 +86,13 @@ def unpatched(module: str, name: str) -> Any:
     """An attribute of a module of the standard library, as it was before gevent replaced it."""
     monkey = sys.modules.get("gevent.monkey")
     return monkey.get_original(module, name) if monkey else getattr(importlib.import_module(module), name)
+
+
+if TYPE_CHECKING:
+    ThreadLocal = threading.local
+else:
+    ThreadLocal = unpatched("threading", "local")
+    """The class `threading.local`, which is written in C. The one of gevent would run Python code."""
 
 
 def has_real_threads() -> bool:

@@ -22,15 +22,10 @@ import sys
 from collections.abc import Callable, Iterator
 from itertools import chain, repeat
 from types import FunctionType, MethodType
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from pyredis_cluster.server import real_time
 from pyredis_cluster.server.audit_hook import AUDIT_HOOK, MUTED
-
-if TYPE_CHECKING:
-    from threading import local as _ThreadLocal  # noqa: N812
-else:
-    _ThreadLocal = real_time.unpatched("threading", "local")
 
 _CALLBACKS: Final[list[object]] = getattr(gc, "callbacks", [])  # PyPy has none.
 _OLDEST_GENERATION: Final = 2
@@ -40,7 +35,7 @@ _GROWTH: Final = 1.25
 """The factor by which memory must grow before the next full collection, as in Python's own rule."""
 
 
-class _PerThreadCallback(_ThreadLocal):
+class _PerThreadCallback(real_time.ThreadLocal):
     """An entry of `gc.callbacks` that calls a different hook in each thread, chosen by `next_hook`.
 
     The default hook, `operator.is_`, has no effect and runs no Python code. In Python code, an exception from
