@@ -40,9 +40,9 @@ def python(program: str) -> tuple[str, ...]:
 
 
 def variables(directory: Path, *options: str, **inherited: str) -> dict[str, str]:
-    with started(OURS, "run", *options, *python(SHOW), directory=directory, environment=inherited) as process:
-        assert process.wait() == 0, process.text()
-        return json.loads(process.text().splitlines()[-1])  # A slow start prints its progress first.
+    code, output = run(OURS, "run", *options, *python(SHOW), directory=directory, environment=inherited)
+    assert code == 0, output
+    return json.loads(output)
 
 
 def listens(address: str) -> bool:

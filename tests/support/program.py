@@ -130,12 +130,18 @@ def started(
         process.wait(LIMIT_S)
 
 
-def run(program: Program, *arguments: str, directory: Path, stdin: bytes = b"") -> tuple[int, str]:
+def run(
+    program: Program,
+    *arguments: str,
+    directory: Path,
+    stdin: bytes = b"",
+    environment: dict[str, str] | None = None,
+) -> tuple[int, str]:
     """Run the program until it ends. Returns its exit code and output.
 
     The lines on the progress of the start are left out, because only a busy machine has them.
     """
-    with started(program, *arguments, directory=directory, stdin=stdin) as process:
+    with started(program, *arguments, directory=directory, stdin=stdin, environment=environment) as process:
         return process.wait(), re.sub(r"(?m)^Starting: .*\n", "", process.text())
 
 
