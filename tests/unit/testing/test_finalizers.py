@@ -12,6 +12,7 @@ from pyredis_cluster.testing.finalizers import FinalizerGuard
 
 def collect_after(allocation_count, guard):
     strand = Strand()
+    dicts = [{} for _ in range(100)]  # This empties Python's free list, so that a new dict is allocated.
     gc.collect(0)
     gc.set_threshold(allocation_count, 10**6, 10**6)
     guard.enter()
