@@ -55,6 +55,7 @@ RELEASES = {
     "a760c98e": {*REPORTS, "profile-version"} - {"pytest-rules", "pytest-cursor"},
     "39c15b2b": {*REPORTS} - {"pytest-cursor"},
     "548cbe35": {*REPORTS},
+    "58c4feae": {*REPORTS},
 }
 """The stored runs of each release. The baselines of the first name kinds of faults, later ones rules."""
 

@@ -31,7 +31,7 @@ _LAST_PORT = "$LAST_PORT"
 _SEED = "seed.redis"
 
 # Each line is a request for the first node, or with `1>` or `2>` for another one. $ID0 and $ID1 are node ids.
-# The replies to lines with `?` are stored, after all other lines have run.
+# $PORT is the first node's port. The replies to lines with `?` are stored, after all other lines have run.
 _CLASSIC = """
 SET {b}text "a\\xffb" PXAT 4102444800000 | ? GET {b}text | ? PEXPIRETIME {b}text
 SET {b}long aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa | ? GET {b}long
@@ -90,6 +90,18 @@ SET {c}stays 1 | 1> CLUSTER SETSLOT 7365 IMPORTING $ID0 | CLUSTER SETSLOT 7365 M
 1> ASKING | 1> SET {c}moved 2
 ? GET {c}stays | ? GET {c}moved | ? 1> GET {c}moved | ? 1> ASKING | ? 1> GET {c}moved
 """
+# Only the source saves after the migration, so the keys are in no file but the target's import log.
+_IMPORTED = (_CLASSIC + _FIELD_TIMES + _VECTORS + _ARRAYS).replace("? ", "? 1> ") + (
+    "FAULT MIGRATE KEY b | SAVE | ? DBSIZE | ? GET {b}text"
+)
+# The source restarts from a snapshot with keys that have moved since, and sets them aside in moved-keys.aof.
+# After its last SAVE, which needs the new connection of the questions, only that file has {b}deleted.
+_SET_ASIDE = """
+MSET {b}changed old {b}deleted old | SAVE | FAULT MIGRATE KEY b
+1> SET {b}changed new | 1> DEL {b}deleted | 1> SAVE
+1> FAULT NODE $PORT KILL | 1> FAULT NODE $PORT START
+? 1> MGET {b}changed {b}deleted | ? DBSIZE | ? SAVE
+"""
 _SENTINEL = """
 2> SENTINEL SET mymaster parallel-syncs 7
 ? 2> SENTINEL MYID | ? 2> SENTINEL GET-MASTER-ADDR-BY-NAME mymaster | ? 1> CONFIG GET replicaof
@@ -114,6 +126,7 @@ _ONE = "--primaries 1 --replicas 0"
 _TWO = "--primaries 2 --replicas 0"
 _WATCHED = "--sentinels 1 --replicas 1"
 _AOF = "--appendonly yes --appendfsync always"
+_FAULT = "--enable-fault-command yes"
 _NEWER = _CLASSIC + _STREAMS_AND_FUNCTIONS + _FIELD_TIMES
 _NEWEST = _NEWER + _VECTORS + _MODULES + _ARRAYS + _REDIS_8_10
 
@@ -186,6 +199,15 @@ RELEASES = {
             _CLASSIC + _SENTINEL_OPTIONS + "SAVE",
         ),
     },
+    "58c4feae": {
+        "import-log": Sample(f"{_TWO} {_FAULT} --redis-version 8.10", _IMPORTED),
+        "moved-keys": Sample(f"{_TWO} {_FAULT}", _SET_ASIDE),
+        "modules-aof": Sample(
+            f"{_ONE} {_AOF} --redis-version 8.10 --cluster-port {_LAST_PORT}",
+            _NEWEST + "? CONFIG GET cluster-port",
+        ),
+        "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + "SAVE"),
+    },
 }
 
 
@@ -214,6 +236,7 @@ def ask(sample: Sample, port: int, *, questions: bool) -> list[str]:
             request = re.sub(
                 r"\$ID(\d)", lambda id: clients[int(id[1])].ask("CLUSTER", "MYID").value.decode(), request
             )
+            request = request.replace("$PORT", str(port))
             words = [
                 word.encode().decode("unicode_escape").encode("latin-1") for word in shlex.split(request)
             ]

@@ -67,9 +67,9 @@ def test_a_point_or_profile_gives_the_same_replies(project, release, name):
     assert replies(project / "report.json") == replies(HERE / release / f"{name}.json")
 
 
-@pytest.mark.parametrize("release", RELEASES)
-def test_pytest_replays_a_reported_point(project, release):
-    assert "expiry:get:1" in read(HERE / release / "pytest-search.json")["failed"]
+def test_pytest_replays_a_reported_point(project):
+    for release in RELEASES:
+        assert "expiry:get:1" in read(HERE / release / "pytest-search.json")["failed"], release
     assert "has no attribute 'decode'" in run(PYTEST, project, "fault-at=expiry:get:1", code=1)
 
 

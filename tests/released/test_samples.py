@@ -47,6 +47,19 @@ def test_opens_whole(release: str, name: str) -> None:
                     sentinel.call("AUTH", PASSWORD)
                     master = sentinel.call("SENTINEL", "MASTER", "orders")
                     assert b"down-after-milliseconds\r\n$4\r\n4321\r\n" in master
+            if name == "moved-keys":
+                (dropped,) = (directory / "data" / str(port)).glob("dropped-keys-*.aof")
+                assert b"{b}deleted" in dropped.read_bytes()
+                assert b"{b}changed" not in dropped.read_bytes()
+
+
+@pytest.mark.parametrize(
+    ("name", "key", "pattern"),
+    [("import-log", b"{b}text", "imported-keys-*.aof"), ("moved-keys", b"{b}deleted", "moved-keys.aof")],
+)
+def test_a_sample_has_a_migrated_key_in_no_snapshot(name: str, key: bytes, pattern: str) -> None:
+    (file,) = [path for path in (HERE / "58c4feae" / name).glob("*/*") if key in path.read_bytes()]
+    assert file.match(pattern)
 
 
 def test_a_sample_has_a_padded_nodes_conf() -> None:
@@ -56,7 +69,11 @@ def test_a_sample_has_a_padded_nodes_conf() -> None:
 
 @pytest.mark.parametrize(
     ("release", "options"),
-    [("40686fb", ""), ("548cbe35", "--dir data --load seed.redis --sentinels 1 --master-name orders")],
+    [
+        ("40686fb", ""),
+        ("548cbe35", "--dir data --load seed.redis --sentinels 1 --master-name orders"),
+        ("58c4feae", "--dir data --load seed.redis --load-skip-errors --cluster-port 17100"),
+    ],
 )
 def test_a_cluster_that_a_release_has_detached(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, release: str, options: str
