@@ -146,6 +146,16 @@ class FailuresAreAgreedOn:
 
 
 @dataclass(slots=True)
+class OnlyAMajorityServes:
+    """A node serves clients only while it reaches more than half of the primaries with slots."""
+
+    def serves(self, address: str, reachable: int, voters: int) -> None:
+        """Check a node that knows `voters` primaries with slots, and suspects all but `reachable` of them."""
+        if 2 * reachable <= voters:
+            raise ViolationError(f"{address} serves, but reaches only {reachable} of {voters} primaries")
+
+
+@dataclass(slots=True)
 class HistoriesAgree:
     """Servers with the same replication id have the same bytes at each offset of the replication stream."""
 

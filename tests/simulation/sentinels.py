@@ -55,6 +55,24 @@ class OneLeaderPerEpoch:
 
 
 @dataclass(slots=True)
+class LeadersHaveAMajority:
+    """A leader has the votes of more than half of all sentinels, however low the quorum is."""
+
+    sentinels: int
+    _voters: dict[tuple[str, int], set[str]] = field(default_factory=dict)
+
+    def voted(self, address: str, epoch: int, candidate: str) -> None:
+        """Record the vote of the sentinel at `address` for the id `candidate`."""
+        self._voters.setdefault((candidate, epoch), set()).add(address)
+
+    def elected(self, address: str, epoch: int, candidate: str) -> None:
+        """Check the votes for a new leader in its current epoch. Its own vote may be older, as in Redis."""
+        votes = len(self._voters.get((candidate, epoch), set()) | {address})
+        if 2 * votes <= self.sentinels:
+            raise ViolationError(f"{address} was elected by {votes} of {self.sentinels} sentinels")
+
+
+@dataclass(slots=True)
 class EpochsRise:
     """The new epochs that a sentinel reports always increase."""
 
@@ -87,18 +105,19 @@ class Watched:
     The first of `servers` is the initial primary.
     """
 
-    def __init__(self, world: SimulatedWorld, random: Random) -> None:
+    def __init__(self, world: SimulatedWorld, random: Random, *, sentinels: int, quorum: int) -> None:
         self.world = world
         self.random = random
         self.down_after_s = random.choice((1.5, 1.5, 3.0))
-        self.outcome = Outcome(sentinels=random.choice((3, 3, 3, 4, 5)), servers=random.choice((3, 3, 4)))
+        self.outcome = Outcome(sentinels=sentinels, servers=random.choice((3, 3, 4)))
         self.servers: list[ConfiguredHost] = []
         for _ in range(self.outcome.servers):
             self.servers.append(self._server())
-        self.sentinels = [self._sentinel() for _ in range(self.outcome.sentinels)]
+        self.sentinels = [self._sentinel(quorum) for _ in range(sentinels)]
         self._violation: ViolationError | None = None
         self._votes = OneVotePerEpoch()
         self._leaders = OneLeaderPerEpoch()
+        self._majority = LeadersHaveAMajority(sentinels)
         self._epochs = EpochsRise()
         self._tasks: set[asyncio.Task[None]] = set()
         self.is_healing = False
@@ -111,8 +130,7 @@ class Watched:
             text += f"replicaof {self.servers[0].address} {PORT}\n"
         return self.world.configured_host(text)
 
-    def _sentinel(self) -> ConfiguredHost:
-        quorum = self.outcome.sentinels // 2 + 1
+    def _sentinel(self, quorum: int) -> ConfiguredHost:
         text = f"port {SENTINEL_PORT}\nbind *\n"
         text += f"sentinel monitor mymaster {self.servers[0].address} {PORT} {quorum}\n"
         text += f"sentinel down-after-milliseconds mymaster {self.down_after_s * 1000:.0f}\n"
@@ -139,6 +157,7 @@ class Watched:
         if vote := _VOTE.search(what):
             self.outcome.votes += 1
             self._votes.voted(address, int(vote[2]), vote[1])
+            self._majority.voted(address, int(vote[2]), vote[1])
             if not self.is_healing and self.random.random() < _DEATHS_AFTER_VOTES:
                 self._later(self._die_after_vote(address))
         elif epoch := _EPOCH.search(what):
@@ -146,6 +165,8 @@ class Watched:
         elif _ELECTED.search(what):
             self.outcome.elections += 1
             self._leaders.elected(address, self._master_of(self._host(address)).failover_epoch)
+            state = self.state_of(self._host(address))
+            self._majority.elected(address, state.current_epoch, state.my_id.decode())
         elif _SWITCHED.search(what):
             self.outcome.switches += 1
 
@@ -301,7 +322,10 @@ def live(seed: int, *, steps: int = 9) -> Outcome:
     """
     random = Random(seed)
     with SimulatedWorld(seed) as world:
-        watched = Watched(world, random)
+        sentinels = random.choice((3, 3, 4, 4, 5))
+        # A leader needs both the quorum and a majority, so only a lower quorum tests the majority.
+        quorum = random.choice((2, sentinels // 2 + 1))
+        watched = Watched(world, random, sentinels=sentinels, quorum=quorum)
         world.network.quality.jitter_s = random.choice((0.0, 0.002))
         try:
             world.run(_live(watched, random, steps))

@@ -11,6 +11,7 @@ from tests.simulation.rules import (
     HistoriesAgree,
     OnePrimaryPerEpoch,
     OneVotePerEpoch,
+    OnlyAMajorityServes,
     ReplicasDoNotLead,
     ViolationError,
 )
@@ -173,3 +174,11 @@ def test_a_failover_that_is_undone_explains_more() -> None:
         rule.is_gone("three", 21.5, [])
     with pytest.raises(ViolationError):
         rule.is_gone("four", 8.5, [])
+
+
+def test_half_of_the_primaries_are_no_majority() -> None:
+    rule = OnlyAMajorityServes()
+    rule.serves("a", 2, 3)
+    rule.serves("a", 3, 4)
+    with pytest.raises(ViolationError, match="a serves, but reaches only 2 of 4 primaries"):
+        rule.serves("a", 2, 4)

@@ -3,7 +3,7 @@
 Each seed is one run with a primary, its replicas and three to five sentinels. At no time may an epoch have
 two leaders, or a sentinel vote twice in an epoch or return to an earlier one, even after restarts. When all
 faults have ended, all sentinels must agree on the primary within a time limit, and all other servers must
-follow it. To repeat a seed:
+follow it. Each leader needs the votes of a majority, even with a lower quorum. To repeat a seed:
 
     python -m tests.simulation --sentinels SEED
 """
@@ -17,7 +17,7 @@ import pytest
 from pyredis_cluster.sentinel import describe, failover, voting
 from pyredis_cluster.sentinel.instance import Master
 from pyredis_cluster.sentinel.state import SentinelState
-from tests.simulation.sentinels import EpochsRise, OneLeaderPerEpoch, live
+from tests.simulation.sentinels import EpochsRise, LeadersHaveAMajority, OneLeaderPerEpoch, live
 
 pytestmark = pytest.mark.slow
 
@@ -67,7 +67,7 @@ def test_a_leader_whom_no_majority_has_elected(monkeypatch: pytest.MonkeyPatch) 
 
     monkeypatch.setattr(failover, "leader", ambitious)
     found = _first_failure()
-    assert "were both elected" in found, found
+    assert "was elected by" in found, found
 
 
 def test_one_leader_for_each_epoch() -> None:
@@ -77,6 +77,18 @@ def test_one_leader_for_each_epoch() -> None:
     rule.elected("other", 2)
     with pytest.raises(AssertionError, match="one and other were both elected in epoch 1"):
         rule.elected("other", 1)
+
+
+def test_half_of_the_sentinels_are_no_majority() -> None:
+    rule = LeadersHaveAMajority(4)
+    rule.voted("one", 2, "a")
+    rule.voted("two", 2, "a")
+    rule.voted("three", 1, "a")
+    rule.voted("four", 2, "b")
+    with pytest.raises(AssertionError, match="one was elected by 2 of 4 sentinels"):
+        rule.elected("one", 2, "a")
+    rule.voted("three", 2, "a")
+    rule.elected("one", 2, "a")
 
 
 def test_epochs_rise() -> None:

@@ -15,6 +15,7 @@ from tests.simulation.rules import (
     HistoriesAgree,
     OnePrimaryPerEpoch,
     OneVotePerEpoch,
+    OnlyAMajorityServes,
     ReplicasDoNotLead,
     ViolationError,
 )
@@ -52,6 +53,7 @@ class Watch:
         self._owners = OnePrimaryPerEpoch()
         self._epochs = EpochsNeverGoBack()
         self._votes = OneVotePerEpoch()
+        self._majority = OnlyAMajorityServes()
         self._histories = HistoriesAgree()
         self._replicas = ReplicasDoNotLead()
         self._sample_s = cluster.node_timeout_ms / 1000 / _SAMPLES_PER_TIMEOUT
@@ -99,12 +101,20 @@ class Watch:
                 continue
             state = server.cluster.core.state
             self._look_at(host, server, state)
+            self._check_majority(host.address, state)
             if self._cluster.is_in_sync(host):
                 self._in_sync_s[host.address] = self._cluster.world.now_s
             if self._agreement is not None:
                 self._note_suspicions(self._agreement, state)
                 self._note_sleep(self._agreement, host.address, server)
                 self._sizes[host.address] = state.size
+
+    def _check_majority(self, address: str, state: ClusterState) -> None:
+        if not state.ok or state.out.update_state:
+            return
+        voters = [node for node in state.nodes.values() if node.is_primary and node.slot_count]
+        reachable = sum(not node.flags & _SUSPECTED for node in voters)
+        self._majority.serves(address, reachable, len(voters))
 
     def _note_suspicions(self, agreement: FailuresAreAgreedOn, state: ClusterState) -> None:
         now_s = self._cluster.world.now_s
