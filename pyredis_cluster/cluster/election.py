@@ -201,9 +201,14 @@ def _schedule(state: ClusterState) -> None:
 
 
 def _update_rank(state: ClusterState, candidacy: Candidacy) -> None:
-    """Delay the election if other replicas have turned out to have more data than this one."""
+    """Delay the election if other replicas have turned out to have more data than this one.
+
+    Valkey also brings the election forward if the rank has improved.
+    """
     rank = _rank(state)
-    if rank <= candidacy.rank:
+    if rank == candidacy.rank:
+        return
+    if rank < candidacy.rank and not state.settings.is_valkey:
         return
     added_ms = (rank - candidacy.rank) * _STEPS_PER_RANK * _step_ms(state)
     candidacy.start_ms += added_ms
