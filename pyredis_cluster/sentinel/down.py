@@ -30,8 +30,10 @@ def check_subjectively(state: SentinelState, instance: Instance) -> None:
 
     Source: sentinelCheckSubjectivelyDown.
     """
+    # Decide first: a connection that this sentinel closes now says nothing about the instance.
+    seems_down = _seems_down(state, instance)
     _drop_silent(state, instance)
-    if _seems_down(state, instance):
+    if seems_down:
         if not instance.flags & S_DOWN:
             emit(state, "warning", b"+sdown", instance)
             instance.s_down_since_ms = state.now_ms

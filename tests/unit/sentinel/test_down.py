@@ -5,10 +5,12 @@ from __future__ import annotations
 import pytest
 
 from pyredis_cluster.sentinel import admin, describe
-from pyredis_cluster.sentinel.instance import MASTER_DOWN
+from pyredis_cluster.sentinel.down import ask_others, check_objectively, check_subjectively, take_opinion
+from pyredis_cluster.sentinel.instance import MASTER_DOWN, MASTER_REBOOT, S_DOWN
 from pyredis_cluster.sentinel.ready import ErrorReply
 from pyredis_cluster.version import version
 from tests.unit.sentinel.bench import OTHER_ID, Bench, closed, logged, sent, told, types
+from tests.unit.sentinel.group import Group
 from tests.unit.sentinel.world import World
 
 ME = "master mymaster 127.0.0.1 6379"
@@ -211,3 +213,84 @@ def test_opinions_about_a_master_that_is_up_again(name: str, stays: bool) -> Non
     world.run(10_000)
     [other] = sentinel.core.state.masters[b"mymaster"].sentinels.values()
     assert bool(other.flags & MASTER_DOWN) == stays
+
+
+def test_without_a_pending_ping_only_a_disconnected_instance_goes_down() -> None:
+    assert types(Group().call(check_subjectively, 60_000)) == []
+    group = Group()
+    group.master.link.is_disconnected = True
+    assert types(group.call(check_subjectively, 30_000)) == []
+    assert types(group.call(check_subjectively, 1)) == ["+sdown"]
+
+
+def test_a_rebooted_master_is_down_after_its_own_period() -> None:
+    group = Group()
+    group.master.flags |= MASTER_REBOOT
+    group.master.reboot_since_ms = group.now_ms
+    group.master.reboot_down_after_ms = 500
+    assert types(group.call(check_subjectively, 500)) == []
+    assert types(group.call(check_subjectively, 1)) == ["+sdown"]
+
+
+@pytest.mark.parametrize(
+    ("ping_ms", "pong_ms", "limit_ms"), [(0, 0, 15_000), (20_000, 0, 22_000), (0, 20_000, 22_000)]
+)
+def test_an_old_link_is_closed_after_half_the_period_of_silence(
+    ping_ms: int, pong_ms: int, limit_ms: int
+) -> None:
+    group = Group()
+    group.master.down_after_ms = 4000
+    group.master.link.awaited_ping_ms = group.now_ms + ping_ms
+    group.master.link.last_pong_ms = group.now_ms + pong_ms
+    assert group.link(6379) not in closed(group.call(check_subjectively, limit_ms))
+    assert group.link(6379) in closed(group.call(check_subjectively, 1))
+
+
+@pytest.mark.parametrize(("message_ms", "limit_ms"), [(0, 15_000), (20_000, 26_000)])
+def test_an_old_subscription_is_closed_after_six_seconds_of_silence(message_ms: int, limit_ms: int) -> None:
+    group = Group()
+    group.master.link.pubsub_activity_ms = group.now_ms + message_ms
+    assert closed(group.call(check_subjectively, limit_ms)) == []
+    assert closed(group.call(check_subjectively, 1)) == [group.link(6379, pubsub=True)]
+
+
+@pytest.mark.parametrize("quorum", [2, 3, 4])
+def test_a_master_is_objectively_down_while_the_quorum_agrees(quorum: int) -> None:
+    group = Group(4, quorum)
+    group.master.flags |= S_DOWN
+    for other in group.others[: quorum - 1]:
+        assert group.call(check_objectively) == []
+        take_opinion(group.state, other, [1, b"*", 0])
+    assert types(group.call(check_objectively)) == ["+odown"]
+    assert group.call(check_objectively, 300) == []
+    assert group.fields()[b"o-down-time"] == b"300"
+    take_opinion(group.state, group.others[0], [0, b"*", 0])
+    assert types(group.call(check_objectively)) == ["-odown"]
+    assert group.master.flags == S_DOWN
+
+
+def test_the_quorum_must_include_this_sentinel() -> None:
+    group = Group(quorum=1)
+    take_opinion(group.state, group.others[0], [1, b"*", 0])
+    assert group.call(check_objectively) == []
+
+
+def test_an_opinion_and_its_vote_expire_after_five_seconds() -> None:
+    group = Group()
+    other = group.others[-1]
+    group.now_ms += 300
+    take_opinion(group.state, other, [1, OTHER_ID, 1])
+    assert sent(group.call(ask_others, 5000)) == []
+    assert (other.flags, other.leader) == (MASTER_DOWN, OTHER_ID)
+    group.call(ask_others, 1)
+    assert (other.flags, other.leader) == (0, None)
+
+
+def test_connected_sentinels_are_asked_a_second_after_their_reply_or_at_once() -> None:
+    group = Group()
+    group.master.flags |= S_DOWN
+    group.others[0].link.is_disconnected = True
+    ask_others(group.state, group.master, at_once=True)
+    assert len(sent(group.done())) == 1
+    assert len(sent(group.call(ask_others, 999))) == 0
+    assert len(sent(group.call(ask_others, 1))) == 1
