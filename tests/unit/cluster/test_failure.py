@@ -185,3 +185,34 @@ def test_a_stalled_connection_is_replaced_before_the_node_is_suspected(bench: Be
 def test_ids_of_strangers_are_fit_for_a_log_line() -> None:
     assert printable(A) == A
     assert printable("\n\x00é") == r"\n\x00\xe9"
+
+
+def test_two_of_four_primaries_cannot_mark_a_node_as_failed(bench: Bench) -> None:
+    admin.delete_slots(bench.state, [(103, 103)])
+    bench.ready()
+    assert bench.state.size == 4
+    suspect(bench, A)
+    bench.gossip(B, A, wire.PRIMARY | wire.PFAIL)
+    assert not is_failed(bench.state.nodes[A])
+    bench.gossip(C, A, wire.PRIMARY | wire.PFAIL)
+    assert is_failed(bench.state.nodes[A])
+
+
+@pytest.mark.parametrize(("is_valkey", "slots", "reports"), [(False, [], 1), (True, [], 0), (True, [200], 1)])
+def test_valkey_ignores_reports_of_primaries_without_slots(
+    bench: Bench, is_valkey: bool, slots: list[int], reports: int
+) -> None:
+    bench.settings.is_valkey = is_valkey
+    bench.peer("e" * 40, slots=slots)
+    bench.gossip("e" * 40, A, wire.PRIMARY | wire.PFAIL)
+    assert count_reports(bench.state, bench.state.nodes[A]) == reports
+
+
+@pytest.mark.parametrize(("counts_failures", "reports"), [(False, 1), (True, 0)])
+def test_reports_about_a_failed_node_depend_on_the_version(
+    bench: Bench, counts_failures: bool, reports: int
+) -> None:
+    bench.settings.counts_failures = counts_failures
+    bench.hear(MessageType.FAIL, B, Failing(A))
+    bench.gossip(C, A, wire.PRIMARY | wire.FAIL)
+    assert count_reports(bench.state, bench.state.nodes[A]) == reports

@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from pyredis_cluster.cluster import admin
-from pyredis_cluster.cluster.redirect import Query, Redirect, redirect, redirect_blocked
+from pyredis_cluster.cluster.redirect import Query, Redirect, is_transfer, redirect, redirect_blocked
 from pyredis_cluster.cluster.roles import become_replica_of
 from pyredis_cluster.cluster.settings import EndpointType
 from tests.unit.cluster.bench import A, B, Bench
@@ -124,3 +124,53 @@ def test_who_waits_for_keys_is_sent_on_when_the_slot_goes(bench: Bench) -> None:
     assert blocked(THEIRS, readonly=True) is None
     bench.state.ok = False
     assert blocked(THEIRS) == b"CLUSTERDOWN The cluster is down"
+
+
+def test_shard_channels_of_an_importing_slot_need_asking(bench: Bench) -> None:
+    bench.state.open_slot(THEIRS, bench.state.importing_from, bench.state.nodes[A])
+    assert ask(bench, THEIRS, is_shard_pubsub=True) == b"MOVED 10 127.0.0.1:7001"
+    assert ask(bench, THEIRS, is_shard_pubsub=True, session_is_asking=True) is None
+
+
+def test_only_the_owner_of_a_migrating_slot_replies_with_ask(bench: Bench) -> None:
+    bench.state.open_slot(THEIRS, bench.state.migrating_to, bench.peer(B))
+    assert ask(bench, THEIRS, count_missing=keys(0, 1)) == b"MOVED 10 127.0.0.1:7001"
+
+
+def test_a_slot_that_migrates_to_its_own_node_is_served(bench: Bench) -> None:
+    bench.state.open_slot(MINE, bench.state.migrating_to, bench.state.myself)
+    assert ask(bench, MINE, count_missing=keys(0, 1)) is None
+
+
+def test_a_command_across_databases_waits_for_the_migration(bench: Bench) -> None:
+    bench.state.open_slot(MINE, bench.state.migrating_to, bench.state.nodes[A])
+    assert (
+        ask(bench, MINE, crosses_databases=True) == b"TRYAGAIN Multiple keys request during rehashing of slot"
+    )
+
+
+def test_a_replica_applies_a_migration_only_to_readonly_clients(bench: Bench) -> None:
+    admin.flush_slots(bench.state)
+    become_replica_of(bench.state, bench.state.nodes[A])
+    bench.state.open_slot(THEIRS, bench.state.migrating_to, bench.peer(B))
+    assert ask(bench, THEIRS, count_missing=keys(0, 1)) == b"MOVED 10 127.0.0.1:7001"
+    assert ask(bench, THEIRS, count_missing=keys(0, 1), session_is_readonly=True) == b"ASK 10 127.0.0.1:7001"
+    assert ask(bench, THEIRS, is_write=True, session_is_readonly=True) == b"MOVED 10 127.0.0.1:7001"
+    assert not is_transfer(bench.state, THEIRS, "migrate")
+
+
+def test_only_transfers_in_the_direction_of_a_migration_skip_the_checks(bench: Bench) -> None:
+    state = bench.state
+
+    def transfers(slot: int) -> list[str]:
+        return [name for name in ("get", "migrate", "restore-asking") if is_transfer(state, slot, name)]
+
+    assert transfers(MINE) == transfers(THEIRS) == []
+    state.open_slot(MINE, state.migrating_to, state.nodes[A])
+    state.open_slot(THEIRS, state.importing_from, state.nodes[A])
+    state.open_slot(NOBODYS, state.importing_from, state.nodes[A])
+    assert transfers(MINE) == ["migrate"]
+    assert transfers(THEIRS) == ["restore-asking"]
+    assert transfers(NOBODYS) == []
+    state.ok = False
+    assert transfers(MINE) == []
