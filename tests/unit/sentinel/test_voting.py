@@ -6,7 +6,9 @@ import pytest
 
 from pyredis_cluster.sentinel import describe
 from pyredis_cluster.sentinel.instance import FAILOVER_IN_PROGRESS, FailoverState
+from pyredis_cluster.sentinel.voting import leader, raise_epoch, vote
 from tests.unit.sentinel.bench import MY_ID, OTHER_ID, Bench, told
+from tests.unit.sentinel.group import Group
 
 THIRD_ID = b"c" * 40
 
@@ -129,3 +131,49 @@ def test_who_voted_in_a_newer_epoch_does_not_lead_an_older_one() -> None:
     bench.done()
     assert "+elected-leader" not in [type for type, _ in told(bench.tick())]
     assert failing.failover_state == FailoverState.WAIT_START
+
+
+@pytest.mark.parametrize(
+    ("sentinels", "quorum", "needed"),
+    [(2, 1, 2), (3, 1, 2), (3, 3, 3), (4, 2, 3), (4, 4, 4), (5, 2, 3), (6, 2, 4)],
+)
+def test_a_leader_needs_the_majority_and_the_quorum(sentinels: int, quorum: int, needed: int) -> None:
+    group = Group(sentinels, quorum)
+    for other in group.others[: needed - 1]:
+        assert leader(group.state, group.master, 1) is None
+        other.leader, other.leader_epoch = MY_ID, 1
+    assert leader(group.state, group.master, 1) == MY_ID
+
+
+def test_votes_of_an_earlier_epoch_do_not_count() -> None:
+    group = Group()
+    group.state.current_epoch = 2
+    for other in group.others:
+        other.leader, other.leader_epoch = MY_ID, 1
+    assert leader(group.state, group.master, 2) is None
+
+
+def test_the_own_vote_counts_only_in_its_epoch() -> None:
+    group = Group(1, 1)
+    vote(group.state, group.master, 2, MY_ID)
+    assert leader(group.state, group.master, 1) is None
+
+
+def test_a_new_epoch_and_a_later_vote_in_it_are_both_saved() -> None:
+    group = Group()
+    raise_epoch(group.state, 1, group.master)
+    group.done()
+    assert group.last.rewrite
+    ask(group, 1)
+    group.done()
+    assert group.last.rewrite
+
+
+def test_a_vote_for_another_sentinel_counts_as_a_failover_within_the_next_second() -> None:
+    group = Group()
+    ask(group, 1)
+    assert 0 <= group.master.failover_start_ms - group.now_ms < 1000
+
+
+def test_the_highest_epoch_gets_a_vote() -> None:
+    assert ask(Bench(), 2**63 - 1) == [0, OTHER_ID, 2**63 - 1]
