@@ -133,3 +133,35 @@ def test_it_is_always_the_end_of_the_stream(
     got = text(backlog.since(offset, limit_bytes))
     assert whole.startswith(got)
     assert len(got) >= min(limit_bytes or len(whole), len(whole))
+
+
+def test_a_write_of_several_chunks_is_kept_whole() -> None:
+    data = bytes(range(251)) * 300
+    backlog = Backlog(32 * CHUNK, 0)
+    backlog.append(data)
+    assert b"".join(backlog.since(1) or []) == data
+
+
+@pytest.mark.parametrize(("size", "first_offset"), [(CHUNK, CHUNK + 1), (CHUNK + 1, 1)])
+def test_a_chunk_is_dropped_only_if_the_configured_size_remains(size: int, first_offset: int) -> None:
+    backlog = Backlog(size, 0)
+    backlog.append(bytes(2 * CHUNK))
+    assert backlog.first_offset == first_offset
+
+
+@pytest.mark.parametrize(("written", "first_offset"), [(CHUNK - 1, 1), (CHUNK, CHUNK + 1)])
+def test_the_next_bytes_can_be_kept_beyond_the_size(written: int, first_offset: int) -> None:
+    backlog = Backlog(CHUNK, 0)
+    backlog.append(bytes(written))
+    backlog.keep_next()
+    backlog.append(b"x")
+    backlog.append(bytes(3 * CHUNK))
+    assert backlog.first_offset == first_offset
+
+
+def test_the_size_holds_while_the_list_of_chunks_is_compacted() -> None:
+    backlog = Backlog(CHUNK, 0)
+    chunk = bytes(CHUNK)
+    for _ in range(1100):
+        backlog.append(chunk)
+        assert backlog.length == CHUNK

@@ -143,3 +143,15 @@ def test_refusals_of_psync(line: bytes, verdict: Verdict) -> None:
 def test_failover_asks_for_the_role() -> None:
     _, step = at_psync((ID, 9), is_failover=True)
     assert step.send == words(f"PSYNC {ID} 10 FAILOVER")
+
+
+def test_a_new_id_of_the_wrong_length_is_ignored() -> None:
+    handshake, _ = at_psync((ID, 5))
+    assert handshake.receive(b"+CONTINUE abc").verdict is Verdict.CONTINUE
+    assert handshake.replid == ""
+
+
+def test_valkey_sends_its_version_and_node_id() -> None:
+    handshake = Handshake(Introduction(7001, release="9.0.3", node_id=ID), None)
+    expected = words("REPLCONF version 9.0.3", f"REPLCONF SET-CLUSTER-NODE-ID {ID}")
+    assert handshake.receive(b"+PONG").send.endswith(expected)

@@ -194,3 +194,32 @@ def test_what_it_is_called() -> None:
 def test_what_its_state_is_called() -> None:
     assert [state.shown for state in ReplicaState] == ["wait_bgsave", "wait_bgsave", "send_bulk", "online"]
     assert Replica("h").shown_state == ""
+
+
+def test_lag_counts_whole_seconds_from_coming_online_and_may_equal_the_limit() -> None:
+    replica = waiting(0)
+    replica.come_online(1900)
+    assert replica.takes_stream
+    assert replica.lag_s(11_999) == 10
+    assert good_replicas([replica], 10, 11_999) == 1
+    assert good_replicas([replica], 10, 12_000) == 0
+
+
+def test_the_timeout_of_the_transfer_ends_when_a_replica_comes_online() -> None:
+    replica = Replica("10.0.0.1", stuck_since_ms=500)
+    replica.come_online(1000)
+    assert replica.stuck_since_ms == 0
+
+
+def test_skipped_time_does_not_count_for_timeouts() -> None:
+    replica = Replica("10.0.0.1", ack_time_ms=1000, stuck_since_ms=2000)
+    replica.clock_moved(9000, 5000)
+    assert (replica.ack_time_ms, replica.stuck_since_ms) == (6000, 7000)
+
+
+def test_the_delay_of_a_diskless_sync_counts_whole_seconds() -> None:
+    assert ready_to_sync([waiting(1900)], SyncSettings(diskless=True, delay_s=5, max_replicas=0), 6000)
+
+
+def test_a_limit_of_one_replica_ends_the_delay() -> None:
+    assert ready_to_sync([waiting(0)], SyncSettings(diskless=True, delay_s=5, max_replicas=1), 0)

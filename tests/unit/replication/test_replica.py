@@ -345,3 +345,105 @@ def test_failover_is_over(link: Link) -> None:
     link.tick()
     link.connected()
     assert link.receive(b"+PONG\r\n+OK\r\n+OK\r\n")[-1] == sent("PSYNC", ID, "6")
+
+
+def test_a_link_that_is_lost_after_psync_rejects_the_failover(link: Link) -> None:
+    link.until_psync(own=Position(ID, 5), is_failover=True)
+    assert link.lose() == [FailoverAnswered(is_accepted=False), Disconnect()]
+
+
+def test_continue_with_the_same_id_starts_no_new_history(link: Link) -> None:
+    link.until_psync(own=Position(ID, 5))
+    assert link.receive(b"+CONTINUE %b\r\n" % ID.encode()) == [Begin(is_full=False, replid="", data=b"")]
+
+
+def test_a_promoted_replica_later_resumes_from_its_own_history(link: Link) -> None:
+    link.until_connected()
+    link.lose()
+    link.side.unfollow(link.now_s)
+    assert link.take() == [Disconnect()]
+    assert link.side.down_since_s == 0
+    link.side.follow(HOST, 7000, link.now_s, own=Position(OTHER_ID, 200))
+    link.connected()
+    assert link.receive(b"+PONG\r\n+OK\r\n+OK\r\n")[-1] == sent("PSYNC", OTHER_ID, "201")
+
+
+def test_a_new_primary_cancels_the_running_sync(link: Link) -> None:
+    link.until_psync()
+    link.side.received(b"+FULLRESYNC %b 1\r\n$4\r\nDATA" % ID.encode(), link.now_s)
+    assert link.follow("10.0.0.2") == [Disconnect(), Discard(), Connect("10.0.0.2", 7000)]
+    assert link.side.transfer is None
+    assert link.tick() == []
+
+
+def test_a_stream_that_ends_during_a_pause_cannot_be_resumed(link: Link) -> None:
+    link.until_connected()
+    assert link.side.position is not None
+    link.side.position.is_paused = True
+    link.lose()
+    assert link.side.position is None
+
+
+def test_nothing_is_acknowledged_during_a_handshake(link: Link) -> None:
+    link.until_psync(own=Position(ID, 5))
+    link.side.acknowledge(5, None)
+    assert link.take() == []
+
+
+def test_a_partial_line_belongs_to_one_reply_of_one_connection(link: Link) -> None:
+    link.follow()
+    link.connected()
+    link.receive(b"-ER")
+    link.lose()
+    link.tick()
+    link.connected()
+    link.receive(b"+PO")
+    link.receive(b"NG\r\n+OK\r\n+OK\r\n")
+    assert link.receive(b"+FULLRESYNC %b 1\r\n" % ID.encode()) == [Prepare()]
+
+
+def test_progress_restarts_the_timeout(link: Link) -> None:
+    link.follow()
+    link.tick(TIMEOUT_S)
+    link.connected()
+    for data in (b"+PONG\r\n+OK\r\n+OK\r\n", b"\n", b"+FULLRESYNC %b 1\r\n" % ID.encode(), b"$4\r\nDATA"):
+        assert link.tick(TIMEOUT_S) == []
+        link.receive(data)
+    link.tick(TIMEOUT_S)
+    link.side.loaded(0, link.now_s)
+    link.take()
+    assert link.tick(TIMEOUT_S) == []
+
+
+def test_a_transfer_does_not_time_out_while_reading_is_paused(link: Link) -> None:
+    link.until_psync()
+    link.receive(b"+FULLRESYNC %b 1\r\n" % ID.encode())
+    link.side.hold(True, link.now_s)
+    assert link.tick(TIMEOUT_S + 1) == [Send(b"\n")]
+    link.side.hold(False, link.now_s)
+    assert link.tick(TIMEOUT_S) == []
+
+
+def test_a_link_lost_during_one_load_does_not_end_the_next_sync(link: Link) -> None:
+    link.until_psync()
+    link.receive(b"+FULLRESYNC %b 1\r\n$4\r\nDATA" % ID.encode())
+    link.lose()
+    link.side.failed(link.now_s)
+    link.until_connected()
+    assert link.side.is_up
+
+
+def test_a_reset_disconnects_and_rules_out_a_partial_sync(link: Link) -> None:
+    link.until_connected()
+    link.side.acknowledge(100, None)
+    link.side.reset(link.now_s)
+    assert link.take() == [End(), Disconnect(), Connect(HOST, 7000)]
+    assert link.side.position is None
+    link.side.reset(link.now_s)
+    assert link.take() == [Disconnect()]
+
+
+def test_a_link_that_was_never_up_has_no_time_of_failure(link: Link) -> None:
+    link.until_psync()
+    link.lose()
+    assert link.side.down_since_s == 0
