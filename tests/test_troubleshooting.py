@@ -44,4 +44,4 @@ async def test_a_cluster_that_is_not_ready(replicas: int, limit_s: int) -> None:
         cluster.node_for("c").kill()
         with pytest.raises(TimeoutError) as caught:
             await cluster.wait_ready(limit_s)
-    assert is_quoted("not within", caught.value)
+    assert is_quoted("Timed out after", caught.value)

@@ -437,7 +437,7 @@ MOVED: dict[str, str] = {
     "testing.ini": "testing.fixtures.ini",
     "testing.interception": "testing.servers.interception",
     "testing.local_client": "deployment.local_client",
-    "testing.membership": "deployment.cluster.membership",
+    "testing.membership": "deployment.cluster.membership deployment.cluster.promotion",
     "testing.movable_loop": "deployment.time.movable_loop",
     "testing.node": "testing.servers.node deployment.waiting Surroundings=SharedResources",
     "testing.obstacles": "deployment.surveying deployment.readiness",

@@ -48,8 +48,11 @@ class LocalClient(NoConnection):
     def _send(self, argv: list[bytes]) -> None:
         """Run a request in the server. `_receive` then returns its reply."""
         self._server.state.update_time()
-        self._session.execute([argv])
+        self._execute(argv)
         self._server.state.flush_outboxes()
+
+    def _execute(self, argv: list[bytes]) -> None:
+        self._session.execute([argv])
 
     def _receive(self) -> Any:
         """Return the next reply, or False if there is none."""
@@ -66,3 +69,11 @@ class LocalClient(NoConnection):
 
     def __exit__(self, *_: object) -> None:
         self.leave()
+
+
+class InternalClient(LocalClient):
+    """A `LocalClient` for our own requests, which `rename-command` does not affect."""
+
+    def _execute(self, argv: list[bytes]) -> None:
+        with self._server.state.table.original_names():
+            super()._execute(argv)

@@ -10,18 +10,20 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, overload
 
+from pyredis_cluster.deployment.cuts import Cuts
 from pyredis_cluster.deployment.data.clearing import clear, delete_data, was_used
 from pyredis_cluster.deployment.data.snapshot import Data, restore_snapshot, take_snapshot
 from pyredis_cluster.deployment.data.unclearable import UnclearableState
 from pyredis_cluster.deployment.events.timeline import Timeline, observe
 from pyredis_cluster.deployment.faults import NodeFaults
-from pyredis_cluster.deployment.local_client import LocalClient
+from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
 from pyredis_cluster.server import real_time
 from pyredis_cluster.server.errors import StartError, StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.initial_data.keeper import DataKeeper
     from pyredis_cluster.deployment.profiles.profile import Profile
+    from pyredis_cluster.execution.faults.wire import WireTrouble
     from pyredis_cluster.server.cluster.driver import ClusterDriver
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.server.storage.handover import Handover
@@ -44,6 +46,7 @@ class Member(Protocol):
 
     host: str
     port: int
+    cuts: Cuts
 
     @property
     def is_up(self) -> bool:
@@ -57,7 +60,7 @@ class Member(Protocol):
     async def call(self, function: Callable[[LocalNode, *_Args], _T], *arguments: *_Args) -> _T: ...
 
     async def query(self, function: Callable[[LocalNode], _T]) -> _T | None:
-        """Call a read-only function on the node. Return None if the node is down or does not answer."""
+        """Call a function that may be skipped. Return None if the node is down or does not answer."""
 
 
 class LocalNode(ABC):
@@ -72,6 +75,7 @@ class LocalNode(ABC):
         self.port = port
         self.endpoint_port = 0
         """The port of the endpoint (the address that follows the primary) while this node has it; else 0."""
+        self.cuts = Cuts()
         self._data_keeper: DataKeeper | None = None
         self._handover: Handover | None = None
         """The in-memory data of a killed server, which the next start takes instead of reading files."""
@@ -125,9 +129,6 @@ class LocalNode(ABC):
 
     def _before_kill(self) -> None:  # noqa: B027
         """Hook for subclasses, called just before a running server is killed."""
-
-    def _hurry(self, on: bool) -> None:  # noqa: B027
-        """Make a sentinel poll the other nodes more often than Redis does, or return to the normal rate."""
 
     @overload
     async def call(
@@ -215,6 +216,7 @@ class LocalNode(ABC):
         server.shows_logo = server.config.flag("always-show-logo")
         server.stopping.start_again = self._start_after
         server.stopping.on_stop.append(lambda: self._record_event("stopped"))
+        self.cuts.apply(server)
         self.report_to(self._timeline)
         return server
 
@@ -337,11 +339,6 @@ class LocalNode(ABC):
         count = faults.heal_all() if faults is not None else 0
         self.resume()
         return count
-
-    @final
-    def hurry(self, on: bool) -> None:
-        """Turn faster polling of a sentinel on or off, so that a waiting test sees changes sooner."""
-        self._hurry(on)
 
     @final
     def run(self, *words: str | bytes | int) -> Any:
@@ -471,6 +468,19 @@ def get_cluster_driver(node: LocalNode) -> ClusterDriver:
     assert server.cluster is not None
     server.state.update_time()
     return server.cluster
+
+
+def set_cuts(node: LocalNode, troubles: list[WireTrouble]) -> None:
+    """Replace the faults that separate a node from its peers. A node that is down gets them at its start."""
+    node.cuts.troubles = troubles
+    if node.is_up:
+        node.cuts.apply(node.server)
+
+
+def run_internal(node: LocalNode, *words: str | bytes | int) -> Any:
+    """Run one of our own requests as `node.run` does, even if its command is renamed or disabled."""
+    with InternalClient(node.server) as client:
+        return client.run(*words)
 
 
 def stop(node: LocalNode, save: bool | None) -> None:

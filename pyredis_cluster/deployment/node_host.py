@@ -48,5 +48,8 @@ class NodeHost(ABC, Generic[MemberT]):
     async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
         """Await `start()`, which starts all nodes, and add the cause to the error if it fails."""
 
+    def release_added_nodes(self) -> None:
+        """Release the ports of the nodes from `new_node`, because a reset has removed these nodes."""
+
     def write_files(self) -> None:
         """Write the files that the nodes need and do not have yet. This runs before all nodes start."""

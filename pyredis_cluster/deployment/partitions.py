@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
-from pyredis_cluster.deployment.node import LocalNode, Member
+from pyredis_cluster.deployment.node import LocalNode, Member, set_cuts
 from pyredis_cluster.execution.faults.wire import WireTrouble
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.net.network import BUS, REPLICATION, SENTINEL
@@ -15,13 +15,13 @@ _FAULTS_DISABLED: Final = CommandError("ERR not all of these nodes may have faul
 
 
 async def cut(some: Collection[Member], others: Collection[Member], *, one_way: bool = False) -> None:
-    """Block all traffic between the nodes in `some` and the nodes in `others`.
+    """Block all traffic between the nodes in `some` and the nodes in `others`, also after restarts.
 
     With `one_way`, block only the data that `some` send to `others`. If faults are disabled on one of the
     nodes, raise CommandError and block nothing.
     """
     answers = [await node.query(_allows_faults) for node in (*some, *others)]
-    if False in answers:  # A node that is down answers None, and is skipped below.
+    if False in answers:  # A node that is down answers None.
         raise _FAULTS_DISABLED
     for node in some:
         for other in others:
@@ -34,15 +34,31 @@ def _allows_faults(node: LocalNode) -> bool:
 
 
 async def _block_traffic(node: Member, peer: Member, *, blocks_in: bool, blocks_out: bool) -> None:
-    """Block incoming or outgoing data on the connections that `node` opens to `peer`, if `node` is up."""
-    if node.is_up:
-        address = peer.host, peer.port
-        trouble = WireTrouble(
-            wires=_BETWEEN_SERVERS, peer=address, blocks_in=blocks_in, blocks_out=blocks_out
-        )
-        await node.call(_begin_wire_fault, trouble)
+    """Block incoming or outgoing data on the connections that `node` opens to `peer`."""
+    address = peer.host, peer.port
+    trouble = WireTrouble(wires=_BETWEEN_SERVERS, peer=address, blocks_in=blocks_in, blocks_out=blocks_out)
+    await _update_cuts(node, [*node.cuts.troubles, trouble])
 
 
-def _begin_wire_fault(node: LocalNode, trouble: WireTrouble) -> None:
-    if (faults := node.server.state.faults) is not None:
-        faults.begin(faults.wire_fault(trouble))
+async def join_side(new: Member, neighbor: Member, nodes: Collection[Member]) -> None:
+    """Put a new node on the same side of all partitions as `neighbor`, so that it does not bridge them."""
+    await _update_cuts(new, list(neighbor.cuts.troubles))
+    for node in nodes:
+        for trouble in list(node.cuts.troubles):
+            if trouble.peer == (neighbor.host, neighbor.port):
+                await _block_traffic(node, new, blocks_in=trouble.blocks_in, blocks_out=trouble.blocks_out)
+
+
+async def forget_cuts(removed: Member, nodes: Collection[Member]) -> None:
+    """End the partitions between a removed node and `nodes`, because a new node may get its port."""
+    removed.cuts.troubles = []
+    address = removed.host, removed.port
+    for node in nodes:
+        await _update_cuts(node, [trouble for trouble in node.cuts.troubles if trouble.peer != address])
+
+
+async def _update_cuts(node: Member, troubles: list[WireTrouble]) -> None:
+    if troubles != node.cuts.troubles:
+        node.cuts.troubles = troubles
+        if node.is_up:
+            await node.call(set_cuts, troubles)

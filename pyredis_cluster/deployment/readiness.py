@@ -46,7 +46,6 @@ class NodeState:
     """The host and port of the node's primary, or None if it is not a replica."""
     offset: int
     """How much of the replication stream a primary has written, or a replica has applied."""
-    replica_count: int
     needs_restart: bool
     """Whether a reset must restart the node, even if it has its initial role and slots."""
     watched: list[WatchedPrimary] | None = None
@@ -78,7 +77,6 @@ def read_state(node: LocalNode) -> NodeState:
         is_serving=is_loaded and (not node.is_replica or roles.is_link_up),
         primary=roles.primary,
         offset=read_replication_progress(node).offset,
-        replica_count=len(server.state.replicas or ()),
         # CLIENT PAUSE would hold back the FLUSHALL of a reset.
         needs_restart=is_being_replaced or server.state.pauses.is_active,
         watched=[] if config.is_sentinel else None,

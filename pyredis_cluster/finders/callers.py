@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from types import FrameType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from pyredis_cluster.deployment.local_client import LocalClient
+from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 from pyredis_cluster.finders.senders import Stack, find_connections, find_sender_stacks
 from pyredis_cluster.version import TOOL_NAME
@@ -74,7 +74,7 @@ Locate = Callable[[str], Caller]
 
 def is_application(session: Session) -> bool:
     """Return whether the client is the application's, and not a sentinel, a primary or our own tool."""
-    if session.obeys or type(session.connection) is LocalClient:
+    if session.obeys or type(session.connection) in (LocalClient, InternalClient):
         return False
     return not is_internal_client_name(session.name)
 

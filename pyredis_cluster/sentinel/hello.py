@@ -82,7 +82,7 @@ def receive_hello(state: SentinelState, payload: bytes) -> None:
     Source: sentinelProcessHelloMessage.
     """
     hello = _parse(state, payload)
-    if hello is None:
+    if hello is None or hello.run_id in state.removed_ids:
         return
     master = hello.master
     sentinel = _known(hello)

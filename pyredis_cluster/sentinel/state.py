@@ -59,6 +59,8 @@ class SentinelState:
         self.resolve_hostnames = False
         self.announce_hostnames = False
 
+        self.removed_ids: set[bytes] = set()
+        """The sentinels that a test has removed. Their last hellos may still arrive, and are ignored."""
         self.is_tilted = False
         self.tilt_start_ms = 0
         self.tilt_count = 0

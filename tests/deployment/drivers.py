@@ -48,7 +48,7 @@ class ByFault:
         self.fault("NODE", port, "RESUME")
 
     def add(self, primary):
-        return int(self.fault("ADD", "REPLICAOF", primary))
+        return int(self.fault("ADD", "REPLICAOF", primary) if primary else self.fault("ADD"))
 
     def remove(self, port):
         self.fault("NODE", port, "REMOVE")
@@ -56,8 +56,10 @@ class ByFault:
     def replace(self, port):
         return int(self.fault("NODE", port, "REPLACE", "GRACE", 1)[1])
 
-    def fail_over(self, port):
-        if port:
+    def fail_over(self, port, force=False):
+        if force:
+            self.fault("FAILOVER", port, "FORCE")
+        elif port:
             self.fault("FAILOVER", port)
         else:
             self.fault("FAILOVER")
@@ -72,6 +74,9 @@ class ByFault:
 
     def partition(self, port, other):
         self.fault("PARTITION", port, "FROM", other)
+
+    def isolate(self, port):
+        self.fault("PARTITION", port)
 
     def heal(self):
         self.fault("HEAL", "ALL")
@@ -132,7 +137,7 @@ class ByPython:
 
     def add(self, primary):
         if self._is_cluster:
-            return self._handle.add_node(replica_of=self._node(primary)).port
+            return self._handle.add_node(replica_of=primary and self._node(primary)).port
         return self._handle.add_node().port
 
     def remove(self, port):
@@ -147,9 +152,9 @@ class ByPython:
         self._node(port).replace(grace_s=1)
         return port
 
-    def fail_over(self, port):
+    def fail_over(self, port, force=False):
         if port:
-            self._handle.fail_over(self._node(port))
+            self._handle.fail_over(self._node(port), force=force)
         else:
             self._handle.fail_over()
 
@@ -161,6 +166,9 @@ class ByPython:
 
     def partition(self, port, other):
         self._handle.partition([self._node(port)], [self._node(other)])
+
+    def isolate(self, port):
+        self._handle.partition([self._node(port)], [node for node in self._nodes() if node.port != port])
 
     def heal(self):
         self._handle.heal()

@@ -99,9 +99,13 @@ class ActionRequest:
             raise RefusalError(f"{node.address} is not a running primary.")
         return node
 
+    def is_local(self, node: Facts) -> bool:
+        """Return whether `node` belongs to the deployment in this process."""
+        return node.address in self._local_addresses
+
     def port(self, node: Facts) -> str:
         """Return the port of `node`, by which FAULT commands identify it. It must run in this process."""
-        if node.address not in self._local_addresses:
+        if not self.is_local(node):
             raise RefusalError(f"{node.address} runs in another process: stop or pause it there.")
         return node.address.rpartition(":")[2]
 
@@ -111,7 +115,7 @@ class ActionRequest:
         Sentinels are skipped, because they lack that command.
         """
         for node in self.survey.running:
-            if node.address in self._local_addresses and node is not other_than and node.role != "sentinel":
+            if self.is_local(node) and node is not other_than and node.role != "sentinel":
                 return Step(node.address, ("FAULT", *words))
         raise RefusalError("One server must keep running, so that it can restart the others.")
 
@@ -181,8 +185,9 @@ def remove(action: ActionRequest) -> Plan:
     if any(member.primary_id == belief.node_id for member in members):
         raise RefusalError(f"{name} still has replicas: remove them first.")
     node = survey.facts_of(belief)
-    is_alive = node is not None and bool(node.beliefs)
-    steps = [action.fault("NODE", action.port(node), "KILL", other_than=node)] if node and is_alive else []
+    if node is not None and (node.beliefs or action.is_local(node)):
+        step = action.fault("NODE", action.port(node), "REMOVE", other_than=node)
+        return Plan(f"Remove {name}", [step])
     others = [other for other in survey.running if other is not node and belief.node_id in other.beliefs]
-    steps += [Step(other.address, ("CLUSTER", "FORGET", belief.node_id)) for other in others]
+    steps = [Step(other.address, ("CLUSTER", "FORGET", belief.node_id)) for other in others]
     return Plan(f"Remove {name}", steps)

@@ -1,15 +1,18 @@
-"""Adds, promotes, replaces and removes nodes."""
+"""Adds and replaces nodes."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from pyredis_cluster.cluster.election import forget_elections
+from pyredis_cluster.deployment.cluster.promotion import promote, wait_until_synced
 from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver, is_replica
-from pyredis_cluster.deployment.readiness import collect_states, read_state
-from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.deployment.settling.conditions import find_strangers
+from pyredis_cluster.deployment.settling.hurrying import forget_peers
+from pyredis_cluster.deployment.settling.settler import Settler
+from pyredis_cluster.deployment.waiting import Deadline, until
 from pyredis_cluster.execution.maintenance.notifier import notifier_of
 from pyredis_cluster.execution.maintenance.replacement import (
     Schedule,
@@ -29,8 +32,6 @@ _MemberT = TypeVar("_MemberT", bound=Member)
 _MEET_LIMIT_S: Final = 30.0
 _STEP_LIMIT_S: Final = 60.0
 """The time limit for each step of replacing a node: the new node's full sync, and the failover to it."""
-_FAILOVER_ATTEMPT_S: Final = 6.0
-"""How long one attempt of a failover may take. After that time the replica gives up."""
 _NO_SLOTS: Final = CommandError("ERR only a primary with slots, or its replica, can be replaced")
 
 
@@ -42,17 +43,16 @@ def get_node_id(node: LocalNode) -> str:
 async def introduce(node: Member, others: Sequence[Member]) -> None:
     """Join a new node to the cluster of `others` with CLUSTER MEET.
 
-    Wait until all nodes are connected to each other and the new one serves clients. Raises TimeoutError.
+    Wait until it is connected to them and, unless the cluster is down, serves clients. Raises TimeoutError.
     """
     addresses = [(other.host, other.port, await other.call(_get_bus_port)) for other in others]
     await node.call(_meet, addresses)
-    all_ids = {await member.call(get_node_id) for member in (node, *others)}
-
-    async def know_each_other() -> bool:
-        return all([all_ids <= await member.call(_get_linked_ids) for member in (node, *others)])
-
-    await until(know_each_other, _MEET_LIMIT_S, "the nodes know each other")
-    await node.call(_wait_until_serving)
+    settler = Settler(lambda: [node, *others])
+    await settler.wait_for(
+        partial(find_strangers, node.port), Deadline(_MEET_LIMIT_S), "the new node has joined"
+    )
+    await settler.wait_for_agreement()
+    await node.call(_skip_rejoin_delay)
 
 
 def _get_bus_port(node: LocalNode) -> int:
@@ -69,91 +69,21 @@ def _meet(node: LocalNode, addresses: Sequence[tuple[str, int, int]]) -> None:
         driver.meet(host, port, bus_port)
 
 
-def _get_linked_ids(node: LocalNode) -> set[str]:
-    """Return the ids of `node` and of all nodes to which it has a cluster bus connection.
+def _skip_rejoin_delay(node: LocalNode) -> None:
+    """Let a new node accept requests now.
 
-    A node can only vote for a replica to which it is connected.
+    While it was alone, it seemed to be cut off from most primaries. After a partition, such a node refuses
+    requests for a while.
     """
-    state = get_cluster_driver(node).core.state
-    return {
-        node_id for node_id, known in state.nodes.items() if known.link is not None or known is state.myself
-    }
-
-
-async def _wait_until_serving(node: LocalNode) -> None:
-    """Wait until a new node sees its cluster as ok, and so accepts requests."""
-    # While the new node was alone, it seemed to be cut off from most primaries. After a partition, such a
-    # node refuses requests for a while. Skip that delay.
     driver = get_cluster_driver(node)
     driver.core.state.minority_ms = 0
-    await until(lambda: driver.core.ok, _MEET_LIMIT_S, "the new node finds the cluster ok")
+    driver.tick()
 
 
 def replicate(node: LocalNode, primary_id: str) -> None:
     """Make a node a replica of `primary_id`, and announce its new role. Raises CommandError."""
     get_cluster_driver(node).replicate(primary_id)
     get_cluster_driver(node).announce()
-
-
-async def allow_elections(nodes: Sequence[Member]) -> None:
-    """Cancel the waiting time after an election, so that the next failover can begin at once."""
-    for node in nodes:
-        await node.query(_allow_elections)  # unlike `call`, this skips nodes that are down or stopped
-
-
-def _allow_elections(node: LocalNode) -> None:
-    forget_elections(get_cluster_driver(node).core.state)
-
-
-async def promote(replica: Member, *, force: bool, limit_s: float) -> None:
-    """Run CLUSTER FAILOVER on `replica`, and retry until it has become a primary.
-
-    `force` adds the option FORCE. Raises CommandError if the command is refused, RuntimeError if the replica
-    is down, and TimeoutError after `limit_s` seconds.
-    """
-    await replica.call(_fail_over_with_retries, force, limit_s)
-    await allow_elections([replica])
-
-
-async def _fail_over_with_retries(replica: LocalNode, force: bool, limit_s: float) -> None:
-    """Start a manual failover, and repeat it until `replica` is a primary. Raises TimeoutError."""
-
-    def is_primary() -> bool:
-        return replica.is_up and not replica.is_replica
-
-    attempts = max(1, round(limit_s / _FAILOVER_ATTEMPT_S))
-    for attempts_left in reversed(range(attempts)):
-        driver = get_cluster_driver(replica)
-        driver.announce()  # The primary ignores a node that it does not know as its replica yet.
-        driver.fail_over(force=force, takeover=False)
-        try:
-            return await until(is_primary, limit_s / attempts, "the replica takes over")
-        except TimeoutError:
-            # The replica gives up if the votes come too late, as on a busy machine: try again.
-            if not attempts_left:
-                raise
-    return None
-
-
-async def forget_node(node_id: str, nodes: Sequence[Member]) -> None:
-    """Wait until no running node in `nodes` assigns slots to `node_id`, then make them all forget it."""
-
-    async def has_no_slots_anywhere() -> bool:
-        for state in await collect_states(nodes):
-            _, slot_bitmap = state.view.get(node_id, ("", b""))
-            if any(slot_bitmap):
-                return False
-        return True
-
-    await until(has_no_slots_anywhere, _STEP_LIMIT_S, "all nodes know the new owner of the slots")
-    for node in nodes:
-        if node.is_up:
-            await node.call(_forget, node_id)
-
-
-def _forget(node: LocalNode, node_id: str) -> None:
-    if get_cluster_driver(node).core.state.lookup(node_id) is not None:
-        get_cluster_driver(node).forget(node_id)
 
 
 async def replace_standalone(node: LocalNode, schedule: Schedule) -> int:
@@ -181,10 +111,14 @@ async def replace_in_cluster(
     try:
         others = [node for node in nodes if node is not old]
         new = await add_node()
-        await new.call(_sync_with_primary, primary_id)
+        await new.call(replicate, primary_id)
+        settler: Settler[Member] = Settler(lambda: [old, new, *others])
+        await wait_until_synced(new, settler, Deadline(_STEP_LIMIT_S))
         if old_id == primary_id:
-            await _hand_over_slots(old, new, schedule.pause_ms)
-        await forget_node(old_id, [new, *others])
+            await _hand_over_slots(old, new, others, schedule.pause_ms)
+        await settler.wait_for_agreement()
+        for node in await settler.find_reachable():
+            await node.call(forget_peers, [old_id])
         closed_count = await old.call(_drain_clients, schedule.grace_s)
     finally:
         await old.query(_end_replacement)
@@ -215,19 +149,12 @@ def _end_replacement(node: LocalNode) -> None:
         notifier.is_replacing = False
 
 
-async def _sync_with_primary(node: LocalNode, primary_id: str) -> None:
-    """Make a node a replica of `primary_id`, and wait until it has the data."""
-    replicate(node, primary_id)
-    await until(lambda: read_state(node).is_serving, _STEP_LIMIT_S, "the new node has the data")
-    get_cluster_driver(node).announce()
-
-
-async def _hand_over_slots(old: Member, new: Member, pause_ms: int) -> None:
+async def _hand_over_slots(old: Member, new: Member, others: Sequence[Member], pause_ms: int) -> None:
     """Announce that all slots of `old` move, pause its writes, and fail over to its replica `new`."""
     slots = await old.call(_announce_move)
     try:
         await old.call(_pause_writes, pause_ms)
-        await promote(new, force=False, limit_s=_STEP_LIMIT_S)
+        await promote(new, force=False, limit_s=_STEP_LIMIT_S, nodes=[old, new, *others])
         await until(lambda: old.call(is_replica), _STEP_LIMIT_S, "the old node is a replica")
     finally:
         if old.is_up:

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Iterable, Sequence
 from typing import Any, Generic, TypeVar
 
 from pyredis_cluster.deployment.cluster.membership import get_node_id
-from pyredis_cluster.deployment.local_client import LocalClient
+from pyredis_cluster.deployment.local_client import InternalClient
 from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.server.errors import MissingError
@@ -18,21 +18,26 @@ _MemberT = TypeVar("_MemberT", bound=Member)
 
 async def find_slot_owner(slot: int, primaries: Iterable[_MemberT]) -> _MemberT:
     """Return the primary that owns a slot. Raises MissingError if none of `primaries` does."""
-    epochs: dict[_MemberT, int] = {}
-    for node in primaries:
-        epoch = await node.call(_get_epoch_if_owner, slot)
-        if epoch is not None:
-            epochs[node] = epoch
-    if not epochs:
-        raise MissingError(f"no running node owns slot {slot}")
-    # After a partition, two nodes may claim the slot for a while: the one with the newer epoch counts.
-    return max(epochs, key=epochs.__getitem__)
+    return (await find_slot_owners([slot], primaries))[slot]
 
 
-def _get_epoch_if_owner(node: LocalNode, slot: int) -> int | None:
-    """Return the node's config epoch if it claims the slot, or else None."""
+async def find_slot_owners(slots: Sequence[int], primaries: Iterable[_MemberT]) -> dict[int, _MemberT]:
+    """Return the owner of each slot. Raises MissingError if a slot has none among `primaries`."""
+    claims = {node: await node.call(_read_claims, slots) for node in primaries}
+    owners = {}
+    for slot in slots:
+        epochs = {node: claimed[slot] for node, claimed in claims.items() if slot in claimed}
+        if not epochs:
+            raise MissingError(f"no running node owns slot {slot}")
+        # After a partition, two nodes may claim the slot for a while: the one with the newer epoch counts.
+        owners[slot] = max(epochs, key=epochs.__getitem__)
+    return owners
+
+
+def _read_claims(node: LocalNode, slots: Iterable[int]) -> dict[int, int]:
+    """Map those of `slots` that the node claims to its config epoch."""
     state = get_cluster_driver(node).core.state
-    return state.myself.config_epoch if state.slots[slot] is state.myself else None
+    return {slot: state.myself.config_epoch for slot in slots if state.slots[slot] is state.myself}
 
 
 async def find_migration_target(slot: int, owner: Member, primaries: Iterable[_MemberT]) -> _MemberT | None:
@@ -178,7 +183,7 @@ def _dump_key(node: LocalNode, db_index: int, key: bytes) -> tuple[int, bytes] |
 
 def _run_in_database(node: LocalNode, db_index: int, request: Sequence[str | bytes | int]) -> Any:
     """Run a request in the database `db_index` and return the reply, even inside `stall_clients`."""
-    with LocalClient(node.server) as client:
+    with InternalClient(node.server) as client:
         if node.server.owns_process:  # See `stall_clients`.
             client.ignore_stall()
         if db_index:

@@ -112,7 +112,7 @@ class FaultOperations:
     async def _partition(self, ports: Sequence[int], other_ports: Sequence[int], one_way: bool) -> None:
         """Separate the nodes on `ports` from those on `other_ports`, or from all others if that is empty."""
         some = list(map(self._find_node, ports))
-        others = list(map(self._find_node, other_ports)) or self._deployment.running
+        others = list(map(self._find_node, other_ports)) or self._deployment.nodes
         await self._deployment.partition(some, [node for node in others if node not in some], one_way=one_way)
 
     async def _heal(self) -> int:
@@ -157,7 +157,7 @@ class FaultOperations:
 
         If `port` is 0, the target is chosen by `ClusterDeployment.next_owner`.
         """
-        from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owner
+        from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owners
         from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
 
         cluster = self._deployment
@@ -165,18 +165,16 @@ class FaultOperations:
             raise MissingError("there is no other primary")
         primaries = await cluster.primaries()
         # Check all slots before any of them moves.
-        owners = [await find_slot_owner(slot, primaries) for slot in slots]
+        owners = await find_slot_owners(slots, primaries)
         target: Member | None = next((node for node in primaries if node.port == port), None)
         if port and target is None:
             raise MissingError(f"no primary runs on port {port}")
         target = target or await cluster.next_owner(slots[0])
-        if atomic and part is None:
-            await cluster.move_slots(slots, target, atomic=True)
+        if part is None:
+            await cluster.move_slots(slots, target, atomic=atomic)
             return target.port
-        for slot, owner in zip(slots, owners, strict=True):
-            if part is None:
-                await cluster.move_slots([slot], target, atomic=False)
-            elif owner is not target:
+        for slot, owner in owners.items():
+            if owner is not target:
                 await cluster.half_migrate(slot, target, part, atomic=atomic)
             await asyncio.sleep(0)  # Serve clients, and let the nodes hear each other.
         return target.port

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.deployment.local_client import LocalClient
+from pyredis_cluster.deployment.data.snapshot import apply_unchecked
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
@@ -26,7 +26,7 @@ def clear(server: Server, settings: Mapping[str, object], reset_data: Callable[[
                 config.put(name, value)
     state.users.restore()
     if state.scripting is not None:
-        _run_requests(server, [("SCRIPT", "FLUSH")])
+        apply_unchecked(server, [[b"SCRIPT", b"FLUSH"]])
     if not config.is_sentinel:
         reset_data(server)
     server.close_node_clients()
@@ -61,13 +61,7 @@ def delete_data(server: Server) -> None:
     requests = [*server.state.modules.clearing_requests(), [b"FLUSHALL", b"SYNC"]]
     if server.state.function_libraries:
         requests.append([b"FUNCTION", b"FLUSH"])
-    _run_requests(server, requests)
-
-
-def _run_requests(server: Server, requests: Sequence[Sequence[str | bytes]]) -> None:
-    with LocalClient(server) as client:
-        for request in requests:
-            client.run(*request)
+    apply_unchecked(server, requests)
 
 
 def forget_history(state: ServerState) -> None:

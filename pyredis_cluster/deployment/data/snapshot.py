@@ -127,8 +127,10 @@ def restore_snapshot(server: Server, data: Data) -> None:
 def apply_unchecked(server: Server, requests: list[list[bytes]]) -> None:
     """Run commands as if they were read from an AOF, without the checks that apply to clients.
 
-    A client's commands could be refused because a slot is migrating or has another owner, or for lack of
-    memory. If a command fails, the rest are skipped, and StateError is raised.
+    A client's commands could be refused because a slot is migrating or has another owner, for lack of
+    memory or replicas, or because they were renamed.
+
+    If a command fails, the rest are skipped, and StateError is raised.
     """
     failures = []
 
@@ -137,8 +139,12 @@ def apply_unchecked(server: Server, requests: list[list[bytes]]) -> None:
         # This skips the remaining requests. `Server.work` only logs the error, so it is raised again below.
         raise StateError(failures[-1])
 
+    def apply() -> None:
+        with server.state.table.original_names():
+            session.apply(requests)
+
     session = ReplaySession(server.state, NoConnection(), _SESSION_ID, record_failure)
-    server.work(session.apply, (requests,))
+    server.work(apply)
     session.running_argv = []  # It may be large, and only the garbage collector frees the session.
     if failures:
         raise StateError(failures[0])

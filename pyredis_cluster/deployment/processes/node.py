@@ -10,7 +10,8 @@ import sys
 from collections.abc import Callable
 from typing import IO, Any, Final, NamedTuple, TypeVar
 
-from pyredis_cluster.deployment.node import LocalNode, stop
+from pyredis_cluster.deployment.cuts import Cuts
+from pyredis_cluster.deployment.node import LocalNode, set_cuts, stop
 from pyredis_cluster.deployment.processes.channel import Channel
 from pyredis_cluster.server.errors import StateError
 
@@ -54,6 +55,8 @@ class ProcessNode:
         self._loop = loop
         self.host = host
         self.port = port
+        self.cuts = Cuts()
+        """A copy of the node's own `cuts`, which its next process gets."""
         self._launch = launch
         self._subject = subject
         self._on_exit = ended
@@ -75,6 +78,8 @@ class ProcessNode:
             self._loop, process.answers, process.requests, self._subject, wait_and_describe_exit
         )
         self._channel.ended.add_done_callback(lambda _: self._on_exit(self, self._is_killed))
+        if self.cuts.troubles:
+            self._channel.tell(set_cuts, self.cuts.troubles)
 
     @property
     def pid(self) -> int:
@@ -111,7 +116,7 @@ class ProcessNode:
         return result
 
     async def query(self, function: Callable[[LocalNode], _T]) -> _T | None:
-        """Call a read-only function on the node. Return None if it is down or does not answer in time."""
+        """Call a function that may be skipped. Return None if the node is down or does not answer."""
         with contextlib.suppress(TimeoutError, StateError):
             async with asyncio.timeout(_QUERY_LIMIT_S):
                 result: _T | None = await self._channel.call(LocalNode.query, function)

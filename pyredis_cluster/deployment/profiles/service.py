@@ -6,7 +6,7 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.deployment.events.request_texts import pick_one_key_per_slot
-from pyredis_cluster.deployment.local_client import LocalClient
+from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
 from pyredis_cluster.deployment.profiles import rule_checks
 from pyredis_cluster.execution.clients.gate_bits import GATE_UNAUTHENTICATED
 from pyredis_cluster.protocol.errors import (
@@ -110,7 +110,8 @@ class ProfiledService:
 
 def _is_internal_client(session: Session) -> bool:
     """Return whether a session is exempt from the profile, as replication and our own tools are."""
-    return session.obeys or type(session.connection) is LocalClient or session.name == TOOL_NAME
+    is_local = type(session.connection) in (LocalClient, InternalClient)
+    return session.obeys or is_local or session.name == TOOL_NAME
 
 
 def _make_error(violation: rule_checks.RuleViolation, argv: Request) -> CommandError:

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import copy
-from collections.abc import Iterable, Sequence
+from collections.abc import AsyncIterator, Iterable, Sequence
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.cluster.initial_config import initial_nodes_confs
-from pyredis_cluster.deployment.cluster import founding, membership
+from pyredis_cluster.deployment.cluster import founding, membership, promotion
 from pyredis_cluster.deployment.cluster.slot_migration import (
     MigrationSteps,
     find_migration_target,
     find_slot_owner,
+    find_slot_owners,
     prepare_migration_source,
 )
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data, has_same_owners
@@ -24,6 +26,8 @@ from pyredis_cluster.deployment.readiness import (
     NodeState,
     are_replicas_listed,
     are_serving,
+    collect_states,
+    is_ready,
     read_state,
 )
 from pyredis_cluster.deployment.shapes.single import Deployment
@@ -44,6 +48,8 @@ class ClusterDeployment(Deployment[MemberT]):
 
     At the start, `primary_count` nodes are primaries, and the rest are spread evenly among them as replicas.
     """
+
+    _READY = "the cluster is ready"
 
     def __init__(self, node_host: NodeHost[MemberT], nodes: Sequence[MemberT], primary_count: int) -> None:
         super().__init__(node_host, nodes)
@@ -101,11 +107,8 @@ class ClusterDeployment(Deployment[MemberT]):
             return True
         return False
 
-    async def _wait_ready(self, limit_s: float) -> None:
-        await until(self.is_ready, limit_s, "the cluster is ready")
-
     async def _clear_used_shards(self, states: Sequence[NodeState]) -> None:
-        await membership.allow_elections(self.nodes)
+        await promotion.allow_elections(self.nodes)
         await super()._clear_used_shards(states)
 
     def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
@@ -126,7 +129,7 @@ class ClusterDeployment(Deployment[MemberT]):
         return ClusterSnapshot(ports, nodes_conf, tuple(data))
 
     async def _is_up_and_ready(self) -> bool:
-        return self.running == self.nodes and await self.is_ready()
+        return self.running == self.nodes and is_ready(await collect_states(self.nodes))
 
     async def restore(self, snapshot: ClusterSnapshot) -> None:
         """Restore the data, roles and slots of a snapshot. If roles or slots differ, restart all nodes."""
@@ -141,7 +144,7 @@ class ClusterDeployment(Deployment[MemberT]):
                 raise UnsupportedError(f"a cluster of {count} nodes cannot be had on {len(self.nodes)}")
             nodes_conf = snapshot.nodes_conf_at([node.port for node in self.nodes])
             await self._start_all(partial(self._launch, nodes_conf), forget=True)
-        await membership.allow_elections(self.nodes)
+        await promotion.allow_elections(self.nodes)
         for node, data in zip(self.nodes, snapshot.data, strict=True):
             if data is not None:
                 await node.call(LocalNode.restore, data)
@@ -160,62 +163,78 @@ class ClusterDeployment(Deployment[MemberT]):
         """Return the running nodes that see themselves as primaries."""
         return [node for node in self.nodes if await node.query(is_replica) is False]
 
+    @contextlib.asynccontextmanager
+    async def _changing_cluster(self) -> AsyncIterator[None]:
+        """Let the reachable nodes agree on their roles and slots, both before and after the block."""
+        async with self._explaining_timeouts():
+            await self._settler.wait_for_agreement()
+            yield
+            await self._settler.wait_for_agreement()
+
     async def add_node(self, primary: MemberT | None = None) -> MemberT:
-        """Start a new node, join it to the cluster, and return it.
+        """Start a new node, and return it when the reachable nodes know it and its role.
 
         It becomes a replica of `primary` if that is given, or else a primary without slots. A replica may
-        still be syncing on return.
+        still be syncing on return. Raises RuntimeError if `primary`, or every node, is unreachable.
         """
-        others = self.running
-        primary_id = await primary.call(membership.get_node_id) if primary is not None else ""
-        if primary is not None and await primary.call(is_replica):
-            raise CommandError("ERR I can only replicate a master, not a replica.")
-        node = await self._start_new_node()
-        self._nodes_by_port[node.port] = node
-        await membership.introduce(node, others)
-        if primary_id:
-            await node.call(membership.replicate, primary_id)
+        async with self._changing_cluster():
+            others = list(await self._settler.find_reachable())
+            neighbor = primary or (others or self.nodes)[0]
+            await self._settler.require_reachable(neighbor)
+            if primary is not None and await primary.call(is_replica):
+                raise CommandError("ERR I can only replicate a master, not a replica.")
+            node = await self._start_new_node(neighbor)
+            self._nodes_by_port[node.port] = node
+            await membership.introduce(node, others)
+            if primary is not None:
+                await node.call(membership.replicate, await primary.call(membership.get_node_id))
         return node
 
     async def remove_node(self, node: MemberT) -> None:
-        """Kill a node, and make the other nodes forget it.
+        """Kill a node, and make the reachable nodes forget it. The others forget it when they are back.
 
-        Raises UnsupportedError if it has slots or replicas, or if no other running node knows it.
+        Raises UnsupportedError if it is a primary with slots or replicas, or if no reachable node knows it.
         """
-        others = [other for other in self.running if other is not node]
-        node_info = await others[0].call(_look_up_node, node.port) if others else None
-        if node_info is None:
-            raise UnsupportedError("no other node runs that knows this one")
-        node_id, has_slots_or_replicas = node_info
-        if has_slots_or_replicas:
-            raise UnsupportedError("a primary with slots or replicas cannot be removed: move these first")
-        await self._kill_and_remove(node)
-        await membership.forget_node(node_id, others)
+        async with self._changing_cluster():
+            others = [other for other in await self._settler.find_reachable() if other is not node]
+            records = list(filter(None, await self._call_each(others, _look_up_node, node.port)))
+            if not records:
+                raise UnsupportedError("no other node runs that knows this one")
+            if any(record.is_needed for record in records):
+                raise UnsupportedError("a primary with slots or replicas cannot be removed: move these first")
+            await self._kill_and_remove(node)
+            self._settler.removed.update(record.node_id for record in records)
 
     async def replace_node(self, node: MemberT, schedule: Schedule) -> tuple[MemberT, int]:
         """Replace a node with a new one, which takes over its role and its position in `nodes`.
 
-        Returns the new node, and the number of client connections that had to be closed.
+        Returns the new node, and the number of client connections that had to be closed. Raises RuntimeError
+        if the node or its primary is unreachable.
         """
         self._require_temporary_nodes(
             "cannot be added or replaced, because it remembers the ports of the nodes"
         )
         if self.endpoint is None:
             await node.call(membership.require_notifications)
-        successor, closed_count = await membership.replace_in_cluster(
-            node, self.nodes, self.add_node, schedule
-        )
-        self.nodes.remove(successor)
-        self.nodes[self.nodes.index(node)] = successor
-        await self.move_endpoint()
+        async with self._changing_cluster():
+            await self._settler.require_reachable(node)
+            state = await node.call(read_state)
+            primaries = [other for other in self.nodes if (other.host, other.port) == state.primary]
+            await self._settler.require_reachable(*primaries)
+            successor, closed_count = await membership.replace_in_cluster(
+                node, self.nodes, self.add_node, schedule
+            )
+            self._settler.removed.add(state.node_id)
+            self.nodes.remove(successor)
+            await self._set_nodes([successor if other is node else other for other in self.nodes])
         return successor, closed_count
 
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:
-        """Promote `replica` with CLUSTER FAILOVER, and wait up to `limit_s` seconds until it is a primary."""
+        """Promote `replica` with CLUSTER FAILOVER, and wait until the reachable nodes know the new roles."""
         if replica is None:
             raise UnsupportedError("in a cluster, a failover needs the replica that is to take over")
-        await membership.allow_elections(self.nodes)
-        await membership.promote(replica, force=force, limit_s=limit_s)
+        async with self._explaining_timeouts():
+            await promotion.promote(replica, force=force, limit_s=limit_s, nodes=self.nodes)
 
     async def next_owner(self, slot: int) -> MemberT:
         """Return the primary to which a slot should move if the user names no target.
@@ -238,13 +257,32 @@ class ClusterDeployment(Deployment[MemberT]):
     async def move_slots(
         self, slots: Iterable[int], to: MemberT, *, atomic: bool, steps: type[Any] = MigrationSteps
     ) -> None:
-        """Move slots with all their keys to the primary `to`.
+        """Move slots with all their keys to the primary `to`, and wait until the reachable nodes know that.
 
         With `atomic`, use atomic slot migration. Otherwise move key by key, using the class `steps`. An
         atomic migration of these slots that `half_migrate` has left open is finished first. Raises
-        MissingError if a slot has no running owner.
+        MissingError if a slot has no running owner, and RuntimeError if a needed node is down or paused.
         """
-        slots, primaries = list(slots), await self.primaries()
+        slots = list(slots)
+        async with self._changing_cluster():
+            primaries = await self._check_migration(slots, to)
+            await self._move_slots(slots, to, primaries, atomic=atomic, steps=steps)
+
+    async def _check_migration(self, slots: Sequence[int], to: MemberT) -> list[MemberT]:
+        """Raise the errors of `move_slots` before any slot has moved. Return the primaries to notify."""
+        primaries = await self.primaries()
+        owners = await find_slot_owners(slots, primaries)
+        involved = {to, *owners.values()}
+        for node in involved:
+            await node.call(_require_responsive)
+        if to not in primaries:
+            raise CommandError("ERR Target node is not a master")
+        reachable = await self._settler.find_reachable()
+        return [node for node in primaries if node in involved or node in reachable]
+
+    async def _move_slots(
+        self, slots: list[int], to: MemberT, primaries: list[MemberT], *, atomic: bool, steps: type[Any]
+    ) -> None:
         overlapping = [
             unfinished
             for unfinished in self._unfinished_migrations
@@ -256,7 +294,7 @@ class ClusterDeployment(Deployment[MemberT]):
             from pyredis_cluster.deployment.cluster.atomic_migration import agree_on_secret, move_atomically
 
             await agree_on_secret(self.nodes)
-            owners = {slot: await find_slot_owner(slot, primaries) for slot in slots}
+            owners = await find_slot_owners(slots, primaries)
             await move_atomically(owners, to, primaries)
             return
         for slot in slots:
@@ -265,6 +303,7 @@ class ClusterDeployment(Deployment[MemberT]):
                 migration = steps(slot, source, to)
                 await migration.begin()
                 await migration.finish(primaries)
+            await asyncio.tasks.sleep(0)  # Serve clients, and let the nodes hear each other.
 
     async def half_migrate(
         self, slot: int, to: MemberT, part: float, *, atomic: bool, steps: type[Any] = MigrationSteps
@@ -274,7 +313,7 @@ class ClusterDeployment(Deployment[MemberT]):
         `part` is the fraction of the keys to move, from 0 to 1. Returns the `MigrationSteps` object that can
         finish it.
         """
-        source = await prepare_migration_source(slot, to, await self.primaries(), steps)
+        source = await prepare_migration_source(slot, to, await self._check_migration([slot], to), steps)
         migration = steps(slot, source, to)
         if atomic:
             from pyredis_cluster.deployment.cluster.atomic_migration import AtomicMigration, agree_on_secret
@@ -292,16 +331,30 @@ def _prepare(node: LocalNode) -> None:
     node.prepare()
 
 
+def _require_responsive(node: LocalNode) -> None:
+    if read_state(node).is_paused:
+        raise StateError(f"the server on {node.address} is paused")
+
+
 def _render_nodes_conf(node: LocalNode) -> str:
     return get_cluster_driver(node).core.config_text()
 
 
-def _look_up_node(node: LocalNode, port: int) -> tuple[str, bool] | None:
-    """Look up the node on `port` in the view of `node`.
+class _NodeRecord(NamedTuple):
+    """What one node knows about another."""
 
-    Returns its id and whether it has slots or replicas, or None if `node` knows no node on that port.
-    """
-    for known in get_cluster_driver(node).core.state.nodes.values():
+    node_id: str
+    is_needed: bool
+    """Whether it has slots, or replicas that have no other primary to follow."""
+
+
+def _look_up_node(node: LocalNode, port: int) -> _NodeRecord | None:
+    """Return what `node` knows about the node on `port`, or None if it knows no such node."""
+    peers = get_cluster_driver(node).core.state.nodes.values()
+    for known in peers:
         if port in (known.tcp_port, known.tls_port):
-            return known.node_id, bool(known.slot_count or known.replicas)
+            # A replica that has missed a failover is still listed with its former primary.
+            has_successor = any(peer.slot_count and peer.shard_id == known.shard_id for peer in peers)
+            has_replicas = known.is_primary and bool(known.replicas) and not has_successor
+            return _NodeRecord(known.node_id, is_needed=known.slot_count > 0 or has_replicas)
     return None

@@ -4,24 +4,48 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from typing import Generic
 
 from pyredis_cluster.deployment.endpoint import Endpoint
-from pyredis_cluster.deployment.node import LocalNode
+from pyredis_cluster.deployment.node import LocalNode, run_internal
 from pyredis_cluster.deployment.node_host import MemberT
 from pyredis_cluster.deployment.readiness import NodeState, read_state
 from pyredis_cluster.protocol.request import hiredis
 
 
+class OutdatedServers(Generic[MemberT]):
+    """The servers that have missed a promotion, and must follow the new primary when they are back."""
+
+    def __init__(self) -> None:
+        self._servers: list[MemberT] = []
+
+    def __contains__(self, server: MemberT) -> bool:
+        return server in self._servers
+
+    def __bool__(self) -> bool:
+        return bool(self._servers)
+
+    def note_promotion(self, primary: MemberT, servers: Iterable[MemberT]) -> None:
+        """Consider all `servers` but the new `primary` outdated."""
+        self._servers = [server for server in servers if server is not primary]
+
+    async def reconfigure(self, primary: MemberT) -> None:
+        """Make those of the servers that are running and not paused replicas of `primary`."""
+        follow = partial(_try_to_follow, host=primary.host, port=primary.port)
+        for server in self._servers:
+            if server is primary or await server.query(follow):
+                self._servers = [other for other in self._servers if other is not server]
+
+
 class ManagedFailover(Generic[MemberT]):
     """Acts as the hosting provider: promotes a replica when the endpoint's primary is down or paused."""
 
-    def __init__(self, endpoint: Endpoint[MemberT]) -> None:
+    def __init__(self, endpoint: Endpoint[MemberT], outdated_servers: OutdatedServers[MemberT]) -> None:
         self._endpoint = endpoint
         self._unavailable_since_s: float | None = None
         """When the node with the endpoint was first seen down or paused; None while it responds."""
-        self._outdated_servers: set[MemberT] = set()
-        """The servers that have missed a promotion, and must follow the new primary when they are back."""
+        self._outdated_servers = outdated_servers
 
     async def elect_primary(self, servers: Sequence[MemberT]) -> MemberT | None:
         """Return the server that the endpoint should point to, or None to leave the endpoint where it is.
@@ -46,8 +70,8 @@ class ManagedFailover(Generic[MemberT]):
         primary = max(primaries, key=lambda node: (node is holder, responsive[node].offset))
         if holder is None and len(primaries) > 1:
             # The previous run of the deployment stopped before a replaced primary could be demoted.
-            self._outdated_servers = set(servers) - {primary}
-        await self._reconfigure_outdated_servers(responsive, primary)
+            self._outdated_servers.note_promotion(primary, servers)
+        await self._outdated_servers.reconfigure(primary)
         return primary
 
     async def _replace_unavailable_primary(
@@ -55,7 +79,8 @@ class ManagedFailover(Generic[MemberT]):
     ) -> MemberT | None:
         """If the primary has been down or paused for `down_after_s`, promote another server and return it.
 
-        The server in `responsive` (running and not paused) with the highest replication offset is chosen.
+        Of the servers in `responsive` (running and not paused), prefer one that is not behind a partition,
+        and then the highest replication offset.
         Returns None if it is too early, or if there is no such server.
         """
         now_s = self._endpoint.now_s()
@@ -63,25 +88,27 @@ class ManagedFailover(Generic[MemberT]):
             self._unavailable_since_s = now_s
         if not responsive or now_s - self._unavailable_since_s < self._endpoint.down_after_s:
             return None
-        new_primary = max(responsive, key=lambda node: responsive[node].offset)
+        new_primary = max(responsive, key=lambda node: (-len(node.cuts.troubles), responsive[node].offset))
         await new_primary.call(set_replicaof, "NO", "ONE")
-        self._unavailable_since_s, self._outdated_servers = None, set(servers) - {new_primary}
-        await self._reconfigure_outdated_servers(responsive, new_primary)
+        self._unavailable_since_s = None
+        self._outdated_servers.note_promotion(new_primary, servers)
+        await self._outdated_servers.reconfigure(new_primary)
         return new_primary
 
-    async def _reconfigure_outdated_servers(self, responsive: Iterable[MemberT], primary: MemberT) -> None:
-        """Make the servers that missed the last promotion replicas of `primary`, with REPLICAOF.
 
-        Only servers in `responsive` (running and not paused) are changed.
-        """
-        for node in [server for server in responsive if server in self._outdated_servers]:
-            with contextlib.suppress(hiredis.ReplyError):  # The server is still loading its data.
-                await node.call(set_replicaof, primary.host, primary.port)
-                self._outdated_servers.remove(node)
+def _try_to_follow(node: LocalNode, host: str, port: int) -> bool:
+    """Make a server a replica. Return False if it is paused, or still loading its data."""
+    if read_state(node).is_paused:
+        return False
+    try:
+        set_replicaof(node, host, port)
+    except hiredis.ReplyError:
+        return False
+    return True
 
 
 def set_replicaof(node: LocalNode, host: str, port: int | str) -> None:
     """Run REPLICAOF, and save the new role in the server's configuration file if it has one."""
-    node.run("REPLICAOF", host, port)
+    run_internal(node, "REPLICAOF", host, port)
     with contextlib.suppress(hiredis.ReplyError):
-        node.run("CONFIG", "REWRITE")
+        run_internal(node, "CONFIG", "REWRITE")

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import Iterator, Sequence
 
-from pyredis_cluster.deployment.node import LocalNode, is_replica
+from pyredis_cluster.deployment.node import LocalNode, is_replica, run_internal
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.readiness import NodeState, are_serving, collect_states, is_ready, read_state
-from pyredis_cluster.deployment.shapes.managed_failover import ManagedFailover, set_replicaof
+from pyredis_cluster.deployment.settling.conditions import Obstacle, find_unready_nodes
+from pyredis_cluster.deployment.settling.status import NodeStatus
+from pyredis_cluster.deployment.shapes.managed_failover import ManagedFailover, OutdatedServers, set_replicaof
+from pyredis_cluster.deployment.shapes.sentinel_failover import fail_over_with_sentinel
 from pyredis_cluster.deployment.shapes.single import STEP_LIMIT_S, Deployment
-from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.deployment.waiting import Deadline
 from pyredis_cluster.server.errors import MissingError, UnsupportedError
 
 
@@ -24,6 +27,8 @@ class ReplicatedDeployment(Deployment[MemberT]):
         self._sentinels = list(sentinels)
         self._managed_failover: ManagedFailover[MemberT] | None = None
         """Replaces a failed primary if there is an endpoint but no sentinels; otherwise None."""
+        self._outdated_servers: OutdatedServers[MemberT] = OutdatedServers()
+        self._settler.before_check.append(self._update_outdated_servers)
 
     @property
     def has_managed_failover(self) -> bool:
@@ -45,9 +50,9 @@ class ReplicatedDeployment(Deployment[MemberT]):
         # A replica that cannot connect to its primary tries again only after a second, and a sentinel that
         # finds a disconnected replica looks again even later. So each group waits for the one before it.
         servers = self.servers
-        self._managed_failover = (
-            ManagedFailover(self.endpoint) if self.endpoint and not self.sentinels else None
-        )
+        self._outdated_servers = OutdatedServers()
+        if self.endpoint and not self.sentinels:
+            self._managed_failover = ManagedFailover(self.endpoint, self._outdated_servers)
         are_replicas = await self._call_each(servers, _prepare)
         replicas = [node for node, is_a_replica in zip(servers, are_replicas, strict=True) if is_a_replica]
         primaries = [node for node in servers if node not in replicas]
@@ -58,45 +63,21 @@ class ReplicatedDeployment(Deployment[MemberT]):
             # This demotes a primary that was replaced while it was down. The wait below covers its sync.
             await self.move_endpoint()
         await self._call_each(self.sentinels, LocalNode.start)
-        async with self._fast_sentinel_polling():
-            await self._wait_during_start(are_serving, self.nodes)
+        await self._wait_during_start(are_serving, self.nodes)
 
-    @contextlib.asynccontextmanager
-    async def _fast_sentinel_polling(self) -> AsyncIterator[None]:
-        """Make the sentinels poll more often while the block runs."""
-        await self._set_fast_sentinel_polling(True)
-        try:
-            yield
-        finally:
-            await self._set_fast_sentinel_polling(False)
+    def _find_unready_nodes(self, statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
+        """Also check that a sentinel is reachable, if there are any."""
+        if self.sentinels and not any(status.is_sentinel for status in statuses):
+            yield Obstacle(statuses[0], "has no working sentinel")
+        yield from find_unready_nodes(statuses)
 
-    async def _set_fast_sentinel_polling(self, on: bool) -> None:
-        await self._call_each([node for node in self.sentinels if node.is_up], LocalNode.hurry, on)
-
-    async def is_ready(self) -> bool:
-        """Return whether the nodes are ready. If there are sentinels, at least one must be responsive."""
-        states = await collect_states(self.nodes)
-        has_responsive_sentinel = any(state.watched is not None and not state.is_paused for state in states)
-        return (has_responsive_sentinel or not self.sentinels) and is_ready(states)
-
-    async def _wait_ready(self, limit_s: float) -> None:
-        await self._wait_until(self.is_ready, limit_s, "the sentinels agree, and the replicas are in sync")
-
-    async def _wait_until(self, holds: Callable[[], Awaitable[bool]], limit_s: float, what: str) -> None:
-        """Wait until `holds()` is true, for at most `limit_s` seconds.
-
-        To shorten the wait, the sentinels poll faster than usual whenever a primary is running and not
-        paused.
-        """
-
-        async def check() -> bool:
-            states = await collect_states(self.servers)
-            has_responsive_primary = any(state.primary is None and not state.is_paused for state in states)
-            await self._set_fast_sentinel_polling(has_responsive_primary)
-            return await holds()
-
-        async with self._fast_sentinel_polling():
-            await until(check, limit_s, what)
+    async def _update_outdated_servers(self) -> None:
+        """Without sentinels, make the servers that have missed a failover follow the new primary."""
+        if self._outdated_servers:
+            with contextlib.suppress(MissingError):
+                primary = await self.primary()
+                if primary not in self._outdated_servers:
+                    await self._outdated_servers.reconfigure(primary)
 
     def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
         return states[0].primary is None and is_ready(states)
@@ -127,14 +108,16 @@ class ReplicatedDeployment(Deployment[MemberT]):
         return None
 
     async def add_node(self, primary: MemberT | None = None) -> MemberT:
-        """Start another replica of the primary, and return it. It may still be syncing on return."""
+        """Start another replica, and return it when the sentinels know it. It may still be syncing."""
         current_primary = await self.primary()
         if primary not in (None, current_primary):
             raise UnsupportedError(
                 f"a new server can only follow the primary, which is on port {current_primary.port}"
             )
-        node = await self._start_new_node()
+        node = await self._start_new_node(current_primary)
         await node.call(set_replicaof, current_primary.host, current_primary.port)
+        if current_primary in await self._settler.find_reachable():
+            await self._settler.wait_for_agreement()
         return node
 
     async def remove_node(self, node: MemberT) -> None:
@@ -144,21 +127,20 @@ class ReplicatedDeployment(Deployment[MemberT]):
             raise UnsupportedError("the primary cannot be removed: fail over first")
         await self._kill_and_remove(node)
 
-        async def primary_has_dropped_replica() -> bool:
-            return (await primary.call(read_state)).replica_count < len(self.servers)
+        def find_listing(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
+            # Sentinels would learn of the replica again from a primary that still lists it.
+            for status in statuses:
+                if node.port in status.replica_ports:
+                    yield Obstacle(status, "still lists the removed node")
 
-        # Sentinels never forget a node by themselves, and would learn of a replica again from the primary.
-        await until(primary_has_dropped_replica, STEP_LIMIT_S, "the primary has lost the replica")
-        sentinels = await self._find_responsive_sentinels()
-        await self._call_each(sentinels, LocalNode.run, "SENTINEL", "RESET", "*")
-
-    async def _find_responsive_sentinels(self) -> list[MemberT]:
-        """Return the sentinels that are running and not paused."""
-        ports = {state.port for state in await collect_states(self.sentinels) if not state.is_paused}
-        return [node for node in self.sentinels if node.port in ports]
+        if await self._settler.find_reachable():
+            async with self._explaining_timeouts():
+                await self._settler.wait_for(find_listing, Deadline(STEP_LIMIT_S), "the replica is gone")
+        self._settler.removed.add(node.port)
+        await self._settler.wait_for_agreement()
 
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:
-        """Promote a replica, and wait until all servers follow the new primary.
+        """Promote a reachable replica, and wait until the reachable nodes follow the new primary.
 
         This uses SENTINEL FAILOVER, or FAILOVER if there are no sentinels. `replica` and `force` are only for
         clusters, and raise UnsupportedError. Raises MissingError if a needed node is not running, and
@@ -166,36 +148,46 @@ class ReplicatedDeployment(Deployment[MemberT]):
         """
         if replica is not None or force:
             raise UnsupportedError("outside a cluster, a failover takes neither a replica nor force")
-        old_primary = await self.primary()
-        if not self.sentinels:
-            await self._fail_over_without_sentinels(old_primary, limit_s)
-        elif sentinels := await self._find_responsive_sentinels():
-            watched = (await sentinels[0].call(read_state)).watched or []
-            master_name = watched[0].name if watched else b""
-            await sentinels[0].call(LocalNode.run, "SENTINEL", "FAILOVER", master_name)
-        else:
-            raise MissingError("no sentinel runs")
-
-        async def is_done() -> bool:
-            return await self.is_ready() and await self.primary() is not old_primary
-
-        await self._wait_until(is_done, limit_s, "another server is the primary")
+        deadline = Deadline(limit_s)
+        async with self._explaining_timeouts():
+            if await self.primary() in await self._settler.find_reachable():
+                await self._settler.wait_for(
+                    find_unready_nodes, deadline, "the nodes are ready for a failover"
+                )
+            old_primary = await self.primary()
+            if self.sentinels:
+                await fail_over_with_sentinel(self._settler, old_primary.port, deadline)
+            else:
+                await self._fail_over_without_sentinels(old_primary, deadline)
+            await self._settler.wait_for(
+                self._find_unready_nodes, deadline, "all nodes follow the new primary"
+            )
         await self.move_endpoint()
 
-    async def _fail_over_without_sentinels(self, old_primary: MemberT, limit_s: float) -> None:
-        """Promote the first running replica with FAILOVER, and make all other servers follow it."""
-        others = [node for node in self.running if node is not old_primary]
-        if not others:
+    async def _fail_over_without_sentinels(self, old_primary: MemberT, deadline: Deadline) -> None:
+        """Promote the reachable replica with the least delay, and make the others follow it."""
+        await self._settler.require_reachable(old_primary)
+        reachable = await self._settler.find_reachable()
+        replicas = [node for node in reachable if node is not old_primary]
+        if not replicas:
             raise MissingError("no replica runs")
-        new_primary = others[0]
-        await old_primary.call(LocalNode.run, "FAILOVER", "TO", new_primary.host, new_primary.port)
+        new_primary = min(replicas, key=lambda node: reachable[node].receive_delay_s)
+        await old_primary.call(run_internal, "FAILOVER", "TO", new_primary.host, new_primary.port)
 
         async def has_taken_over() -> bool:
+            await new_primary.call(_acknowledge_offset)
             return not await new_primary.call(is_replica) and (await old_primary.call(read_state)).is_serving
 
-        await until(has_taken_over, limit_s, "the replica is the primary")
+        await deadline.wait_until(has_taken_over, "the replica has taken over")
         await new_primary.call(set_replicaof, "NO", "ONE")
-        await self._call_each([old_primary, *others[1:]], set_replicaof, new_primary.host, new_primary.port)
+        self._outdated_servers.note_promotion(new_primary, self.servers)
+        await self._outdated_servers.reconfigure(new_primary)
+
+
+def _acknowledge_offset(node: LocalNode) -> None:
+    """Make a replica report its offset now instead of within a second. FAILOVER waits for that report."""
+    if not node.server.is_frozen:
+        node.server.work(node.server.replication_roles.tick_now)
 
 
 def _prepare(node: LocalNode) -> bool:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+import contextlib
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final, Generic
 
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
@@ -17,18 +18,20 @@ from pyredis_cluster.deployment.node import (
     remember_initial_state,
 )
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
-from pyredis_cluster.deployment.partitions import cut
+from pyredis_cluster.deployment.partitions import cut, forget_cuts, join_side
 from pyredis_cluster.deployment.readiness import (
     NodeState,
     are_caught_up,
     collect_states,
     exclude_removed_nodes,
     group_into_shards,
-    is_ready,
     read_replication_progress,
     read_state,
 )
-from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.deployment.settling.conditions import EarlierWrites, Obstacle, find_unready_nodes
+from pyredis_cluster.deployment.settling.settler import Settler
+from pyredis_cluster.deployment.settling.status import NodeStatus
+from pyredis_cluster.deployment.waiting import Deadline, WaitTimeoutError, describe_timeout, now_s, until
 from pyredis_cluster.server.errors import StartError, StateError, UnsupportedError
 
 if TYPE_CHECKING:
@@ -45,8 +48,11 @@ class Deployment(Generic[MemberT]):
     This base class manages a single server; subclasses add replicas or a cluster.
 
     Methods that wait raise TimeoutError if that takes too long. Methods that need a running node raise
-    RuntimeError if it is down.
+    RuntimeError if it is down. Operations wait only for the *reachable* nodes, which are neither down, paused
+    nor cut off. When an operation returns, these nodes know its result, so that another one can follow.
     """
+
+    _READY = "the nodes are ready"
 
     def __init__(self, node_host: NodeHost[MemberT], nodes: Sequence[MemberT]) -> None:
         self.node_host = node_host
@@ -60,6 +66,7 @@ class Deployment(Generic[MemberT]):
         self.on_end: list[Callable[[], object]] = []
         """The functions that `end` calls."""
         self._initial_nodes = list(nodes)
+        self._settler = Settler(lambda: self.nodes)
         self._operations: dict[asyncio.Task[Any], bool] = {}
         """Maps each task that is in `run_unless_reset` to whether a reset has cancelled it."""
 
@@ -107,6 +114,8 @@ class Deployment(Generic[MemberT]):
 
         async def start() -> None:
             if forget:
+                self._drop_cuts()
+                self._settler.removed.clear()
                 await self._call_each(self.nodes, LocalNode.forget)
             self.node_host.write_files()
             await launch()
@@ -163,24 +172,47 @@ class Deployment(Generic[MemberT]):
         """Whether a replica replaces a failed primary without sentinels, as on a managed service."""
         return False
 
-    async def is_ready(self) -> bool:
-        """Return whether the running nodes agree on their roles, serve all keys, and are in sync."""
-        return is_ready(await collect_states(self.nodes))
+    @property
+    def _is_clock_frozen(self) -> bool:
+        return self.node_host.movable is not None and self.node_host.movable.is_stopped
 
     async def wait_ready(self, limit_s: float) -> None:
-        """Wait until the nodes are ready. After `limit_s` seconds, raise a TimeoutError that says why not."""
-        try:
-            await self._wait_ready(limit_s)
-        except TimeoutError as error:
-            # Imported here, because only tests that fail need it.
-            from pyredis_cluster.deployment.surveying import explain_why_not_ready
+        """Wait until the reachable nodes are connected, agree on their roles, and serve all keys.
 
-            reasons = await explain_why_not_ready(self.nodes, has_managed_failover=self.has_managed_failover)
-            raise TimeoutError(" ".join([f"{error}.", *reasons])) from None
+        The replicas then have all writes that were made before the call, except for a replica that a fault
+        holds back. After `limit_s` seconds, raise a TimeoutError that says why.
+        """
+        writes = EarlierWrites(is_clock_frozen=self._is_clock_frozen)
+
+        def find_obstacles(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
+            yield from self._find_unready_nodes(statuses)
+            yield from writes.find_lagging_replicas(statuses)
+
+        async with self._explaining_timeouts():
+            await self._settler.wait_for(
+                find_obstacles, Deadline(limit_s), self._READY, hurries_in_outage=False
+            )
         await self.move_endpoint()
 
-    async def _wait_ready(self, limit_s: float) -> None:
-        await until(self.is_ready, limit_s, "the nodes are ready")
+    def _find_unready_nodes(self, statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
+        return find_unready_nodes(statuses)
+
+    @contextlib.asynccontextmanager
+    async def _explaining_timeouts(self) -> AsyncIterator[None]:
+        """If a wait in the block times out, raise a TimeoutError with the total time and the reasons."""
+        start_s = now_s()
+        try:
+            yield
+        except WaitTimeoutError as error:
+            # Imported here, because only tests that fail need it.
+            from pyredis_cluster.deployment.surveying import describe_problems
+
+            sentences = [describe_timeout(now_s() - start_s, error.what)]
+            if self._is_clock_frozen:
+                sentences.append("The servers' clock is frozen: unfreeze or advance it.")
+            problems = await describe_problems(self.nodes, has_managed_failover=self.has_managed_failover)
+            sentences += problems or [error.obstacle]
+            raise TimeoutError(" ".join(sentences).strip()) from None
 
     async def _wait_for_replicas(self) -> None:
         """Wait until all replicas have applied the writes of their primaries."""
@@ -194,12 +226,21 @@ class Deployment(Generic[MemberT]):
 
     async def heal(self) -> int:
         """End all faults, partitions and pauses. Returns the number of faults."""
+        self._drop_cuts()
         return sum(await self._call_each(self.running, LocalNode.end_faults))
+
+    def _drop_cuts(self) -> None:
+        """Make all nodes start without partitions from now on."""
+        for node in self.nodes:
+            node.cuts.troubles = []
 
     async def partition(
         self, some: Collection[MemberT], others: Collection[MemberT], *, one_way: bool
     ) -> None:
-        """Block all traffic between two groups of nodes; with `one_way`, only from `some` to `others`."""
+        """Block all traffic between two groups of nodes; with `one_way`, only from `some` to `others`.
+
+        The partition lasts until `heal` or `reset`, also for nodes that are down now or restart later.
+        """
         await cut(some, others, one_way=one_way)
 
     async def run_unless_reset(self, operation: Awaitable[object]) -> object:
@@ -233,6 +274,7 @@ class Deployment(Generic[MemberT]):
         if not await self.clear():
             await self._cancel_operations()
             await self._set_nodes(self._initial_nodes)
+            self.node_host.release_added_nodes()
             await self._start_all(self._rewind_clock_and_launch, forget=True)
             await self._load_initial_data()
             await self._call_each(self.running, remember_initial_state)
@@ -261,6 +303,7 @@ class Deployment(Generic[MemberT]):
         if not self._have_initial_roles(states):
             return False
         await self._clear_used_shards(states)
+        self.node_host.release_added_nodes()
         self.node_host.timeline.begin()
         return True
 
@@ -290,6 +333,9 @@ class Deployment(Generic[MemberT]):
     async def _set_nodes(self, nodes: Sequence[MemberT]) -> None:
         """Replace the deployment's list of nodes, and kill the running nodes that are not in the new list."""
         await self._call_each([node for node in self.running if node not in nodes], LocalNode.kill)
+        for node in self.nodes:
+            if node not in nodes:
+                await forget_cuts(node, nodes)
         self.nodes = list(nodes)
         await self.move_endpoint()
 
@@ -310,9 +356,13 @@ class Deployment(Generic[MemberT]):
         return await (await self.primary()).call(LocalNode.snapshot)
 
     async def restore(self, snapshot: Any) -> None:
-        """Restore the data of a snapshot, and wait until the replicas have it. O(data)."""
+        """Restore the data of a snapshot, and wait until the reachable replicas have it. O(data)."""
         await (await self.primary()).call(LocalNode.restore, snapshot)
-        await self._wait_for_replicas()
+        writes = EarlierWrites(is_clock_frozen=self._is_clock_frozen)
+        async with self._explaining_timeouts():
+            await self._settler.wait_for(
+                writes.find_lagging_replicas, Deadline(STEP_LIMIT_S), "the replicas have caught up"
+            )
 
     async def replace_node(self, node: MemberT, schedule: Schedule) -> tuple[MemberT, int]:
         """Replace a node as a managed service does during maintenance.
@@ -327,18 +377,20 @@ class Deployment(Generic[MemberT]):
         """Start another node, as a replica of `primary` if that is given. Raises StartError."""
         raise UnsupportedError("a single server gets no other nodes: start it with a replica")
 
-    async def _start_new_node(self) -> MemberT:
-        """Create a node, add it to the deployment, and start it. Raises StartError."""
+    async def _start_new_node(self, neighbor: MemberT) -> MemberT:
+        """Add a node on the same side of any partition as `neighbor`, and start it. Raises StartError."""
         self._require_temporary_nodes(
             "cannot be added or replaced, because it remembers the ports of the nodes"
         )
         node = self.node_host.new_node()
         self.nodes.append(node)
+        self._settler.removed.discard(node.port)
         try:
             await node.call(LocalNode.start)
         except StartError:
             self.nodes.remove(node)
             raise
+        await join_side(node, neighbor, self.nodes)
         return node
 
     async def remove_node(self, node: MemberT) -> None:

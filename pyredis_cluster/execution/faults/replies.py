@@ -225,6 +225,8 @@ class Faults:
         """Closes the connections of one kind, and returns their number."""
         self.control: Control | None = None
         """The deployment of this server; None for a server that was started by itself."""
+        self.on_end: dict[int, Callable[[], object]] = {}
+        """A function to call when the fault with this number is healed."""
 
     def begin(self, fault: Fault) -> int:
         """Start a fault. Returns its number."""
@@ -266,6 +268,8 @@ class Faults:
         if fault is None:
             return False
         fault.end()
+        if (callback := self.on_end.pop(number, None)) is not None:
+            callback()
         self._cutting_off.discard(number)
         self._update_gate()
         if self._server.observer is not None:

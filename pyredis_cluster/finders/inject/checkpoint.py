@@ -16,6 +16,7 @@ from pyredis_cluster.deployment.data.undo_log import (
     load_spilled_copy,
     spill_large_values,
 )
+from pyredis_cluster.deployment.node import run_internal
 from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
@@ -154,7 +155,7 @@ class Checkpoint:
         """Reload the checkpoint's scripts on each primary that has lost them."""
         for node in self._primaries():
             for source in self._scripts - get_cached_scripts(node.server):
-                node.run("SCRIPT", "LOAD", source)
+                run_internal(node, "SCRIPT", "LOAD", source)
 
 
 def _restoring_request(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyredis_cluster.deployment.node import LocalNode, kill_keeping_data
+from pyredis_cluster.deployment.node import LocalNode, kill_keeping_data, run_internal
 
 
 class Restart:
@@ -38,6 +38,6 @@ class Restart:
             new.state.users.load_file(b"".join(b"user %b\n" % line for line in users), "")
         if new.cluster is None and self._primary != new.replication_roles.primary:
             if self._primary is None:
-                self._node.run("REPLICAOF", "NO", "ONE")
+                run_internal(self._node, "REPLICAOF", "NO", "ONE")
             else:
-                self._node.run("REPLICAOF", *self._primary)
+                run_internal(self._node, "REPLICAOF", *self._primary)

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.cluster import wire
 from pyredis_cluster.deployment.cluster.founding import announce_offset
-from pyredis_cluster.deployment.cluster.membership import allow_elections
+from pyredis_cluster.deployment.cluster.promotion import allow_elections
 from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
 from pyredis_cluster.deployment.faults import NodeFaults
-from pyredis_cluster.deployment.node import get_cluster_driver
+from pyredis_cluster.deployment.node import get_cluster_driver, run_internal
 from pyredis_cluster.deployment.readiness import (
     are_caught_up,
     are_replicas_listed,
@@ -210,10 +210,10 @@ class Shard:
         successor = next((node for node in self._replicas if node.is_up and not node.is_replica), None)
         if successor is None:
             raise MissingError("no replica has taken over")
-        self.node.run("REPLICAOF", successor.host, successor.port)
+        run_internal(self.node, "REPLICAOF", successor.host, successor.port)
         if closes_clients:
-            self.node.run("CLIENT", "KILL", "TYPE", "normal")
-            self.node.run("CLIENT", "KILL", "TYPE", "pubsub")
+            run_internal(self.node, "CLIENT", "KILL", "TYPE", "normal")
+            run_internal(self.node, "CLIENT", "KILL", "TYPE", "pubsub")
 
     async def switch_endpoint(self, *, closes_clients: bool = False) -> None:
         """Promote a replica and move the endpoint to it, as a managed service does during maintenance.
@@ -221,9 +221,9 @@ class Shard:
         The old primary becomes a replica. With `closes_clients`, it also closes its client connections.
         """
         successor, *others = self._replicas
-        successor.run("REPLICAOF", "NO", "ONE")
+        run_internal(successor, "REPLICAOF", "NO", "ONE")
         for other in others:
-            other.run("REPLICAOF", successor.host, successor.port)
+            run_internal(other, "REPLICAOF", successor.host, successor.port)
         self._demote(closes_clients=closes_clients)
         await self.wait_until_healthy()
 
@@ -246,7 +246,7 @@ class Shard:
         """
         if self._is_cluster:
             await allow_elections(self._running_nodes())
-            self._replicas[0].run("CLUSTER", "FAILOVER")
+            run_internal(self._replicas[0], "CLUSTER", "FAILOVER")
             await self._advance_clock_until(lambda: get_cluster_driver(self.node).is_replica)
         elif not self._sentinels():
             await self.switch_endpoint(closes_clients=True)
@@ -254,7 +254,7 @@ class Shard:
             sentinel = self._sentinels()[0]
             assert sentinel.server.sentinel is not None
             service_name = next(iter(sentinel.server.sentinel.core.state.masters))
-            sentinel.run("SENTINEL", "FAILOVER", service_name)
+            run_internal(sentinel, "SENTINEL", "FAILOVER", service_name)
             await self._advance_clock_until(self._has_failed_over)
             self._demote()
         await self.wait_until_healthy()

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cluster import admin, slot_migration
@@ -20,8 +20,9 @@ from pyredis_cluster.cluster.nodes_conf import NodesConfError
 from pyredis_cluster.cluster.ownership import claim_loaded_keys
 from pyredis_cluster.cluster.ready import Ready
 from pyredis_cluster.cluster.redirect import UNBOUND, Query, is_transfer, redirect
-from pyredis_cluster.cluster.sending import broadcast_pong, publish
+from pyredis_cluster.cluster.sending import broadcast_pong, publish, send_ping
 from pyredis_cluster.cluster.topology import links
+from pyredis_cluster.cluster.wire import MessageType
 from pyredis_cluster.execution.interfaces.cluster import Cluster
 from pyredis_cluster.protocol.errors import CROSS_SLOT, CommandError
 from pyredis_cluster.protocol.reply import Reply
@@ -425,6 +426,13 @@ class ClusterDriver(Cluster):
         """Send all nodes the current slots and epoch now, in a PONG, without waiting for the next ping."""
         broadcast_pong(self._cluster)
         self.flush()
+
+    def gossip_with(self, node_ids: Container[object]) -> None:
+        """Ping these nodes now, unless a ping is under way, and run the periodic work."""
+        for node in self._cluster.nodes.values():
+            if node.node_id in node_ids and node.link and node.link.connected and not node.ping_sent_ms:
+                send_ping(self._cluster, node.link, MessageType.PING)
+        self.tick()
 
     def add_slots(self, ranges: Iterable[tuple[int, int]]) -> None:
         admin.add_slots(self._cluster, ranges)

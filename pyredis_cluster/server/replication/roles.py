@@ -298,6 +298,11 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
             side.acknowledge(side.position.offset, self._disk_offset())
         self._link.carry_out()
 
+    def tick_now(self) -> None:
+        """Reconnect to the primary, or report the offset to it, now instead of within a second."""
+        if self._side.state in (LinkState.CONNECT, LinkState.CONNECTED):
+            self._tick(self._state.now_ms)
+
     def _tick_in_failover(self, now_ms: int) -> None:
         if self._failover.state is not FailoverState.NONE:
             self._tick(now_ms)

@@ -176,20 +176,21 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
     # `python -m tests.support.handles` generates the rest of this class.
 
     async def add_node(self, *, replica_of: AwaitableClusterNode | None = None) -> AwaitableClusterNode:
-        """Start another node, introduce it to all others, and return it.
+        """Start another node, and return it when the reachable nodes know it and its role.
 
         The new node is a primary without slots, or a replica of the node `replica_of`. Such a replica may
-        still be copying the data (see `wait_ready`).
+        still be copying the data (see `wait_ready`). During a partition, it joins the majority's side.
 
-        Raises CommandError if `replica_of` is not a primary, StartError if the node cannot start, and
-        TimeoutError if it does not join in time.
+        Raises CommandError if `replica_of` is not a primary, RuntimeError if that node is not reachable,
+        StartError if the new node cannot start, and TimeoutError if it does not join in time.
         """
         unwrapped_replica_of = None if replica_of is None else self._unwrap(replica_of)
         return self._wrap(await self._thread.wait(self._group.add_node(replica_of=unwrapped_replica_of)))
 
     async def remove_node(self, node: AwaitableClusterNode) -> None:
-        """Kill `node`, a replica or a primary without slots, and make all running nodes forget it.
+        """Kill `node`, a replica or a primary without slots, and make the reachable nodes forget it.
 
+        The other nodes forget it at the first `wait_ready` or other operation after their return.
         Raises ValueError for a primary that still has slots or replicas.
         """
         unwrapped_node = self._unwrap(node)
@@ -202,10 +203,11 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
 
         The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes are paused
         for `pause_s` seconds. `node` is stopped when its clients have disconnected, or after `grace_s`
-        seconds.
+        seconds. On return, the reachable nodes know the new node, and have forgotten the old one.
 
-        Raises CommandError if there is neither the directive `maint-notifications` nor an endpoint,
-        RuntimeError if `node` is down, and TimeoutError if the new node does not take over in time.
+        Raises CommandError if there is neither the directive `maint-notifications` nor an endpoint, or if the
+        shard has no slots; RuntimeError if `node` or its primary is not reachable; and TimeoutError if the
+        new node does not take over in time.
         """
         unwrapped_node = self._unwrap(node)
         return self._wrap(
@@ -219,9 +221,12 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
     ) -> None:
         """Move slots, given by their numbers, with all their keys to the primary `to`.
 
-        If a slot is already migrating to that primary, the migration is finished. Raises LookupError for a
-        slot that no running node owns, ValueError for a number that is not a slot, CommandError if `to` is
-        not a primary, and `redis.ResponseError` or `redis.ConnectionError` if keys cannot be moved.
+        On return, the reachable nodes know the new owner. If a slot is already migrating to that primary, the
+        migration is finished. As in Redis, a primary that gives away its last slot becomes a replica of `to`.
+
+        Raises LookupError for a slot that no running node owns, ValueError for a number that is not a slot,
+        CommandError if `to` is not a primary, RuntimeError if `to` or an owner is down or paused, and
+        `redis.ResponseError` or `redis.ConnectionError` if keys cannot be moved.
 
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
@@ -259,10 +264,11 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
     async def fail_over(
         self, replica: AwaitableClusterNode, *, force: bool = False, limit_s: float = 60.0
     ) -> None:
-        """Promote `replica` with CLUSTER FAILOVER, and wait until it is a primary.
+        """Promote `replica` with CLUSTER FAILOVER, and wait until the reachable nodes know the new roles.
 
         With `force`, the replica does not wait for its primary, which may be down; writes that were not
-        replicated are lost. The replica always needs the votes of a majority of the primaries.
+        replicated are lost. The replica always needs the votes of a majority of the primaries. A lost
+        election is repeated at once.
 
         Raises CommandError if the node refuses, for example because it is a primary, RuntimeError if it is
         down, and TimeoutError after `limit_s` seconds.
@@ -289,10 +295,13 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         await self._thread.wait(self._group.reset())
 
     async def wait_ready(self, limit_s: float = 60.0) -> None:
-        """Wait until the running nodes agree on roles, all slots are served, and all replicas are in sync.
+        """Wait until the reachable nodes are connected, agree on their roles, and serve all slots.
 
-        Paused nodes are ignored. Raises TimeoutError, which names the reason, if that takes longer than
-        `limit_s` seconds.
+        A node is *reachable* unless it is down, paused, or cut off by a partition. If a primary is not, this
+        waits for its failover. Afterwards the replicas have all writes that were made before the call, unless
+        a fault holds them back, and any valid operation succeeds.
+
+        Raises TimeoutError, which names the reason, if that takes longer than `limit_s` seconds.
         """
         await self._thread.wait(self._group.wait_ready(limit_s))
 
@@ -332,7 +341,7 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
     # `python -m tests.support.handles` generates the rest of this class.
 
     async def fail_over(self, limit_s: float = 60.0) -> None:
-        """Promote a replica, and wait until all servers follow it. You cannot choose the replica.
+        """Promote a reachable replica, and wait until the reachable nodes follow it. You cannot choose it.
 
         If there are sentinels, one of them gets SENTINEL FAILOVER. Raises LookupError if no primary runs, or
         without sentinels no replica; `hiredis.ReplyError` if the sentinel refuses; and TimeoutError after
@@ -341,15 +350,17 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
         await self._thread.wait(self._group.fail_over(limit_s))
 
     async def add_node(self) -> AwaitableNode:
-        """Start another replica and return it. It may still be copying the data (see `wait_ready`).
+        """Start another replica, and return it when the reachable sentinels know it.
 
-        Raises LookupError if no primary runs, and StartError if the replica cannot start.
+        It may still be copying the data (see `wait_ready`). Raises LookupError if no primary runs, and
+        StartError if the replica cannot start.
         """
         return self._wrap(await self._thread.wait(self._group.add_node()))
 
     async def remove_node(self, node: AwaitableNode) -> None:
-        """Kill `node`, a replica or a sentinel, and make the sentinels forget it.
+        """Kill `node`, a replica or a sentinel, and make the reachable sentinels forget it.
 
+        The other sentinels forget it at the first `wait_ready` or other operation after their return.
         Raises ValueError for the primary.
         """
         unwrapped_node = self._unwrap(node)
@@ -373,7 +384,10 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
     async def wait_ready(self, limit_s: float = 60.0) -> None:
         """Wait until the sentinels agree on a primary, and all other servers are replicas in sync with it.
 
-        Nodes that are down or paused are ignored. Raises TimeoutError, which names the reason, after
-        `limit_s` seconds.
+        Only *reachable* nodes count: those that are not down, paused, or cut off by a partition. If the
+        primary is not reachable, this waits for its failover. Afterwards the replicas have all writes that
+        were made before the call, unless a fault holds them back, and any valid operation succeeds.
+
+        Raises TimeoutError, which names the reason, after `limit_s` seconds.
         """
         await self._thread.wait(self._group.wait_ready(limit_s))

@@ -78,6 +78,8 @@ class RemoteSentinelGroup(RemoteServerGroup[_NodeT]):
 
         With `one_way`, only data from `some` to `others` is held back. Connections stay open, and the held
         data arrives after `heal`. Clients still reach all nodes.
+
+        The partition lasts until `heal`, even if nodes restart. `wait_ready` waits for the majority's side.
         """
         unwrapped_some = [self._unwrap(handle) for handle in some]
         unwrapped_others = [self._unwrap(handle) for handle in others]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import shutil
 import tempfile
@@ -44,14 +45,20 @@ _WARNINGS_SHOWN = 10
 class _TestProcessHost(NodeHost[_NodeT]):
     """Gives a deployment what it needs to run in the test's process: new nodes, the clock, the timeline."""
 
-    def __init__(self, surroundings: SharedResources, new_node: Callable[[], _NodeT]) -> None:
+    def __init__(
+        self, surroundings: SharedResources, new_node: Callable[[], _NodeT], added_ports: contextlib.ExitStack
+    ) -> None:
         self.timeline, self.random = surroundings.timeline, surroundings.random
         self.clock, self.movable = surroundings.time, surroundings.movable
         self._log = surroundings.log
         self._new_node = new_node
+        self._added_ports = added_ports
 
     def new_node(self) -> _NodeT:
         return self._new_node()
+
+    def release_added_nodes(self) -> None:
+        self._added_ports.close()
 
     async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
         """Run `start`. If it times out, raise a TimeoutError that quotes the latest warnings in the logs."""
@@ -146,7 +153,9 @@ class ServerGroup(ABC, Generic[_NodeT]):
         """What the endpoint does with open connections after a failover; None if there is no endpoint."""
         self._down_after_s = down_after_ms / 1000
         self._remove_certificates: Callable[[], object] = lambda: None
-        self._reservations: list[PortReservation] = []
+        self._initial_ports = contextlib.ExitStack()
+        self._added_ports = contextlib.ExitStack()
+        """The reservations for the ports of added nodes, which last only until the next reset."""
         self._surroundings: SharedResources | None = None
         self._deployment: Deployment[_NodeT] | None = None
 
@@ -217,14 +226,17 @@ class ServerGroup(ABC, Generic[_NodeT]):
 
     def _create_deployment(self, resources: SharedResources) -> None:
         """Create the nodes, any endpoint, and the handler of the FAULT command, without starting them."""
-        node_host = _TestProcessHost(resources, lambda: self._new_node(self._reserve_ports(1)[0]))
-        ports = self._ports or self._reserve_ports(self._count)
+        node_host = _TestProcessHost(resources, self._create_added_node, self._added_ports)
+        ports = self._ports or self._reserve_ports(self._count, self._initial_ports)
         deployment = self._deployment = self._deploy(node_host, ports)
         if self._endpoint_policy is not None:
-            port = self._reserve_ports(1)[0]
+            port = self._reserve_ports(1, self._initial_ports)[0]
             deployment.endpoint = Endpoint(node_host, port, self._endpoint_policy, self._down_after_s)
         perform = FaultOperations(deployment).perform
         resources.control = ControlRequests(perform, lambda: self.nodes, is_local=True)
+
+    def _create_added_node(self) -> _NodeT:
+        return self._new_node(self._reserve_ports(1, self._added_ports)[0])
 
     async def _start_nodes(self) -> None:
         """Read the files with the initial data, if any, and start the nodes."""
@@ -304,13 +316,14 @@ class ServerGroup(ABC, Generic[_NodeT]):
         """The latest lines of the logs of all servers. Each line begins with the port of its server."""
         return "\n".join(self.surroundings.log)
 
-    def _reserve_ports(self, count: int) -> list[int]:
-        """Return `count` free ports, which stay reserved until the servers stop."""
+    def _reserve_ports(self, count: int, reservations: contextlib.ExitStack) -> list[int]:
+        """Return `count` free ports, which stay reserved until `reservations` is closed."""
         loop = self.surroundings.loop
         if is_program_loop(loop):
             return loop.free_ports(count)
-        self._reservations.append(PortReservation(count, with_bus=self._with_bus))
-        return self._reservations[-1].ports
+        reservation = PortReservation(count, with_bus=self._with_bus)
+        reservations.callback(reservation.close)
+        return reservation.ports
 
     def _tear_down(self) -> None:
         """Stop all nodes, and release their ports, certificates and network."""
@@ -320,9 +333,8 @@ class ServerGroup(ABC, Generic[_NodeT]):
         for node in self.nodes:
             node.stop(save=False)
         self._deployment = None
-        for reservation in self._reservations:
-            reservation.close()
-        self._reservations.clear()
+        self._initial_ports.close()
+        self._added_ports.close()
         self._remove_certificates()
         if self._surroundings is not None:
             self._surroundings.close()

@@ -270,19 +270,20 @@ class Cluster(ServerGroup[ClusterNode]):
         return {**needed, **self.nodes[0].client_options(options)}
 
     async def add_node(self, *, replica_of: ClusterNode | None = None) -> ClusterNode:
-        """Start another node, introduce it to all others, and return it.
+        """Start another node, and return it when the reachable nodes know it and its role.
 
         The new node is a primary without slots, or a replica of the node `replica_of`. Such a replica may
-        still be copying the data (see `wait_ready`).
+        still be copying the data (see `wait_ready`). During a partition, it joins the majority's side.
 
-        Raises CommandError if `replica_of` is not a primary, StartError if the node cannot start, and
-        TimeoutError if it does not join in time.
+        Raises CommandError if `replica_of` is not a primary, RuntimeError if that node is not reachable,
+        StartError if the new node cannot start, and TimeoutError if it does not join in time.
         """
         return await self._cluster.add_node(replica_of)
 
     async def remove_node(self, node: ClusterNode) -> None:
-        """Kill `node`, a replica or a primary without slots, and make all running nodes forget it.
+        """Kill `node`, a replica or a primary without slots, and make the reachable nodes forget it.
 
+        The other nodes forget it at the first `wait_ready` or other operation after their return.
         Raises ValueError for a primary that still has slots or replicas.
         """
         await self._cluster.remove_node(node)
@@ -292,10 +293,11 @@ class Cluster(ServerGroup[ClusterNode]):
 
         The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes are paused
         for `pause_s` seconds. `node` is stopped when its clients have disconnected, or after `grace_s`
-        seconds.
+        seconds. On return, the reachable nodes know the new node, and have forgotten the old one.
 
-        Raises CommandError if there is neither the directive `maint-notifications` nor an endpoint,
-        RuntimeError if `node` is down, and TimeoutError if the new node does not take over in time.
+        Raises CommandError if there is neither the directive `maint-notifications` nor an endpoint, or if the
+        shard has no slots; RuntimeError if `node` or its primary is not reachable; and TimeoutError if the
+        new node does not take over in time.
         """
         successor, _ = await self._cluster.replace_node(node, Schedule(round(1000 * pause_s), grace_s))
         return successor
@@ -303,9 +305,12 @@ class Cluster(ServerGroup[ClusterNode]):
     async def move_slots(self, slots: Iterable[int], to: ClusterNode, *, atomic: bool = False) -> None:
         """Move slots, given by their numbers, with all their keys to the primary `to`.
 
-        If a slot is already migrating to that primary, the migration is finished. Raises LookupError for a
-        slot that no running node owns, ValueError for a number that is not a slot, CommandError if `to` is
-        not a primary, and `redis.ResponseError` or `redis.ConnectionError` if keys cannot be moved.
+        On return, the reachable nodes know the new owner. If a slot is already migrating to that primary, the
+        migration is finished. As in Redis, a primary that gives away its last slot becomes a replica of `to`.
+
+        Raises LookupError for a slot that no running node owns, ValueError for a number that is not a slot,
+        CommandError if `to` is not a primary, RuntimeError if `to` or an owner is down or paused, and
+        `redis.ResponseError` or `redis.ConnectionError` if keys cannot be moved.
 
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
@@ -350,14 +355,17 @@ class Cluster(ServerGroup[ClusterNode]):
 
         With `one_way`, only data from `some` to `others` is held back. Connections stay open, and the held
         data arrives after `heal`. Clients still reach all nodes.
+
+        The partition lasts until `heal`, even if nodes restart. `wait_ready` waits for the majority's side.
         """
         at_once(self._cluster.partition(list(some), list(others), one_way=one_way))
 
     async def fail_over(self, replica: ClusterNode, *, force: bool = False, limit_s: float = 60.0) -> None:
-        """Promote `replica` with CLUSTER FAILOVER, and wait until it is a primary.
+        """Promote `replica` with CLUSTER FAILOVER, and wait until the reachable nodes know the new roles.
 
         With `force`, the replica does not wait for its primary, which may be down; writes that were not
-        replicated are lost. The replica always needs the votes of a majority of the primaries.
+        replicated are lost. The replica always needs the votes of a majority of the primaries. A lost
+        election is repeated at once.
 
         Raises CommandError if the node refuses, for example because it is a primary, RuntimeError if it is
         down, and TimeoutError after `limit_s` seconds.
@@ -365,9 +373,12 @@ class Cluster(ServerGroup[ClusterNode]):
         await self._cluster.fail_over(replica, force=force, limit_s=limit_s)
 
     async def wait_ready(self, limit_s: float = 60.0) -> None:
-        """Wait until the running nodes agree on roles, all slots are served, and all replicas are in sync.
+        """Wait until the reachable nodes are connected, agree on their roles, and serve all slots.
 
-        Paused nodes are ignored. Raises TimeoutError, which names the reason, if that takes longer than
-        `limit_s` seconds.
+        A node is *reachable* unless it is down, paused, or cut off by a partition. If a primary is not, this
+        waits for its failover. Afterwards the replicas have all writes that were made before the call, unless
+        a fault holds them back, and any valid operation succeeds.
+
+        Raises TimeoutError, which names the reason, if that takes longer than `limit_s` seconds.
         """
         await self._cluster.wait_ready(limit_s)

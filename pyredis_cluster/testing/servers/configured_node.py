@@ -7,7 +7,6 @@ from collections.abc import Iterable, Mapping
 from pyredis_cluster.config.command_line import CommandLine
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.loader import load
-from pyredis_cluster.sentinel.periods import Periods
 from pyredis_cluster.sentinel.state import SentinelState
 from pyredis_cluster.testing.servers.node import Node, SharedResources
 from pyredis_cluster.testing.settings import DirectiveValue, directive_lines, set_directives
@@ -92,19 +91,7 @@ class SentinelNode(ConfiguredNode):
         if self._has_short_timeout:
             state.periods.ping_period_ms = state.periods.ask_period_ms = pace_ms
             state.settings.busy_info_period_ms = pace_ms
-            self.hurry_info(True)
-
-    def _hurry(self, on: bool) -> None:
-        self.hurry_info(on)
-
-    def hurry_info(self, on: bool) -> None:
-        """Set how often the sentinel sends INFO to the servers.
-
-        With `on` it polls quickly, to notice soon that a server is back. Otherwise it polls every 10 s, as
-        Redis does, unless `down-after-milliseconds` is below a second.
-        """
-        is_quick = on or self._has_short_timeout
-        self.view.periods.info_period_ms = 2 * self._pace_ms if is_quick else Periods().info_period_ms
+            state.periods.info_period_ms = 2 * pace_ms
 
     @property
     def _has_short_timeout(self) -> bool:

@@ -267,16 +267,18 @@ class SentinelGroup(ServerGroup[Node]):
         await self._group.restore(snapshot)
 
     async def add_node(self) -> ConfiguredNode:
-        """Start another replica and return it. It may still be copying the data (see `wait_ready`).
+        """Start another replica, and return it when the reachable sentinels know it.
 
-        Raises LookupError if no primary runs, and StartError if the replica cannot start.
+        It may still be copying the data (see `wait_ready`). Raises LookupError if no primary runs, and
+        StartError if the replica cannot start.
         """
         node: ConfiguredNode = await self._group.add_node()
         return node
 
     async def remove_node(self, node: Node) -> None:
-        """Kill `node`, a replica or a sentinel, and make the sentinels forget it.
+        """Kill `node`, a replica or a sentinel, and make the reachable sentinels forget it.
 
+        The other sentinels forget it at the first `wait_ready` or other operation after their return.
         Raises ValueError for the primary.
         """
         await self._group.remove_node(node)
@@ -363,11 +365,13 @@ class SentinelGroup(ServerGroup[Node]):
 
         With `one_way`, only data from `some` to `others` is held back. Connections stay open, and the held
         data arrives after `heal`. Clients still reach all nodes.
+
+        The partition lasts until `heal`, even if nodes restart. `wait_ready` waits for the majority's side.
         """
         at_once(self._group.partition(list(some), list(others), one_way=one_way))
 
     async def fail_over(self, limit_s: float = 60.0) -> None:
-        """Promote a replica, and wait until all servers follow it. You cannot choose the replica.
+        """Promote a reachable replica, and wait until the reachable nodes follow it. You cannot choose it.
 
         If there are sentinels, one of them gets SENTINEL FAILOVER. Raises LookupError if no primary runs, or
         without sentinels no replica; `hiredis.ReplyError` if the sentinel refuses; and TimeoutError after
@@ -378,8 +382,11 @@ class SentinelGroup(ServerGroup[Node]):
     async def wait_ready(self, limit_s: float = 60.0) -> None:
         """Wait until the sentinels agree on a primary, and all other servers are replicas in sync with it.
 
-        Nodes that are down or paused are ignored. Raises TimeoutError, which names the reason, after
-        `limit_s` seconds.
+        Only *reachable* nodes count: those that are not down, paused, or cut off by a partition. If the
+        primary is not reachable, this waits for its failover. Afterwards the replicas have all writes that
+        were made before the call, unless a fault holds them back, and any valid operation succeeds.
+
+        Raises TimeoutError, which names the reason, after `limit_s` seconds.
         """
         await self._group.wait_ready(limit_s)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 
 from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
+from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode
 from pyredis_cluster.version import TOOL_NAME
 
@@ -17,12 +18,20 @@ class SlotMigration(MigrationSteps[ClusterNode]):
 
     The steps are those of `redis-cli --cluster reshard`, with the same commands. A test may stop after any of
     them. If keys cannot be moved, `redis.ResponseError` or `redis.ConnectionError` is raised.
+
+    If `rename-command` or ACL rules could refuse MIGRATE, the keys move without a connection instead.
     """
 
     async def _transfer(self, keys: list[bytes], index: int) -> None:
         """Move `keys` of database `index` from the source to the target, with MIGRATE in batches."""
         from redis import ResponseError
 
+        if _restricts_clients(self.source) or _restricts_clients(self.target):
+            try:
+                await super()._transfer(keys, index)
+            except hiredis.ReplyError as error:
+                raise ResponseError(str(error)) from None
+            return
         async with self.source.client(db=index) as client:
             with contextlib.suppress(ResponseError):
                 # When a hosted service is emulated, only clients with this name may send MIGRATE.
@@ -36,3 +45,13 @@ class SlotMigration(MigrationSteps[ClusterNode]):
                     timeout=_TIMEOUT_MS,
                     auth=self.target.password,
                 )
+
+
+def _restricts_clients(node: ClusterNode) -> bool:
+    """Return whether a running node has renamed commands, or limits its default user."""
+    if not node.is_up:
+        return False
+    state = node.server.state
+    user = state.users.default
+    password = (node.password or "").encode()
+    return state.table.has_renamed or not (user.allows_everything and user.accepts(password))

@@ -27,7 +27,7 @@ INTERNAL_IN_THE_LOOP = {
         "deployment",
         "end_faults",
         "has_ended",
-        "hurry",
+        "cuts",
         "query",
         "report_to",
         "wait_until_ended",

@@ -202,7 +202,7 @@ class TestCluster:
             cluster.replicas[1].faults.wire(wires="replication", blocks_in=True)
             with pytest.raises(TimeoutError) as told:
                 await cluster.wait_ready(limit_s=0.1)
-            assert f"within 0.1 s: the cluster is ready. {cluster.nodes[0].address} is down." in str(
+            assert f"s waiting until the cluster is ready. {cluster.nodes[0].address} is down." in str(
                 told.value
             )
             assert f"{cluster.replicas[1].address} is not in sync with its primary" in str(told.value)

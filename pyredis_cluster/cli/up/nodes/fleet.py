@@ -38,6 +38,7 @@ from pyredis_cluster.server.storage.moving_directory import MovingDirectory
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
+    from pyredis_cluster.execution.faults.wire import WireTrouble
     from pyredis_cluster.execution.interfaces.control import Operation
 
 _READINESS_POLL_S: Final = 0.5
@@ -170,6 +171,12 @@ class Fleet(NodeHost[Any]):
     def note(self, event: Event) -> None:
         """Add an event to the timeline. With --processes, each node's process calls this remotely."""
         self.timeline.add(event.node, event.kind, **event.fields)
+
+    def discard_cut(self, port: int, trouble: WireTrouble) -> None:
+        """Note that the node on `port` has healed a fault of a partition. Its process calls this remotely."""
+        for node in self.deployment.nodes:
+            if node.port == port:
+                node.cuts.discard(trouble)
 
     async def start(self) -> None:
         """Start all nodes, load the data of --load, and wait until the nodes are ready.

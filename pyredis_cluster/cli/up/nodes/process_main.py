@@ -55,6 +55,7 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
         node.release_output()
     channel = Channel(loop, incoming, outgoing, node, lambda: "`up` has ended")
     timeline.listeners.append(lambda event: channel.tell(Fleet.note, event))
+    node.cuts.on_healed = lambda trouble: channel.tell(Fleet.discard_cut, node.port, trouble)
     requests = ControlRequests(
         lambda *request: channel.call(Fleet.perform, *request), lambda: [node], is_local=False
     )

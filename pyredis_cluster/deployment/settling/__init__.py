@@ -1,0 +1,1 @@
+"""Waits until nodes have settled after a change, so that the next operation succeeds."""

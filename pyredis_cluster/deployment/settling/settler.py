@@ -1,0 +1,108 @@
+"""Waits until the reachable nodes meet a condition, and hurries the nodes that are in the way."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
+from typing import Final, Generic, TypeVar
+
+from pyredis_cluster.deployment.node import Member
+from pyredis_cluster.deployment.settling.conditions import Condition, Obstacle, find_disagreements, has_outage
+from pyredis_cluster.deployment.settling.hurrying import forget_peers, hurry
+from pyredis_cluster.deployment.settling.reachability import select_reachable
+from pyredis_cluster.deployment.settling.status import NodeStatus, PeerName, read_status
+from pyredis_cluster.deployment.waiting import Backoff, Deadline, WaitTimeoutError
+from pyredis_cluster.server.errors import StateError
+
+_MemberT = TypeVar("_MemberT", bound=Member)
+
+_AGREEMENT_LIMIT_S: Final = 3.0
+_FIRST_HURRY_INTERVAL_S: Final = 0.005
+_MAX_HURRY_INTERVAL_S: Final = 0.1
+
+
+class Settler(Generic[_MemberT]):
+    """Waits for the nodes that `list_nodes` returns, except those that are down, paused or cut off."""
+
+    def __init__(self, list_nodes: Callable[[], Sequence[_MemberT]]) -> None:
+        self._list_nodes = list_nodes
+        self.removed: set[PeerName] = set()
+        """The nodes that were removed. A node that has missed that forgets them during the next wait."""
+        self.before_check: list[Callable[[], Awaitable[None]]] = []
+        """Called before each check, to update nodes that have missed other changes."""
+
+    async def find_reachable(self) -> dict[_MemberT, NodeStatus]:
+        """Return the nodes that are neither down, paused nor cut off, each with its status."""
+        nodes = {node.port: node for node in self._list_nodes()}
+        answers = [await node.query(read_status) for node in nodes.values()]
+        statuses = [status for status in answers if status is not None]
+        return {nodes[status.port]: status for status in select_reachable(statuses)}
+
+    async def require_reachable(self, *nodes: _MemberT) -> None:
+        """Raise RuntimeError if one of the nodes is down, paused or cut off."""
+        reachable = await self.find_reachable()
+        for node in nodes:
+            if node not in reachable:
+                problem = "paused or cut off" if node.is_up else "not running"
+                raise StateError(f"the server on {node.host}:{node.port} is {problem}")
+
+    async def wait_for(
+        self, condition: Condition, deadline: Deadline, what: str, *, hurries_in_outage: bool = True
+    ) -> None:
+        """Wait until `condition` finds no obstacle. Raises TimeoutError, with `what` and the first obstacle.
+
+        Without `hurries_in_outage`, the nodes keep their own pace as long as some keys have no primary.
+        """
+        backoff = Backoff(_FIRST_HURRY_INTERVAL_S, factor=1.5, max_interval_s=_MAX_HURRY_INTERVAL_S)
+        obstacles: list[Obstacle] = []
+
+        async def check() -> bool:
+            for update in self.before_check:
+                await update()
+            reachable = await self.find_reachable()
+            if await self._forget_removed(reachable):
+                reachable = await self.find_reachable()
+            statuses = list(reachable.values())
+            obstacles[:] = condition(statuses) if statuses else ()
+            may_hurry = hurries_in_outage or not has_outage(statuses)
+            if obstacles and may_hurry and backoff.is_due():
+                await _hurry_obstacles(obstacles, reachable)
+            return bool(statuses) and not obstacles
+
+        try:
+            await deadline.wait_until(check, what)
+        except WaitTimeoutError as error:
+            error.obstacle = str(obstacles[0]) if obstacles else "All nodes are down, paused or cut off."
+            raise
+
+    async def wait_for_agreement(self, limit_s: float = _AGREEMENT_LIMIT_S) -> None:
+        """Wait until the nodes are connected, and know each other's roles and slots.
+
+        Give up without an error after a few seconds: a test may have made the nodes disagree on purpose, for
+        example with CLUSTER FORGET, and the operation may work all the same.
+        """
+        deadline = Deadline(min(limit_s, _AGREEMENT_LIMIT_S))
+        if await self.find_reachable():
+            with contextlib.suppress(WaitTimeoutError):
+                await self.wait_for(find_disagreements, deadline, "the nodes agree")
+
+    async def _forget_removed(self, reachable: dict[_MemberT, NodeStatus]) -> bool:
+        """Make the nodes forget the removed ones. Return whether any still knew one."""
+        outdated = [node for node, status in reachable.items() if status.known_peers & self.removed]
+        for node in outdated:
+            await node.query(partial(forget_peers, peers=self.removed))
+        return bool(outdated)
+
+
+async def _hurry_obstacles(obstacles: Sequence[Obstacle], reachable: dict[_MemberT, NodeStatus]) -> None:
+    """Make each node that has an obstacle contact the other reachable nodes."""
+    statuses = reachable.values()
+    late_ports = {obstacle.node.port for obstacle in obstacles}
+    watched = [primary for status in statuses for primary in status.state.watched or ()]
+    named_ports = {primary.port for primary in watched}
+    has_agreed_primary = len(named_ports) == 1 and all(primary.is_healthy for primary in watched)
+    for node, status in reachable.items():
+        if status.port in late_ports:
+            peers = {peer.name for peer in statuses if not peer.is_separated_from(status)}
+            await node.query(partial(hurry, peers=peers, has_agreed_primary=has_agreed_primary))

@@ -1,0 +1,161 @@
+"""What operations wait for, and what they do not. `sequences/` tests them in random order."""
+
+import asyncio
+import re
+
+import pytest
+
+from pyredis_cluster import Cluster, SentinelGroup, Server
+from pyredis_cluster.commands.registry import COMMANDS
+from tests.deployment.drivers import ByFault, ask
+from tests.support.up import up_with_faults
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(params=[Cluster, SentinelGroup])
+async def shard(request):
+    """A deployment, the primary of the key `b`, and one of its replicas."""
+    async with request.param() as group:
+        yield group, group.nodes[0], group.replicas[0]
+
+
+async def test_wait_ready_waits_for_a_delayed_replica_while_a_client_keeps_writing(shard):
+    group, primary, replica = shard
+    replica.faults.hold_replication(seconds=0.2)
+    primary.run("SET", "b", 1)
+    waiting = asyncio.ensure_future(group.wait_ready(limit_s=20))
+    while not waiting.done():
+        primary.run("INCR", "{b}counter")
+        await asyncio.sleep(0)
+    await waiting
+    assert replica.run("KEYS", "b") == [b"b"]
+
+
+HOLDS = {
+    "all data": lambda primary, replica: replica.faults.hold_replication(),
+    "the last bytes": lambda primary, replica: replica.faults.hold_replication(bytes=1000),
+    "for an hour": lambda primary, replica: replica.faults.hold_replication(seconds=3600),
+    "frozen delay": lambda primary, replica: (
+        replica.faults.hold_replication(seconds=1),
+        replica.clock.freeze(),
+    ),
+    "at the primary": lambda primary, replica: primary.faults.wire(wires="client", blocks_out=True),
+    "client pause": lambda primary, replica: replica.run("CLIENT", "PAUSE", 3_600_000, "WRITE"),
+}
+
+
+@pytest.mark.parametrize("hold", HOLDS)
+async def test_wait_ready_does_not_wait_for_writes_that_are_held_back(hold):
+    async with SentinelGroup(replicas=1, sentinels=0) as group:
+        primary, replica = group.nodes
+        HOLDS[hold](primary, replica)
+        primary.run("SET", "b", 1)
+        await group.wait_ready(limit_s=5)
+        assert replica.run("DBSIZE") == 0
+
+
+async def test_a_partition_applies_to_a_node_that_was_down_when_it_began(shard):
+    group, primary, replica = shard
+    replica.kill()
+    group.partition([replica], [node for node in group.nodes if node is not replica])
+    await replica.start()
+    primary.run("SET", "b", 1)
+    await group.clock.advance(3)
+    assert replica.run("DBSIZE") == 0
+
+    replica.kill()
+    group.heal()
+    await replica.start()
+    await group.wait_ready()
+    assert replica.run("DBSIZE") == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("options", [(), ("--processes",)])
+def test_a_restart_does_not_bring_back_a_partition_that_the_node_has_healed(tmp_path, options):
+    with up_with_faults(tmp_path, "--standalone", "--replicas", "1", *options) as (_, ports):
+        nodes, replica = ByFault(ports), ports[1]
+        nodes.isolate(replica)
+        nodes.kill(replica)
+        nodes.start(replica)
+        assert int(ask(replica, "FAULT", "HEAL")) == 1
+        nodes.kill(replica)
+        nodes.start(replica)
+        assert ask(replica, "FAULT", "LIST") == []
+
+
+async def test_a_lost_election_is_repeated_at_once():
+    async with Cluster() as cluster:
+        await cluster.wait_ready()
+        replica = cluster.replicas[0]
+        for voter in cluster.primaries:
+            voter.core.state.last_vote_epoch = voter.core.state.current_epoch + 1
+        await cluster.fail_over(replica, limit_s=4)
+        assert "already voted" in cluster.log
+        assert not replica.is_replica
+
+
+async def test_wait_ready_sends_no_pings_during_an_outage():
+    async with Cluster() as cluster:
+        await cluster.wait_ready()
+        cluster.clock.freeze()
+        cluster.nodes[0].kill()
+
+        def count_pings():
+            return [re.findall(rb"ping_sent:\d+", node.run("CLUSTER", "INFO")) for node in cluster.nodes[1:]]
+
+        before = count_pings()
+        with pytest.raises(TimeoutError, match=r"clock is frozen.* is down"):
+            await cluster.wait_ready(limit_s=0.1)
+        assert all(before)
+        assert count_pings() == before
+
+
+async def test_a_failover_that_times_out_reports_its_whole_time_and_the_reason():
+    async with Cluster() as cluster:
+        for voter in cluster.primaries[1:]:
+            voter.kill()
+        with pytest.raises(
+            TimeoutError, match=r"until the replica has taken over\. .*1 of 3 primaries"
+        ) as caught:
+            await cluster.fail_over(cluster.replicas[0], limit_s=0.5)
+        assert float(re.match(r"Timed out after (\S+) s", str(caught.value))[1]) >= 0.5
+
+
+NEEDED_BY_NODES = {b"ping", b"replconf", b"psync", b"auth"}
+NEEDED_BY_TESTS = {b"set", b"dbsize", b"eval"}
+RESTRICTIONS = {
+    "disabled commands": {
+        "rename-command": [
+            f"{name.decode()} ''" for name in sorted({*COMMANDS} - NEEDED_BY_NODES - NEEDED_BY_TESTS)
+        ]
+    },
+    "restricted user": {"user": ["default on nopass -@all +ping +replconf +psync"]},
+}
+
+
+@pytest.mark.parametrize("restriction", RESTRICTIONS)
+async def test_operations_need_no_commands_or_permissions(restriction):
+    config = RESTRICTIONS[restriction]
+    async with Cluster(config=config) as cluster, SentinelGroup(sentinels=0, config=config) as group:
+        for servers in (cluster, group):
+            servers.nodes[0].run("EVAL", "redis.call('SET', KEYS[1], 1)", 1, "b")
+            await servers.reset()
+            assert not any(node.run("DBSIZE") for node in servers.nodes)
+            servers.nodes[0].run("SET", "b", 1)
+
+        await cluster.move_slots([3300], cluster.nodes[1])
+        assert cluster.nodes[1].run("DBSIZE") == 1
+        await group.fail_over()
+        added = await group.add_node()
+        await group.wait_ready()
+        assert added.run("DBSIZE") == 1
+
+
+async def test_a_reset_empties_a_server_that_refuses_writes():
+    async with Server(config={"min-replicas-to-write": 1}) as server:
+        server.run("CONFIG", "SET", "min-replicas-to-write", 0)
+        server.run("SET", "b", 1)
+        await server.reset()
+        assert server.run("DBSIZE") == 0
