@@ -1,0 +1,342 @@
+"""State machines over the public operations of a deployment.
+
+Rules draw a number instead of a node, and check their preconditions themselves. So the data that Hypothesis
+generates does not depend on which replica has won an election.
+"""
+
+import copy
+
+import hiredis
+import pytest
+from hypothesis import note
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, rule
+
+from pyredis_cluster.protocol.errors import CommandError
+from tests.deployment.drivers import ByFault, RefusedError, ask
+from tests.deployment.sequences.model import SLOTS, Model, ask_for_primary
+from tests.support.wire import RawClient, parse
+
+NUMBERS = st.sampled_from(range(12))
+TAGS = st.sampled_from(list(SLOTS))
+MAX_ADDED_NODES = 2
+
+
+def pick(ports, number):
+    return list(ports)[number % len(ports)]
+
+
+class Operations(RuleBasedStateMachine):
+    """The rules for all shapes. After each rule, all keys have a reachable primary."""
+
+    replaces_primaries = True
+
+    def __init__(self, driver, initial, endpoint_port):
+        super().__init__()
+        self.driver = driver
+        self.initial = initial
+        self.endpoint_port = endpoint_port
+        self.model = copy.deepcopy(initial)
+        self.uses_fault = isinstance(driver, ByFault)
+        self.has_returned_node = False
+        """Whether a node has come back since the last `wait_ready`, which operations then require."""
+
+    def do(self, operation, *arguments):
+        """Run an operation of the driver. FAULT goes to a server that it does not name, if there is one."""
+        note(f"    {operation}{arguments}")
+        if self.uses_fault:
+            servers = filter(self.model.answers, self.model.primary_of)
+            self.driver.port = min(servers, key=lambda port: port in arguments)
+        return getattr(self.driver, operation)(*arguments)
+
+    def refuse(self, error, operation, *arguments):
+        with pytest.raises(RefusedError if self.uses_fault else error):
+            self.do(operation, *arguments)
+
+    def skip_time(self, seconds):
+        if not self.uses_fault:
+            self.driver.advance(seconds)
+
+    def prepare_operation(self):
+        if self.has_returned_node:
+            self.wait_ready()
+
+    def is_needed_for_reset(self, port):
+        """With processes, FAULT RESET must go to one of the original nodes."""
+        return self.uses_fault and port == self.driver.ports[0]
+
+    def has_room(self):
+        return len(self.model.nodes) < len(self.initial.nodes) + MAX_ADDED_NODES
+
+    def check_roles(self):
+        """The postcondition of each administrative operation."""
+        model = self.model
+        for port in model.reachable(model.primary_of):
+            assert ask_for_primary(port) == model.primary_of[port], port
+
+    def learn_successor(self, old):
+        """Find out which server of the shard of `old` is its primary now."""
+        shard = self.model.reachable([old, *self.model.replicas_of(old)])
+        (new,) = [port for port in shard if ask_for_primary(port) == port]
+        self.model.hand_over(old, new)
+        return new
+
+    @rule(tag=TAGS)
+    def write(self, tag):
+        self.prepare_operation()
+        key = f"{{{tag}}}{len(self.model.keys)}".encode()
+        ask(self.endpoint_port or self.model.owners[tag], "SET", key, "x" * 10_000)
+        self.model.keys[key] = tag
+
+    @rule()
+    def wait_ready(self):
+        self.do("wait")
+        self.has_returned_node = False
+        self.check_roles()
+        model = self.model
+        for port in filter(model.answers, model.primary_of):
+            keys = set(ask(port, "KEYS", "*"))
+            if port in model.isolated:
+                assert keys <= model.isolated[port], f"a write has crossed the partition of {port}"
+            else:
+                assert keys == model.keys_of(port), port
+
+    def may_lose(self, port):
+        """Whether the other nodes can do without this one."""
+        model = self.model
+        if port in model.sentinels:
+            return len(set(model.reachable(model.sentinels)) - {port}) >= 2
+        if model.has_slots(port):
+            return self.replaces_primaries and bool(model.reachable(model.replicas_of(port)))
+        return not model.replicas_of(port)
+
+    @rule(number=NUMBERS, how=st.sampled_from(["kill", "pause", "isolate"]))
+    def lose_node(self, number, how):
+        model = self.model
+        port = pick(model.reachable(model.nodes), number)
+        if not self.may_lose(port) or not self.supports(how, port):
+            return
+        if model.has_slots(port) or self.has_returned_node:
+            self.wait_ready()
+        self.do(how, port)
+        if how == "isolate":
+            model.isolated[port] = set(model.keys)
+        else:
+            (model.down if how == "kill" else model.paused).add(port)
+        if model.has_slots(port):
+            self.skip_time(4)
+            self.do("wait")
+            self.learn_successor(port)
+
+    def supports(self, how, port):
+        return True
+
+    @rule(number=NUMBERS)
+    def restart(self, number):
+        model = self.model
+        port = pick(model.nodes, number)
+        if model.has_slots(port):
+            self.restart_primary(port)
+            return
+        self.do("restart", port)
+        model.down.discard(port)
+        model.paused.discard(port)
+        self.has_returned_node = True
+
+    def restart_primary(self, port):
+        if self.uses_fault and self.model.reachable(self.model.primary_of) == [port]:
+            return  # No other server could reply to FAULT.
+        self.wait_ready()
+        self.do("restart", port)
+        self.skip_time(2)
+        self.do("wait")
+        self.learn_successor(port)
+
+    @rule()
+    def start_all(self):
+        for port in sorted(self.model.down):
+            self.do("start", port)
+            self.model.down.remove(port)
+            self.has_returned_node = True
+
+    @rule()
+    def heal(self):
+        self.do("heal")
+        if self.model.paused.intersection(self.model.sentinels):
+            self.skip_time(31)  # TILT mode
+        self.has_returned_node |= bool(self.model.paused or self.model.isolated)
+        self.model.paused.clear()
+        self.model.isolated.clear()
+
+    @rule(number=NUMBERS)
+    def remove_node(self, number):
+        model = self.model
+        port = pick(model.nodes, number)
+        self.prepare_operation()
+        if model.has_slots(port) or model.replicas_of(port):
+            self.refuse(RefusedError, "remove", port)
+        elif self.may_lose(port) and not self.is_needed_for_reset(port):
+            self.do("remove", port)
+            model.remove(port)
+        self.check_roles()
+
+    def teardown(self):
+        """Check the keys, and that a reset brings back the initial state."""
+        try:
+            self.wait_ready()
+        finally:
+            if self.uses_fault:
+                self.heal()
+                self.start_all()
+            self.do("reset")
+        self.model = Model.observe(self.driver.ports)
+        assert self.model == self.initial
+        self.wait_ready()
+
+
+class ClusterOperations(Operations):
+    def check_roles(self):
+        super().check_roles()
+        model = self.model
+        reachable = model.reachable(model.nodes)
+        for viewer in reachable:
+            lines = [line.split() for line in ask(viewer, "CLUSTER", "NODES").decode().splitlines()]
+            ports = {line[0]: int(line[1].split("@")[0].split(":")[1]) for line in lines}
+            assert set(reachable) <= set(ports.values()) <= set(model.nodes), viewer
+            for node_id, _, _, primary_id, _, _, _, link, *ranges in lines:
+                if (port := ports[node_id]) in reachable:
+                    tags = {tag for tag, owner in model.owners.items() if owner == port}
+                    seen = link, ports.get(primary_id, port), tags_in(ranges)
+                    assert seen == ("connected", model.primary_of[port], tags), (viewer, port)
+
+    @rule(number=NUMBERS, force=st.booleans())
+    def fail_over(self, number, force):
+        model = self.model
+        port = pick(model.nodes, number)
+        self.prepare_operation()
+        if port in model.down:
+            self.refuse(RuntimeError, "fail_over", port, force)
+        elif model.is_primary(port):
+            self.refuse(CommandError, "fail_over", port, force)
+        elif model.is_reachable(port) and model.has_slots(model.primary_of[port]):
+            if force:
+                self.wait_ready()  # FORCE does not wait for the data.
+            self.do("fail_over", port, force)
+            model.hand_over(model.primary_of[port], port)
+        self.check_roles()
+
+    @rule(number=st.none() | NUMBERS)
+    def add_node(self, number):
+        model = self.model
+        primary = None if number is None else pick(model.nodes, number)
+        self.prepare_operation()
+        if primary and not model.is_reachable(primary):
+            self.refuse(RuntimeError, "add", primary)
+        elif primary and not model.is_primary(primary):
+            self.refuse(CommandError, "add", primary)
+        elif self.has_room():
+            port = self.do("add", primary)
+            model.primary_of[port] = primary or port
+        self.check_roles()
+
+    @rule(number=NUMBERS)
+    def replace_node(self, number):
+        model = self.model
+        port = pick(model.nodes, number)
+        self.prepare_operation()
+        if not model.is_reachable(port):
+            self.refuse(RuntimeError, "replace", port)
+        elif not model.has_slots(model.primary_of[port]):
+            self.refuse(CommandError, "replace", port)
+        elif not self.is_needed_for_reset(port):
+            new = self.do("replace", port)
+            model.primary_of[new] = model.primary_of[port]
+            model.hand_over(port, new)
+            model.remove(port)
+        self.check_roles()
+
+    @rule(tag=TAGS, number=NUMBERS)
+    def move_slot(self, tag, number):
+        model = self.model
+        source, target = model.owners[tag], pick(model.nodes, number)
+        self.prepare_operation()
+        if target in model.isolated:
+            return  # Redis accepts this, but the majority would lose the slot.
+        if not all(map(model.is_reachable, model.replicas_of(source))):
+            return  # A replica that misses this and a failover follows whichever new owner it hears of last.
+        if not model.answers(target):
+            self.refuse(RuntimeError, "migrate", SLOTS[tag], target)
+        elif not model.is_primary(target):
+            self.refuse(CommandError, "migrate", SLOTS[tag], target)
+        else:
+            self.do("migrate", SLOTS[tag], target)
+            model.owners[tag] = target
+            if not model.has_slots(source):
+                model.hand_over(source, target)
+        self.check_roles()
+
+
+def tags_in(ranges):
+    """Return the hash tags whose slots are in these ranges of CLUSTER NODES."""
+    bounds = [list(map(int, text.split("-"))) for text in ranges]
+    return {tag for tag, slot in SLOTS.items() if any(pair[0] <= slot <= pair[-1] for pair in bounds)}
+
+
+class GroupOperations(Operations):
+    """For a primary with replicas, and perhaps sentinels or an endpoint."""
+
+    @property
+    def primary(self):
+        return self.model.owners["a"]
+
+    @property
+    def replaces_primaries(self):
+        return bool(self.model.sentinels or self.endpoint_port)
+
+    def supports(self, how, port):
+        sentinels = self.model.sentinels
+        if sentinels and self.uses_fault:
+            # In their own processes, sentinels have no faults, and TILT mode cannot be skipped.
+            return how == "kill" or (how == "pause" and port not in sentinels)
+        # Without sentinels, a primary keeps its role in any partition.
+        return how != "isolate" or port != self.primary or bool(sentinels)
+
+    def check_roles(self):
+        super().check_roles()
+        model = self.model
+        for sentinel in model.reachable(model.sentinels):
+            assert int(ask(sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")[1]) == self.primary
+            known = {
+                self.primary,
+                sentinel,
+                *list_ports(sentinel, "REPLICAS"),
+                *list_ports(sentinel, "SENTINELS"),
+            }
+            assert set(model.reachable(model.nodes)) <= known <= set(model.nodes), (sentinel, known, model)
+
+    @rule()
+    def fail_over(self):
+        model, old = self.model, self.primary
+        self.prepare_operation()
+        if not model.reachable(model.replicas_of(old)):
+            self.refuse(hiredis.ReplyError if model.sentinels else LookupError, "fail_over", None)
+            return
+        self.do("fail_over", None)
+        assert self.learn_successor(old) != old
+        self.check_roles()
+
+    @rule()
+    def add_node(self):
+        if self.has_room():
+            self.prepare_operation()
+            port = self.do("add", self.primary)
+            self.model.primary_of[port] = self.primary
+            self.check_roles()
+
+
+def list_ports(sentinel, kind):
+    """Return the ports of the REPLICAS or SENTINELS that a sentinel knows."""
+    with RawClient(sentinel) as client:
+        reply = parse(client.call("SENTINEL", kind, "mymaster"))
+    descriptions = [[word.value for word in instance.items] for instance in reply.items]
+    return [int(words[words.index(b"port") + 1]) for words in descriptions]

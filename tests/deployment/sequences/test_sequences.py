@@ -1,0 +1,88 @@
+"""Random sequences of operations on each shape. PYREDIS_TEST_SEQUENCES sets their number for each test."""
+
+import os
+import threading
+
+import hypothesis
+import pytest
+from hypothesis.stateful import run_state_machine_as_test
+
+from pyredis_cluster import Cluster, SentinelGroup
+from tests.deployment.drivers import ByFault, ByPython
+from tests.deployment.sequences.machines import ClusterOperations, GroupOperations
+from tests.deployment.sequences.model import Model
+from tests.support.program import wait_until
+from tests.support.seed import SEED
+from tests.support.up import up_with_faults
+
+SEQUENCES = int(os.environ.get("PYREDIS_TEST_SEQUENCES", "3"))
+CONFIG = {
+    "maint-notifications": "yes",  # for `replace_node`
+    "save": "3600 1",  # A primary keeps its keys in a restart.
+    "cluster-migration-barrier": "99",  # Replicas do not change their shard by themselves.
+}
+SHAPES = {
+    "cluster": (Cluster, {"node_timeout_ms": 2000}, "--cluster-node-timeout 2000"),
+    "cluster-2": (
+        Cluster,
+        {"node_timeout_ms": 2000, "replicas_per_primary": 2},
+        "--cluster-node-timeout 2000 --replicas 2",
+    ),
+    "sentinels": (SentinelGroup, {}, "--sentinels 3 --replicas 2 --down-after-ms 2000"),
+    "endpoint": (
+        SentinelGroup,
+        {"sentinels": 0, "endpoint": True},
+        "--standalone --replicas 2 --endpoint --down-after-ms 2000",
+    ),
+    "replicas": (SentinelGroup, {"sentinels": 0}, "--standalone --replicas 2"),
+}
+MACHINES = {Cluster: ClusterOperations, SentinelGroup: GroupOperations}
+
+
+def run_sequences(create_machine, count):
+    # A failure is not shrunk: it may depend on timing, and each attempt may wait for a timeout.
+    settings = hypothesis.settings(
+        max_examples=count,
+        stateful_step_count=15,
+        phases=[hypothesis.Phase.generate],
+        report_multiple_bugs=False,
+        suppress_health_check=list(hypothesis.HealthCheck),
+        deadline=None,
+    )
+    run_state_machine_as_test(hypothesis.seed(SEED)(create_machine), settings=settings)
+
+
+def count_resources():
+    open_files = os.listdir("/dev/fd") if os.path.isdir("/dev/fd") else []
+    return {"threads": threading.active_count(), "files": len(open_files)}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("shape", SHAPES)
+def test_methods_work_in_any_order(shape):
+    kind, options, _ = SHAPES[shape]
+    with kind(**options, config=CONFIG) as handle:
+        driver = ByPython(handle)
+        handle.wait_ready()
+        at_start = count_resources()
+        initial = Model.observe(driver.ports)
+
+        class Machine(MACHINES[kind]):
+            def teardown(self):
+                super().teardown()
+                wait_until(lambda: all(count <= at_start[name] for name, count in count_resources().items()))
+
+        run_sequences(lambda: Machine(driver, initial, handle.endpoint and handle.endpoint[1]), SEQUENCES)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("shape", SHAPES)
+def test_fault_commands_work_in_any_order_on_processes(shape, tmp_path):
+    kind, options, words = SHAPES[shape]
+    directives = [word for name, value in CONFIG.items() for word in (f"--{name}", value)]
+    with up_with_faults(tmp_path, "--processes", *words.split(), *directives) as (_, ports):
+        endpoint_port = ports[0] - 1 if options.get("endpoint") else None
+        initial = Model.observe(ports)
+        # These sequences take much longer, because their time cannot be skipped.
+        count = max(2, SEQUENCES // 20)
+        run_sequences(lambda: MACHINES[kind](ByFault(ports), initial, endpoint_port), count)
