@@ -128,6 +128,15 @@ def test_only_the_other_replicas_get_the_offset_before_the_election() -> None:
     assert (link_id, pong.header.type, pong.header.offset) == (link.link_id, MessageType.PONG, 100)
 
 
+def test_the_winner_announces_the_cluster_state_after_its_promotion() -> None:
+    bench = Candidate(writable_delay_ms=0)
+    bench.state.add_slots(bench.primary, 2**16384 - 2**3)
+    assert bench.is_standing()
+    bench.vote(B)
+    assert not bench.core.ok
+    assert {pong.header.state for _, pong in sent(bench.vote(C))} == {0}
+
+
 def test_an_automatic_election_does_not_force_votes() -> None:
     bench = Candidate()
     bench.step()

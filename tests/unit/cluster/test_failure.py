@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyredis_cluster.cluster import admin, wire
-from pyredis_cluster.cluster.failure import count_reports, printable
+from pyredis_cluster.cluster.failure import become_suspected, count_reports, printable
 from pyredis_cluster.cluster.messages import Failing, Gossip
 from pyredis_cluster.cluster.wire import MessageType
 from tests.unit.cluster.bench import A, B, Bench, C, D, entry, is_failed, is_suspected, sent, texts, types
@@ -216,3 +216,8 @@ def test_reports_about_a_failed_node_depend_on_the_version(
     bench.hear(MessageType.FAIL, B, Failing(A))
     bench.gossip(C, A, wire.PRIMARY | wire.FAIL)
     assert count_reports(bench.state, bench.state.nodes[A]) == reports
+
+
+def test_a_node_becomes_suspected_only_once(bench: Bench) -> None:
+    assert become_suspected(bench.state.nodes[A])
+    assert not become_suspected(bench.state.nodes[A])

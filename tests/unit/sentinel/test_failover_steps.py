@@ -16,6 +16,7 @@ from pyredis_cluster.sentinel.instance import (
     S_DOWN,
     FailoverState,
 )
+from pyredis_cluster.sentinel.ready import StartScript
 from tests.unit.sentinel.bench import logged, sent, types
 from tests.unit.sentinel.group import Group
 
@@ -147,6 +148,14 @@ def test_a_promotion_is_saved_and_announced_with_the_next_tick() -> None:
     assert sent(group.last.steps) == []
     assert "sentinel config-epoch mymaster 1" in group.lines()
     assert b"PUBLISH" in [argv[0] for argv in sent(group.tick(1))]
+
+
+def test_the_leader_runs_the_reconfig_script_after_the_promotion() -> None:
+    group = selected()
+    group.master.client_reconfig_script = b"/bin/true"
+    promoted(group.state, group.replicas[0])
+    [script] = [step for step in group.tick() if isinstance(step, StartScript)]
+    assert b" ".join(script.argv) == b"/bin/true mymaster leader start 127.0.0.1 6379 127.0.0.1 6380"
 
 
 def test_a_coordinated_failover_gives_the_master_the_remaining_time() -> None:
