@@ -24,6 +24,7 @@ from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.cluster.wire import MessageType
 from pyredis_cluster.protocol.errors import CommandError
 
+PRIMARY_DOWN: Final = "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE"
 _PAUSE_TIMEOUTS: Final = 2
 
 
@@ -38,7 +39,7 @@ def fail_over(state: ClusterState, *, force: bool, takeover: bool) -> None:
     if primary is None:
         raise CommandError("ERR I'm a replica but my master is unknown to me")
     if not force and not takeover and (primary.is_failed or primary.link is None):
-        raise CommandError("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
+        raise CommandError(PRIMARY_DOWN)
     end_manual_failover(state)
     manual = state.manual_failover = ManualFailover(state.now_ms + state.settings.manual_failover_timeout_ms)
     if takeover:

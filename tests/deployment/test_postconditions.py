@@ -7,6 +7,7 @@ import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.commands.registry import COMMANDS
+from pyredis_cluster.protocol.errors import CommandError
 from tests.deployment.drivers import ByFault, ask
 from tests.support.up import up_with_faults
 
@@ -40,6 +41,7 @@ HOLDS = {
         replica.faults.hold_replication(seconds=1),
         replica.clock.freeze(),
     ),
+    "throttled": lambda primary, replica: replica.faults.wire(wires="replication", bytes_per_s=0.5),
     "at the primary": lambda primary, replica: primary.faults.wire(wires="client", blocks_out=True),
     "client pause": lambda primary, replica: replica.run("CLIENT", "PAUSE", 3_600_000, "WRITE"),
 }
@@ -83,6 +85,40 @@ def test_a_restart_does_not_bring_back_a_partition_that_the_node_has_healed(tmp_
         nodes.kill(replica)
         nodes.start(replica)
         assert ask(replica, "FAULT", "LIST") == []
+
+
+async def test_a_new_node_does_not_inherit_the_cut_between_two_other_nodes():
+    async with Cluster() as cluster:
+        cluster.partition(cluster.nodes[:1], cluster.nodes[1:2])
+        added = await cluster.add_node()
+        assert b"cluster_state:ok" in added.run("CLUSTER", "INFO")
+
+
+async def test_a_failover_needs_force_as_soon_as_the_primary_is_down():
+    async with Cluster() as cluster:
+        await cluster.wait_ready()
+        replica = cluster.replicas[0]
+        cluster.nodes[0].kill()
+        with pytest.raises(CommandError, match="FORCE"):
+            await cluster.fail_over(replica, limit_s=2)
+        await cluster.fail_over(replica, force=True, limit_s=2)
+        assert cluster.node_for("b") is replica
+
+
+async def test_a_detached_replica_does_not_prevent_a_failover():
+    async with SentinelGroup(sentinels=0) as group:
+        group.nodes[1].run("REPLICAOF", "NO", "ONE")
+        await group.fail_over()
+        assert group.primary is group.nodes[2]
+
+
+async def test_slots_can_move_after_a_failover_has_broken_their_atomic_migration():
+    async with Cluster(redis_version="8.6", modules="none") as cluster:
+        cluster.nodes[0].run("SET", "b", 1)
+        migration = await cluster.half_migrate("b", atomic=True)
+        await cluster.fail_over(cluster.replicas[0])
+        await cluster.move_slots([3300], migration.target, atomic=True)
+        assert migration.target.run("GET", "b") == b"1"
 
 
 async def test_a_lost_election_is_repeated_at_once():

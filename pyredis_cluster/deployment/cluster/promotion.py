@@ -6,11 +6,14 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from pyredis_cluster.cluster.election import forget_elections
+from pyredis_cluster.cluster.manual_failover import PRIMARY_DOWN
 from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver, is_replica
+from pyredis_cluster.deployment.readiness import read_state
 from pyredis_cluster.deployment.settling.conditions import Obstacle, find_unsynced_replicas
 from pyredis_cluster.deployment.settling.settler import Settler
 from pyredis_cluster.deployment.settling.status import NodeStatus
 from pyredis_cluster.deployment.waiting import Backoff, Deadline
+from pyredis_cluster.protocol.errors import CommandError
 
 _FIRST_ELECTION_S: Final = 0.1
 """An election counts as lost after this time. Each retry gets twice as long, in case the network is slow."""
@@ -37,6 +40,9 @@ async def promote(replica: Member, *, force: bool, limit_s: float, nodes: Sequen
     deadline = Deadline(limit_s)
     await settler.wait_for_agreement(limit_s)
     if not force:
+        primary = (await replica.call(read_state)).primary
+        if any((node.host, node.port) == primary and not node.is_up for node in nodes):
+            raise CommandError(PRIMARY_DOWN)  # The replica may not have noticed yet.
         await wait_until_synced(replica, settler, deadline)
     await _hold_elections(replica, nodes, deadline, force=force)
     await settler.wait_for_agreement(limit_s)
@@ -75,14 +81,10 @@ def _begin_failover(replica: LocalNode, force: bool) -> None:
 
 
 def _continue_failover(replica: LocalNode, force: bool) -> None:
-    """Take the next step of a manual failover now, or begin it again. Raises CommandError."""
+    """Take the next step of a manual failover now, or begin again if it has expired. Raises CommandError."""
     driver = get_cluster_driver(replica)
-    state = driver.core.state
-    primary = state.myself.primary
-    if primary is None or replica.server.is_frozen:
+    if not driver.is_replica or replica.server.is_frozen:
         return
-    failover = state.manual_failover
-    # Without a link, the primary may never have received the request.
-    if failover is None or (primary.link is None and not failover.can_start):
+    if driver.core.state.manual_failover is None:
         _begin_failover(replica, force)
     replica.server.work(driver.tick)

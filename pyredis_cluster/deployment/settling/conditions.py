@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from pyredis_cluster.deployment.readiness import are_serving, exclude_removed_nodes, is_ready
-from pyredis_cluster.deployment.settling.status import NodeStatus
+from pyredis_cluster.deployment.settling.status import Delay, NodeStatus
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 _MAX_DELAY_S: Final = 30.0
@@ -79,8 +79,17 @@ def _report_missing_link(node: NodeStatus, peer: NodeStatus) -> Iterator[Obstacl
 def find_unsynced_replicas(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
     """Check that both ends of each replication link among these nodes consider it to be up."""
     for replica, primary in _pair_with_primaries(statuses):
-        if not replica.is_link_up or replica.announced_port not in primary.send_delays_s:
+        if not replica.is_link_up or replica.announced_port not in primary.send_delays:
             yield Obstacle(replica, f"is not in sync with {primary.address}")
+
+
+def find_first_sync(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
+    """Check that a replica is in sync, or else that none is about to be."""
+    if any(status.is_link_up for status in statuses):
+        return
+    for replica, primary in _pair_with_primaries(statuses):
+        if replica.announced_port in primary.replica_ports:
+            yield Obstacle(replica, f"is still copying the data of {primary.address}")
 
 
 def find_unready_nodes(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
@@ -92,7 +101,7 @@ def find_unready_nodes(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
     is_working = are_serving(states) if states[0].node_id else is_ready(states)
     if has_outage(statuses) or not is_working:
         for status in sorted(statuses, key=lambda status: status.state.is_serving):
-            yield Obstacle(status, "is waiting for a working primary")
+            yield Obstacle(status, "and the other nodes have not agreed on their roles")
 
 
 class EarlierWrites:
@@ -111,8 +120,9 @@ class EarlierWrites:
         """Check that the replicas have applied these writes."""
         for replica, primary in _pair_with_primaries(statuses):
             offset = self._offsets.setdefault(primary.replication_id, primary.state.offset)
-            delay_s = replica.receive_delay_s + primary.send_delays_s.get(replica.announced_port, 0)
+            delays = replica.receive_delay, primary.send_delays.get(replica.announced_port, Delay())
             missing_bytes = offset - replica.state.offset
+            delay_s = sum(delay.fixed_s + missing_bytes * delay.per_byte_s for delay in delays)
             if missing_bytes > 0 and delay_s <= self._max_delay_s:
                 yield Obstacle(replica, f"is {missing_bytes} bytes behind its primary {primary.address}")
 

@@ -36,5 +36,5 @@ def _is_kept_from_primary(replica: NodeStatus, statuses: Sequence[NodeStatus]) -
     primary = next(filter(replica.follows, statuses), None)
     if primary is None:
         return False
-    cannot_sync = math.isinf(replica.receive_delay_s) and not replica.state.is_serving
+    cannot_sync = math.isinf(replica.receive_delay.fixed_s) and not replica.state.is_serving
     return cannot_sync or replica.is_separated_from(primary)

@@ -17,7 +17,7 @@ from pyredis_cluster.server.errors import StateError
 
 _MemberT = TypeVar("_MemberT", bound=Member)
 
-_AGREEMENT_LIMIT_S: Final = 3.0
+_BRIEF_LIMIT_S: Final = 3.0
 _FIRST_HURRY_INTERVAL_S: Final = 0.005
 _MAX_HURRY_INTERVAL_S: Final = 0.1
 
@@ -76,16 +76,19 @@ class Settler(Generic[_MemberT]):
             error.obstacle = str(obstacles[0]) if obstacles else "All nodes are down, paused or cut off."
             raise
 
-    async def wait_for_agreement(self, limit_s: float = _AGREEMENT_LIMIT_S) -> None:
-        """Wait until the nodes are connected, and know each other's roles and slots.
+    async def wait_briefly(self, condition: Condition, limit_s: float = _BRIEF_LIMIT_S) -> None:
+        """Wait until `condition` finds no obstacle, but give up without an error after a few seconds.
 
-        Give up without an error after a few seconds: a test may have made the nodes disagree on purpose, for
-        example with CLUSTER FORGET, and the operation may work all the same.
+        A test may have caused the obstacle on purpose, for example with CLUSTER FORGET, and the operation may
+        work all the same.
         """
-        deadline = Deadline(min(limit_s, _AGREEMENT_LIMIT_S))
         if await self.find_reachable():
             with contextlib.suppress(WaitTimeoutError):
-                await self.wait_for(find_disagreements, deadline, "the nodes agree")
+                await self.wait_for(condition, Deadline(min(limit_s, _BRIEF_LIMIT_S)), "")
+
+    async def wait_for_agreement(self, limit_s: float = _BRIEF_LIMIT_S) -> None:
+        """Wait briefly until the nodes are connected, and know each other's roles and slots."""
+        await self.wait_briefly(find_disagreements, limit_s)
 
     async def _forget_removed(self, reachable: dict[_MemberT, NodeStatus]) -> bool:
         """Make the nodes forget the removed ones. Return whether any still knew one."""

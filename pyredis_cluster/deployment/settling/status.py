@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from pyredis_cluster.deployment.readiness import NodeState, read_state
 from pyredis_cluster.replication.primary import ReplicaState
@@ -23,8 +23,12 @@ if TYPE_CHECKING:
 PeerName = str | int
 """How other nodes refer to a node: by its id in a cluster, and otherwise by its port."""
 
-_THROTTLED_BYTES: Final = 100
-"""The size of a typical write, from which the delay of a throttled connection is estimated."""
+
+class Delay(NamedTuple):
+    """How long faults delay data. `fixed_s` is infinite if they hold it back."""
+
+    fixed_s: float = 0
+    per_byte_s: float = 0
 
 
 @dataclass(slots=True)
@@ -41,9 +45,9 @@ class NodeStatus:
     """The announced ports of the replicas that this node lists, including those that are still syncing."""
     blocked_ports: set[int]
     """The nodes from which a partition separates this one."""
-    receive_delay_s: float
-    """How long faults delay the writes that this replica receives; infinite if they hold them back."""
-    send_delays_s: dict[int, float]
+    receive_delay: Delay
+    """How long faults delay the writes that this replica receives."""
+    send_delays: dict[int, Delay]
     """The same for the writes that this primary sends, by the announced port of each online replica."""
     epoch: int = 0
     voter_ports: set[int] = field(default_factory=set)
@@ -92,7 +96,7 @@ class NodeStatus:
 
 
 def read_status(node: LocalNode) -> NodeStatus:
-    """Return the current status of a running node. O(nodes)."""
+    """Return the current status of a running node. O(nodes + clients)."""
     server = node.server
     all_faults = server.state.faults.active.values() if server.state.faults is not None else ()
     faults = [fault for fault in all_faults if isinstance(fault, WireFault)]
@@ -104,8 +108,8 @@ def read_status(node: LocalNode) -> NodeStatus:
         announced_port=server.config.integer("replica-announce-port") or server.config.replication_port,
         replica_ports={replica.listening_port for replica in server.replicas},
         blocked_ports=_find_blocked_ports(faults),
-        receive_delay_s=_read_receive_delay_s(server, faults),
-        send_delays_s=_read_send_delays_s(server, faults),
+        receive_delay=_read_receive_delay(server, faults),
+        send_delays=_read_send_delays(server, faults),
     )
     if server.cluster is not None:
         _add_cluster_fields(status, server.cluster.core.state)
@@ -123,39 +127,40 @@ def _find_blocked_ports(faults: Iterable[WireFault]) -> set[int]:
     return ports
 
 
-def _read_receive_delay_s(server: Server, faults: Iterable[WireFault]) -> float:
+def _read_receive_delay(server: Server, faults: Iterable[WireFault]) -> Delay:
     primary = server.replication_roles.primary
     if primary is None:
-        return 0
+        return Delay()
     if server.state.pauses.is_active:  # CLIENT PAUSE also stops the writes of the primary.
-        return math.inf
+        return Delay(math.inf)
     troubles = [fault.trouble for fault in faults if fault.concerns(REPLICATION, primary)]
-    return sum(_delay_s(trouble, "in") for trouble in troubles if not trouble.client_id)
+    return _add_up([trouble for trouble in troubles if not trouble.client_id], "in")
 
 
-def _read_send_delays_s(server: Server, faults: Iterable[WireFault]) -> dict[int, float]:
-    replicas = server.replicas
-    delays_s = {replica: 0.0 for replica in replicas if replica.state is ReplicaState.ONLINE}
+def _read_send_delays(server: Server, faults: Iterable[WireFault]) -> dict[int, Delay]:
     # For a primary, a replica is one of its clients.
-    for trouble in [fault.trouble for fault in faults if fault.concerns(CLIENT, None)]:
-        session = server.state.sessions.get(trouble.client_id)
-        for replica in delays_s:
-            if not trouble.client_id or (session is not None and replicas.of(session) is replica):
-                delays_s[replica] += _delay_s(trouble, "out")
-    return {replica.listening_port: delay_s for replica, delay_s in delays_s.items()}
+    troubles = [fault.trouble for fault in faults if fault.concerns(CLIENT, None)]
+    delays = {}
+    for session in server.state.sessions.values():
+        replica = server.replicas.of(session)
+        if replica is not None and replica.state is ReplicaState.ONLINE:
+            own_troubles = [trouble for trouble in troubles if trouble.client_id in (0, session.id)]
+            delays[replica.listening_port] = _add_up(own_troubles, "out")
+    return delays
 
 
-def _delay_s(trouble: WireTrouble, direction: Literal["in", "out"]) -> float:
-    """Return about how long a fault delays a write in this direction; infinite if it holds the write back."""
-    is_blocked = trouble.blocks_in if direction == "in" else trouble.blocks_out
-    if is_blocked:
-        return math.inf
-    if trouble.only not in ("", direction):
-        return 0
-    if trouble.held_bytes:
-        return math.inf
-    transfer_s = _THROTTLED_BYTES / trouble.bytes_per_s if trouble.bytes_per_s else 0
-    return (trouble.latency_ms + trouble.jitter_ms) / 1000 + transfer_s
+def _add_up(troubles: Iterable[WireTrouble], direction: Literal["in", "out"]) -> Delay:
+    """Return the longest delay that these faults cause in one direction."""
+    fixed_s = per_byte_s = 0.0
+    for trouble in troubles:
+        is_blocked = trouble.blocks_in if direction == "in" else trouble.blocks_out
+        applies = trouble.only in ("", direction)
+        if is_blocked or (applies and trouble.held_bytes):
+            return Delay(math.inf)
+        if applies:
+            fixed_s += (trouble.latency_ms + trouble.jitter_ms) / 1000
+            per_byte_s += 1 / trouble.bytes_per_s if trouble.bytes_per_s else 0
+    return Delay(fixed_s, per_byte_s)
 
 
 def _add_cluster_fields(status: NodeStatus, cluster: ClusterState) -> None:

@@ -179,7 +179,7 @@ class ClusterDeployment(Deployment[MemberT]):
         """
         async with self._changing_cluster():
             others = list(await self._settler.find_reachable())
-            neighbor = primary or (others or self.nodes)[0]
+            neighbor = primary or min(others or self.nodes, key=lambda other: len(other.cuts.troubles))
             await self._settler.require_reachable(neighbor)
             if primary is not None and await primary.call(is_replica):
                 raise CommandError("ERR I can only replicate a master, not a replica.")
@@ -289,7 +289,12 @@ class ClusterDeployment(Deployment[MemberT]):
             if set(slots).intersection(unfinished.pending_slots)
         ]
         for unfinished in overlapping:
-            await unfinished.finish(primaries)
+            try:
+                await unfinished.finish(primaries)
+            except CommandError:
+                # If a failover has broken the migration, the slots are moved anew below.
+                if unfinished.source in primaries and unfinished.target in primaries:
+                    raise
         if atomic:
             from pyredis_cluster.deployment.cluster.atomic_migration import agree_on_secret, move_atomically
 

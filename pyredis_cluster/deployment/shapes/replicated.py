@@ -8,11 +8,11 @@ from collections.abc import Iterator, Sequence
 from pyredis_cluster.deployment.node import LocalNode, is_replica, run_internal
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.readiness import NodeState, are_serving, collect_states, is_ready, read_state
-from pyredis_cluster.deployment.settling.conditions import Obstacle, find_unready_nodes
+from pyredis_cluster.deployment.settling.conditions import Obstacle, find_first_sync, find_unready_nodes
 from pyredis_cluster.deployment.settling.status import NodeStatus
 from pyredis_cluster.deployment.shapes.managed_failover import ManagedFailover, OutdatedServers, set_replicaof
 from pyredis_cluster.deployment.shapes.sentinel_failover import fail_over_with_sentinel
-from pyredis_cluster.deployment.shapes.single import STEP_LIMIT_S, Deployment
+from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import Deadline
 from pyredis_cluster.server.errors import MissingError, UnsupportedError
 
@@ -68,7 +68,7 @@ class ReplicatedDeployment(Deployment[MemberT]):
     def _find_unready_nodes(self, statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
         """Also check that a sentinel is reachable, if there are any."""
         if self.sentinels and not any(status.is_sentinel for status in statuses):
-            yield Obstacle(statuses[0], "has no working sentinel")
+            yield Obstacle(statuses[0], "has only sentinels that are down, paused or cut off")
         yield from find_unready_nodes(statuses)
 
     async def _update_outdated_servers(self) -> None:
@@ -133,9 +133,7 @@ class ReplicatedDeployment(Deployment[MemberT]):
                 if node.port in status.replica_ports:
                     yield Obstacle(status, "still lists the removed node")
 
-        if await self._settler.find_reachable():
-            async with self._explaining_timeouts():
-                await self._settler.wait_for(find_listing, Deadline(STEP_LIMIT_S), "the replica is gone")
+        await self._settler.wait_briefly(find_listing)
         self._settler.removed.add(node.port)
         await self._settler.wait_for_agreement()
 
@@ -151,9 +149,8 @@ class ReplicatedDeployment(Deployment[MemberT]):
         deadline = Deadline(limit_s)
         async with self._explaining_timeouts():
             if await self.primary() in await self._settler.find_reachable():
-                await self._settler.wait_for(
-                    find_unready_nodes, deadline, "the nodes are ready for a failover"
-                )
+                await self._settler.wait_briefly(find_unready_nodes, limit_s)
+                await self._settler.wait_for(find_first_sync, deadline, "a replica is in sync")
             old_primary = await self.primary()
             if self.sentinels:
                 await fail_over_with_sentinel(self._settler, old_primary.port, deadline)
@@ -171,7 +168,9 @@ class ReplicatedDeployment(Deployment[MemberT]):
         replicas = [node for node in reachable if node is not old_primary]
         if not replicas:
             raise MissingError("no replica runs")
-        new_primary = min(replicas, key=lambda node: reachable[node].receive_delay_s)
+        new_primary = min(
+            replicas, key=lambda node: (not reachable[node].is_link_up, reachable[node].receive_delay)
+        )
         await old_primary.call(run_internal, "FAILOVER", "TO", new_primary.host, new_primary.port)
 
         async def has_taken_over() -> bool:

@@ -212,7 +212,7 @@ class Deployment(Generic[MemberT]):
                 sentences.append("The servers' clock is frozen: unfreeze or advance it.")
             problems = await describe_problems(self.nodes, has_managed_failover=self.has_managed_failover)
             sentences += problems or [error.obstacle]
-            raise TimeoutError(" ".join(sentences).strip()) from None
+            raise TimeoutError(" ".join(dict.fromkeys(sentences)).strip()) from None
 
     async def _wait_for_replicas(self) -> None:
         """Wait until all replicas have applied the writes of their primaries."""
