@@ -2,7 +2,7 @@
 
 A code block with tests is a separate module, whose tests run here under their own names. Tracebacks show
 lines of the document. If a section has a code block that begins with `# conftest.py`, all its code blocks are
-files of one project, which runs with pytest.
+files of one project, which runs with pytest. Such a section includes its subsections.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ DOCUMENTS = (
     "docs/tasks/faults.md",
     "docs/tasks/fixtures.md",
     "docs/tasks/maintenance-notifications.md",
+    "docs/tasks/runbooks.md",
     "docs/tasks/security.md",
     "docs/tasks/slots.md",
     "docs/tasks/starting-with-data.md",
@@ -61,13 +62,14 @@ def _kind_of_connection(request: pytest.FixtureRequest, monkeypatch: pytest.Monk
 
 @dataclass
 class Section:
-    """A section of a document: its title and its Python code blocks.
+    """A section of a document: its title, the level of its heading, and its Python code blocks.
 
     Each code block is stored with empty lines before it, so that its line numbers are those of the document.
     """
 
     document: Path
     title: str
+    level: int = 1
     blocks: list[str] = field(default_factory=list)
 
     @property
@@ -103,9 +105,12 @@ def sections(document: Path) -> Iterator[Section]:
         elif line == "```python\n":
             block = ["\n"] * (number + 1)
         elif line.startswith("#"):
+            level = len(line) - len(line.lstrip("#"))
+            if section.is_project and level > section.level:
+                continue
             if section.has_tests:
                 yield section
-            section = Section(document, line.strip("# \n"))
+            section = Section(document, line.strip("# \n"), level)
     if section.has_tests:
         yield section
 
