@@ -1,4 +1,4 @@
-"""A cluster of six processes for the failover benchmark, which kills or stops one primary after another."""
+"""A cluster of six processes for the benchmarks that kill, stop, promote or restart its nodes."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 
-from tests.support.cluster_programs import agree, form, id_of, is_in_sync, is_ok, until, views
+from tests.support.cluster_programs import agree, form, id_of, is_in_sync, is_ok, text_of, until, views
 from tests.support.servers import Program, RunningServer, start_server
 from tests.support.wire import RawClient
 
@@ -90,6 +90,23 @@ class Fleet:
             self.pairs[shard] = (replica, primary)
             self.wait_until_well()
             return sum(heir.call("EXISTS", key) == b":0\r\n" for key in acknowledged)
+
+    def restart(self, replica: RunningServer) -> None:
+        """Shut a replica down, start it again, and wait until the cluster is well. Raises AssertionError."""
+        replica.process.terminate()
+        replica.process.wait(_LIMIT_S)
+        replica.restart()
+        self.wait_until_well()
+        # A vote is sent only over an open link, so a failover that starts earlier may time out.
+        until(lambda: all("disconnected" not in text_of(each, "CLUSTER NODES") for each in self.servers))
+
+    def fail_over(self, shard: int) -> None:
+        """Send CLUSTER FAILOVER to a replica, and wait until the cluster is well. Raises AssertionError."""
+        primary, replica = self.pairs[shard]
+        with replica.connect() as client:
+            assert client.call("CLUSTER", "FAILOVER") == b"+OK\r\n"
+        self.pairs[shard] = (replica, primary)
+        self.wait_until_well()
 
     def wait_until_well(self) -> None:
         """Wait until the cluster is ok, and each replica is in sync with its primary in `pairs`.
