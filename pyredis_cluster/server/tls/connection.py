@@ -56,6 +56,7 @@ async def connect_securely(
         await connect(lambda: connection)
         await finished
     except BaseException:
+        finished.cancel()  # Otherwise asyncio would log its error as never retrieved.
         connection.abort()
         raise
     return connection
