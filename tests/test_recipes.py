@@ -57,7 +57,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 def _kind_of_connection(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Run each recipe a second time with clients that get no direct connections."""
     if getattr(request, "param", "") == "tcp":
-        monkeypatch.setattr("pyredis_cluster.testing.clients.direct.direct_network", lambda *_: None)
+        monkeypatch.setattr("pyredis_cluster.testing.clients.direct.connect_directly", lambda *_: None)
 
 
 @dataclass

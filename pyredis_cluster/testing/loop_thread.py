@@ -61,7 +61,7 @@ class LoopThread:
         self.call_count = 0
         """The number of calls of `call`, `run`, `wait` and `run_inline`. It shows that servers were used."""
         self.allows_direct = True
-        """Whether new client connections may use in-memory pipes (see `direct/`) instead of TCP."""
+        """Whether new client connections may be direct (see `direct/`) instead of using TCP."""
 
     @property
     def loop(self) -> asyncio.AbstractEventLoop:
@@ -278,13 +278,6 @@ class LoopThread:
                 raise
             started.set_exception(error)
 
-    def _before_fork(self) -> None:
-        """Move blocking clients from in-memory pipes to real sockets, so that the child can use them too."""
-        if (loop := self.open_loop) is not None:
-            for network in set(loop.networks.values()):
-                with contextlib.suppress(OSError):  # There are no descriptors left.
-                    network.move_to_real_sockets()
-
     def _after_fork_in_child(self) -> None:
         """In a forked child, discard the lock and any reservation, which no thread there would release."""
         self._lock = threading.Lock()
@@ -315,4 +308,4 @@ SHARED: Final = LoopThread()
 
 if hasattr(os, "register_at_fork"):
     guard_forks(lambda: None if SHARED._is_inherited else SHARED._loop)
-    os.register_at_fork(before=SHARED._before_fork, after_in_child=SHARED._after_fork_in_child)
+    os.register_at_fork(after_in_child=SHARED._after_fork_in_child)

@@ -67,7 +67,8 @@ class Clients:
         self.connections[connection] = None
         peer, own = transport.get_extra_info("peername"), transport.get_extra_info("sockname")
         sock = transport.get_extra_info("socket")
-        session.fd = sock.fileno() if sock is not None else transport.get_extra_info("descriptor", -1)
+        if sock is not None:
+            session.fd = sock.fileno()
         session.uses_tls = transport.get_extra_info("ssl_object") is not None
         if isinstance(peer, tuple):
             session.address = format_address(peer)

@@ -117,7 +117,7 @@ class BlockingConnection(_Connection):
     """The connection of a blocking client."""
 
     def _connect(self) -> Any:
-        """Connect to the `FakeServer`, through an in-memory pipe if possible, and return the socket."""
+        """Connect to the `FakeServer`, directly if possible, and return the socket."""
         self._require_connected()
         direct = connect_directly(self.host, self.port) if isinstance(self, DirectConnection) else None
         sock = _KEPT_ALIVE[self] = direct or self._server._open_socket(self.socket_connect_timeout)

@@ -259,18 +259,6 @@ def test_the_cut_fault_also_breaks_the_reply_of_a_script_with_a_loop(redis_serve
         client.eval("for i = 1, 3 do end return 'a reply'", 0)
 
 
-def test_an_in_process_client_opens_no_socket(redis_server, monkeypatch):
-    client = redis_server.client()
-    monkeypatch.setattr(socket, "socketpair", None)
-    monkeypatch.setattr(socket, "getaddrinfo", None)
-    with client.pubsub() as pubsub:
-        pubsub.subscribe("news")
-        assert pubsub.get_message(timeout=10)["type"] == "subscribe"
-        assert pubsub.get_message(timeout=0.001) is None
-        assert client.publish("news", "x" * 5_000_000) == 1
-        assert len(pubsub.get_message(timeout=10)["data"]) == 5_000_000
-
-
 def test_a_large_write_to_a_paused_server_times_out_once_the_send_buffer_is_full(connect, redis_server):
     client = connect(socket_timeout=0.1, **ONCE)
     wait_until(client.ping)
@@ -315,24 +303,11 @@ def test_a_client_over_its_output_limit_gets_the_data_already_sent_and_is_discon
     redis_server.run("CONFIG", "SET", "client-output-buffer-limit", "pubsub 3mb 0 0")
     with raw(redis_server) as subscriber, redis_server.client() as client:
         subscriber.call("SUBSCRIBE", "news")
-        receivers = [client.publish("news", bytes(1_000_000)) for _ in range(8)]
-        assert receivers[:4] + receivers[-1:] == [1, 1, 1, 1, 0]
-        assert all(len(subscriber.read()) > 1_000_000 for _ in range(2))
+        receivers = [client.publish("news", bytes(100_000)) for _ in range(100)]
+        assert receivers[:25] + receivers[-1:] == [1] * 25 + [0]
+        assert all(len(subscriber.read()) > 100_000 for _ in range(2))
         with pytest.raises(ConnectionClosedError):
-            subscriber.read()
-
-
-def test_a_blocked_thread_gets_its_reply_after_its_connection_switches_to_a_real_socket(redis_server):
-    with raw(redis_server) as client, ThreadPoolExecutor() as pool:
-        client.send("BLPOP", "jobs", 10)
-        popped = pool.submit(client.read)
-        wait_until(lambda: client._socket._waiters)
-        assert client._socket.fileno() > 2
-        redis_server.run("RPUSH", "jobs", bytes(5_000_000))
-        assert len(popped.result()) > 5_000_000
-        redis_server.kill()
-        with pytest.raises(ConnectionClosedError):
-            client.read()
+            [subscriber.read() for _ in receivers]
 
 
 def test_closing_a_client_wakes_a_thread_that_is_blocked_in_blpop(connect, redis_server):
