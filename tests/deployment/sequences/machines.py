@@ -10,7 +10,7 @@ import hiredis
 import pytest
 from hypothesis import note
 from hypothesis import strategies as st
-from hypothesis.stateful import RuleBasedStateMachine, rule
+from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 
 from pyredis_cluster.protocol.errors import CommandError
 from tests.deployment.drivers import ByFault, RefusedError, ask
@@ -80,6 +80,11 @@ class Operations(RuleBasedStateMachine):
         (new,) = [port for port in shard if ask_for_primary(port) == port]
         self.model.hand_over(old, new)
         return new
+
+    @initialize()
+    def fill(self):
+        for tag in SLOTS:
+            self.write(tag)
 
     @rule(tag=TAGS)
     def write(self, tag):
