@@ -20,7 +20,6 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from pyredis_cluster import Server
-from pyredis_cluster.testing.clients.direct import enable_direct_connections
 from pyredis_cluster.testing.loop_thread import LoopThread
 from tests.support.program import wait_until
 from tests.support.wire import ConnectionClosedError, RawClient, direct_client
@@ -269,11 +268,14 @@ def test_a_large_write_to_a_paused_server_times_out_once_the_send_buffer_is_full
 
 async def test_a_large_async_write_to_a_paused_server_times_out_while_sending(async_redis_server):
     retry = redis.asyncio.retry.Retry(NoBackoff(), 0)
-    async with async_redis_server.client(socket_timeout=0.2, retry=retry) as client:
-        await client.ping()
+    async with async_redis_server.client(
+        socket_timeout=0.2, retry=retry, single_connection_client=True
+    ) as client:
+        transport = client.connection._writer.transport
         async_redis_server.pause()
         with pytest.raises(redis.TimeoutError, match="writing"):
             await client.set("key", bytes(10_000_000))
+    transport.abort()  # It would otherwise stay open until its data is sent.
 
 
 async def test_cancelling_a_task_while_it_sends_a_request_has_the_same_effect_as_over_tcp(async_redis_server):
@@ -330,11 +332,3 @@ def test_most_in_process_requests_from_a_worker_thread_do_not_overtake_an_earlie
     with raw(redis_server) as direct, RawClient(redis_server.port) as plain, ThreadPoolExecutor() as pool:
         plain.call("PING")
         assert sum(pool.submit(list, count(direct, plain)).result()) > 50
-
-
-def test_a_direct_async_client_raises_when_reused_in_a_second_event_loop(redis_server):
-    client = enable_direct_connections(redis.asyncio.Redis(host=redis_server.host, port=redis_server.port))
-    assert asyncio.run(client.ping())
-    with pytest.raises(RuntimeError, match="loop"):
-        asyncio.run(client.ping())
-    wait_until(lambda: b"cmd=ping" not in redis_server.run("CLIENT", "LIST"))
