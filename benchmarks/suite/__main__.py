@@ -1,12 +1,13 @@
 """Times a whole pytest process that runs `cases.py`: ``python -m benchmarks.suite``.
 
 Our fixtures are installed from a wheel, and start inside the measured time. The alternatives have an
-environment without them, and their real servers run already. The runs of all take turns.
+environment without them, and their real servers run already. Each round runs all of them in a new order.
 """
 
 from __future__ import annotations
 
 import itertools
+import random
 import statistics
 import tempfile
 from collections import defaultdict
@@ -67,6 +68,12 @@ def _real_ports(baseline: str) -> Iterator[dict[str, int]]:
         yield {"real server": server.port, "real cluster": nodes[0].port}
 
 
+def _shuffle_rounds(cases: list[tuple[str, str]], count: int) -> Iterator[tuple[str, str]]:
+    """Yield all cases `count` times, each time in another order, so that none always follows the same one."""
+    for seed in range(count):
+        yield from random.Random(seed).sample(cases, len(cases))
+
+
 def _pytest_options(alternative: str) -> str:
     if alternative.endswith("_env"):
         return f"-o {alternative}=REDIS_URL"
@@ -118,7 +125,7 @@ def main(
             for mark, environment in (ours if name.startswith(("redis_", "run")) else {"": theirs}).items()
         }
         versions = [f"{package} {theirs.version_of(package)}" for package in ("pytest", "redis", "fakeredis")]
-        for _, suite, column in itertools.product(range(runs), suites, columns):
+        for suite, column in _shuffle_rounds(list(itertools.product(suites, columns)), runs):
             (name, environment), (test, variables) = columns[column], _SUITES[suite]
             variables = variables | {
                 "SUITE_ON": name,
