@@ -51,6 +51,7 @@ class LoopThread:
         self._join_thread: Callable[[], object] | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
         self._process_id = os.getpid()
+        self._finalizers = FinalizerGuard()
         self._inherited_loops: list[asyncio.AbstractEventLoop | None] = []
         self._starting_process_ids: dict[int, int] = {}
         """The ID of the process that started each running group of servers, by the group's `id()`."""
@@ -267,10 +268,9 @@ class LoopThread:
         try:
             with asyncio.Runner(loop_factory=lambda: new_loop(direct=direct)) as runner:
                 loop = runner.get_loop()
-                with FinalizerGuard(loop) as finalizers:
-                    finalizers.enter()
-                    if isinstance(loop, BorrowableLoop):
-                        loop.finalizers = finalizers
+                if isinstance(loop, BorrowableLoop):
+                    loop.finalizers = self._finalizers
+                with self._finalizers.protect_thread(loop):
                     loop.call_soon(started.set_result, loop)
                     loop.run_forever()
         except BaseException as error:
@@ -279,7 +279,8 @@ class LoopThread:
             started.set_exception(error)
 
     def _after_fork_in_child(self) -> None:
-        """In a forked child, discard the lock and any reservation, which no thread there would release."""
+        """In a forked child, undo the lock, reservation and collector pause of threads that are gone."""
+        self._finalizers.resume_collector()
         self._lock = threading.Lock()
         self.reserved_until = None
         self.before_stop = None

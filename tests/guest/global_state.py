@@ -1,6 +1,7 @@
 """A program that uses every kind of server, and fails if that changes a global setting of its process.
 
-It also fails for changes that last only a moment, since the user's threads run meanwhile.
+It also fails for changes that last only a moment, since the user's threads run meanwhile. The exceptions are
+`gc.freeze` and `gc.set_threshold`, which keep finalizers out of server code.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ import redis.asyncio  # noqa: F401
 import trustme  # noqa: F401
 
 SETTERS = (
-    *(gc.disable, gc.freeze, gc.set_threshold, os.chdir, os.umask, os.putenv, os.nice, resource.setrlimit),
+    *(gc.disable, os.chdir, os.umask, os.putenv, os.nice, resource.setrlimit),
     *(sys.setswitchinterval, sys.setrecursionlimit, sys.set_int_max_str_digits, socket.setdefaulttimeout),
 )
 used = set()

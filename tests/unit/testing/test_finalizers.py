@@ -1,72 +1,207 @@
-"""The guard against finalizers holds all objects during a collection, even those that are being built."""
+"""The guard against finalizers endangers no other code, and keeps the user's settings of the collector."""
 
+import gc
+import os
 import subprocess
 import sys
+import threading
+import weakref
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-FIRST_STRAND_OF_EACH_THREAD = """
-import asyncio, gc, threading
-from pyredis_cluster.scripting.strand import Strand
-from pyredis_cluster.testing.finalizers import FinalizerGuard
+from pyredis_cluster.testing import finalizers
+from pyredis_cluster.testing.loop_thread import LoopThread
+from tests.support.program import wait_until
 
-def collect_after(allocation_count, guard):
-    strand = Strand()
-    dicts = [{} for _ in range(100)]  # This empties Python's free list, so that a new dict is allocated.
-    gc.collect(0)
-    gc.set_threshold(allocation_count, 10**6, 10**6)
-    guard.enter()
-    results.append(strand.run(int))
-    guard.leave()
-    strand.abandon()
 
-results = []
-with FinalizerGuard(asyncio.new_event_loop()) as guard:
-    for allocation_count in range(1, 31):
-        thread = threading.Thread(target=collect_after, args=(allocation_count, guard))
-        thread.start()
-        thread.join()
-print(len(results))
+class Cycle:
+    def __init__(self):
+        self.cycle = self
+
+
+@pytest.fixture(autouse=True)
+def _restore_collector():
+    thresholds = gc.get_threshold()
+    gc.unfreeze()
+    yield
+    gc.set_threshold(*thresholds)
+    gc.unfreeze()
+    gc.enable()
+
+
+@pytest.fixture
+def thread(request, monkeypatch):
+    """A running `LoopThread`. The parameter is the time until its first full collection."""
+    monkeypatch.setattr(finalizers, "_MIN_INTERVAL_S", getattr(request, "param", 1000))
+    thread = LoopThread()
+    thread.hold()
+    yield thread
+    thread.release()
+
+
+def run_inline(thread, function):
+    if thread.open_loop is None:
+        pytest.skip("needs direct connections")
+    wait_until(lambda: thread.run_inline(lambda: [function()]))
+
+
+def run_program(program):
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=60)
+    assert done.returncode == 0, done.stderr
+
+
+SCRIPTS_WITH_EAGER_COLLECTIONS = """
+import gc
+from pyredis_cluster import Server
+
+records = []
+gc.callbacks.append(lambda phase, info: records.append({"phase": phase, "info": info}))
+SCRIPT = "for i = 1, 3 do redis.call('incr', 'a') end"
+with Server() as server:
+    server.client().eval(SCRIPT, 0)
+    for threshold in (1, 2, 1, 2):
+        server.restart()
+        client = server.client()
+        client.ping()
+        gc.set_threshold(threshold, 10, 10**6)
+        client.eval(SCRIPT, 0)
+        gc.set_threshold(700, 10, 10)
 """
 
 
 @pytest.mark.slow
-def test_a_collection_while_a_thread_creates_its_first_greenlet_does_not_crash_python():
-    pytest.importorskip("greenlet")
-    output = subprocess.check_output([sys.executable, "-c", FIRST_STRAND_OF_EACH_THREAD], text=True)
-    assert output.strip() == "30"
+def test_a_collection_while_a_script_creates_its_greenlet_does_not_crash_python():
+    pytest.importorskip("lupa")
+    run_program(SCRIPTS_WITH_EAGER_COLLECTIONS)
 
 
 TUPLES_DURING_COLLECTIONS = """
-import gc, sys
+import gc, sys, threading
 from concurrent.futures import ThreadPoolExecutor
-from pyredis_cluster import Server
-from pyredis_cluster.finders.guard.guard import _add_audit_hook
 from pyredis_cluster.testing.loop_thread import SHARED
 
-def collect():
-    for generation in (0, 1, 2) * 3:
-        gc.collect(generation)
+def items(started, go_on):
+    started.set()
+    yield go_on.wait(30)  # Python then shrinks the tuple, which fails if it has a second reference.
 
-def items():
-    "End as soon as this thread sees that an old object is held. Python then shrinks the tuple."
-    yield 1
-    usual_count = sys.getrefcount(heap)
-    while sys.getrefcount(heap) == usual_count and not collecting.done():
-        pass
+def finish_a_tuple(*_):
+    if half_built:
+        go_on, future = half_built.pop()
+        go_on.set()
+        errors.append(future.exception())
 
-_add_audit_hook()
-sys.setswitchinterval(0.0001)
-heap = [[] for _ in range(300_000)]  # Listing these takes long enough for this thread to ask for its turn.
-with Server(), ThreadPoolExecutor(1) as pool:
-    collecting = pool.submit(SHARED.call, collect)
-    while not collecting.done():
-        tuple(items())
-    collecting.result()
+half_built, errors = [], []
+gc.disable()
+SHARED.hold()
+pool = ThreadPoolExecutor(8)
+for _ in range(8):
+    started, go_on = threading.Event(), threading.Event()
+    half_built.append((go_on, pool.submit(tuple, items(started, go_on))))
+    started.wait()
+gc.collect()
+sys.addaudithook(lambda event, _: event.startswith("gc.") and finish_a_tuple())
+gc.callbacks.append(finish_a_tuple)
+while half_built:
+    SHARED.call(gc.collect)
+SHARED.release()
+assert not any(errors), errors
 """
 
 
 @pytest.mark.slow
-def test_a_thread_can_build_a_tuple_during_collections_after_a_search_has_added_its_audit_hook():
-    done = subprocess.run([sys.executable, "-c", TUPLES_DURING_COLLECTIONS], capture_output=True, text=True)
-    assert (done.returncode, done.stderr) == (0, "")
+def test_a_thread_can_build_tuples_while_hooks_interrupt_a_collection_in_the_server_thread():
+    run_program(TUPLES_DURING_COLLECTIONS)
+
+
+@pytest.mark.slow
+def test_garbage_survives_inline_work_and_is_then_freed_by_automatic_collections(thread):
+    heap, freed, freed_inline = [], [], []
+
+    def allocate():
+        heap.extend([] for _ in range(20_000))
+
+    def work():
+        weakref.finalize(Cycle(), freed.append, True)
+        allocate()
+        freed_inline.extend(freed)
+
+    run_inline(thread, work)
+    assert not freed_inline
+    wait_until(lambda: allocate() or freed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("thread", [0], indirect=True)
+def test_garbage_from_the_server_thread_is_freed_while_the_main_thread_waits(thread):
+    freed = threading.Event()
+
+    def litter():
+        weakref.finalize(Cycle(), thread.call, freed.set)
+        gc.collect()
+
+    thread.call(litter)
+    assert freed.wait(30)
+
+
+@pytest.mark.parametrize("turn_off", [gc.disable, lambda: gc.set_threshold(0)], ids=["disable", "threshold"])
+def test_nothing_is_collected_while_the_user_has_turned_the_collector_off(thread, turn_off):
+    turn_off()
+    garbage = weakref.ref(Cycle())
+    run_inline(thread, int)
+    thread._finalizers._collect()
+    assert garbage() is not None
+
+
+def test_inline_work_restores_the_thresholds_after_an_error(thread):
+    gc.set_threshold(123, 4, 5)
+    thresholds = gc.get_threshold()
+    with pytest.raises(ZeroDivisionError):
+        run_inline(thread, lambda: 1 / 0)
+    assert gc.get_threshold() == thresholds
+
+
+def test_settings_that_change_during_inline_work_are_kept(thread):
+    run_inline(thread, gc.disable)
+    run_inline(thread, lambda: gc.set_threshold(123))
+    assert (gc.isenabled(), gc.get_threshold()[0]) == (False, 123)
+
+
+@pytest.mark.slow
+def test_another_thread_can_collect_during_inline_work(thread):
+    gc.disable()
+    garbage = weakref.ref(Cycle())
+    with ThreadPoolExecutor(1) as pool:
+        run_inline(thread, lambda: pool.submit(gc.collect).result())
+    assert garbage() is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("user_freezes", [False, True])
+def test_only_the_users_objects_stay_frozen_after_a_collection_in_the_server_thread(thread, user_freezes):
+    gc.disable()
+    garbage = weakref.ref(Cycle())
+    if user_freezes:
+        gc.freeze()
+    thread.call(gc.collect)
+    assert garbage() is not None
+    gc.collect()
+    assert (garbage() is not None) == user_freezes
+
+
+FORK_DURING_A_PAUSE = """
+import gc, os
+from pyredis_cluster.testing.loop_thread import SHARED
+
+thresholds = gc.get_threshold()
+SHARED._finalizers.pause_collector()
+if os.fork() == 0:
+    os._exit(gc.get_threshold() != thresholds)
+assert os.wait()[1] == 0
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+def test_a_forked_child_does_not_inherit_the_pause_of_the_collector():
+    run_program(FORK_DURING_A_PAUSE)

@@ -179,16 +179,15 @@ class Lock:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("generation", [0, 1, 2])
 @pytest.mark.parametrize("by_url", [False, True])
-def test_a_command_from_a_finalizer_runs_after_the_transaction_that_collected_the_garbage(
-    redis_server, midway, by_url, generation
+def test_a_command_from_a_finalizer_runs_after_the_transaction_in_which_a_collection_was_due(
+    redis_server, midway, by_url
 ):
     client = redis.Redis.from_url(redis_server.url, **ONCE) if by_url else redis_server.client(**ONCE)
     replies = []
     with client:
         client.ping()
-        midway.append(lambda: Lock(client, replies) and gc.collect(generation))
+        midway.append(lambda: Lock(client, replies) and [[] for _ in range(50_000)])
         transfer(client)
         wait_until(lambda: replies or (gc.collect() and replies))
     assert replies == [[b"1", b"1"]]
@@ -214,27 +213,6 @@ def test_garbage_from_the_server_thread_is_finalized_in_order_of_creation(redis_
     SHARED.call(litter)
     wait_until(lambda: gc.collect() >= 0 and len(order) == 3)
     assert order == [0, 1, 2]
-
-
-@pytest.mark.slow
-def test_garbage_from_the_server_thread_is_freed_while_the_main_thread_waits(midway, monkeypatch):
-    monkeypatch.setattr("pyredis_cluster.testing.finalizers._GROWTH", 0)
-    freed = threading.Event()
-
-    class Garbage:
-        def __del__(self):
-            freed.set()
-
-    def litter():
-        garbage = Garbage()
-        garbage.cycle = garbage
-        del garbage
-        gc.collect()
-
-    with Server() as server:
-        midway.append(litter)
-        server.run("INCR", "key")
-        assert freed.wait(10)
 
 
 @pytest.mark.slow

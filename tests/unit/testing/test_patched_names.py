@@ -15,7 +15,7 @@ from pyredis_cluster.testing import loop_thread
 pytest_plugins = "pytester"
 
 
-@pytest.mark.parametrize("step", ["start_thread", "new_loop", "FinalizerGuard"])
+@pytest.mark.parametrize("step", ["start_thread", "new_loop"])
 def test_a_failed_start_of_the_server_thread_names_the_cause_and_can_be_retried(step):
     thread = loop_thread.LoopThread()
     broken = mock.patch.object(loop_thread, step, side_effect=OSError("no way"))
