@@ -87,7 +87,7 @@ class Strand:
         if greenlet is None:
             return function()
         if self._greenlet is None or self._greenlet.dead:
-            self._greenlet = _new_stack()
+            self._greenlet = _StrandStack(_serve)
             self._greenlet.switch()
         return self._switch(function)
 
@@ -141,19 +141,6 @@ class Strand:
         if type(result) is _Raised:
             raise result.error
         return result
-
-
-def _new_stack() -> Any:
-    """Create the greenlet of a Strand, without letting its constructor allocate other objects.
-
-    On Python 3.11, each allocation can start a garbage collection. If that collection found a reference to
-    the half-built greenlet, as `testing/finalizers.py` creates one, it would crash the process.
-    """
-    parent = getcurrent()  # The first use of greenlet in a thread allocates objects.
-    # The greenlet also gets a dict. Python reuses freed dicts, so free some: gc callbacks may take two.
-    spare_dicts: list[dict[str, object]] = [{}, {}, {}]
-    del spare_dicts
-    return _StrandStack(_serve, parent)
 
 
 def _serve() -> None:

@@ -38,7 +38,6 @@ from pyredis_cluster.finders.inject.call_scheduler import ScheduledCall
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role
 from pyredis_cluster.finders.record.gates import GATE
-from pyredis_cluster.server.audit_hook import install_audit_hook
 
 _WATCHED_NAMES: Final = (
     WRITING_METHODS
@@ -286,7 +285,7 @@ def _stop_if_abandoned(frame: FrameType) -> None:
 @cache
 def _add_audit_hook() -> None:
     """Register our audit hook with Python. The cache makes this happen only once."""
-    install_audit_hook(_on_audit_event)
+    sys.addaudithook(_on_audit_event)
 
 
 def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
