@@ -6,7 +6,9 @@ import re
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
+from pyredis_cluster.cluster.wire import MessageType
 from pyredis_cluster.commands.registry import COMMANDS
+from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.errors import CommandError
 from tests.deployment.drivers import ByFault, ask
 from tests.support.up import up_with_faults
@@ -92,6 +94,25 @@ async def test_a_new_node_does_not_inherit_the_cut_between_two_other_nodes():
         cluster.partition(cluster.nodes[:1], cluster.nodes[1:2])
         added = await cluster.add_node()
         assert b"cluster_state:ok" in added.run("CLUSTER", "INFO")
+
+
+async def test_a_new_node_joins_although_its_first_handshakes_are_lost():
+    async with Cluster(replicas_per_primary=0, node_timeout_ms=1000) as cluster:
+        founders, servers = list(cluster.nodes), cluster.surroundings.servers
+        for node in founders:
+            node.cluster.ignore_messages(MessageType.MEET)
+        adding = asyncio.ensure_future(cluster.add_node())
+        await until(
+            lambda: any(
+                server.cluster and server.cluster.core.state.sent[MessageType.MEET] for server in servers
+            ),
+            10,
+            "MEET is sent",
+        )
+        await cluster.clock.advance(0.1)
+        for node in founders:
+            node.cluster.ignore_messages(-1)
+        assert (await adding).node_id in founders[0].core.state.nodes
 
 
 async def test_a_failover_needs_force_as_soon_as_the_primary_is_down():

@@ -12,7 +12,7 @@ from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_drive
 from pyredis_cluster.deployment.settling.conditions import find_strangers
 from pyredis_cluster.deployment.settling.hurrying import forget_peers
 from pyredis_cluster.deployment.settling.settler import Settler
-from pyredis_cluster.deployment.waiting import Deadline, until
+from pyredis_cluster.deployment.waiting import Backoff, Deadline, until
 from pyredis_cluster.execution.maintenance.notifier import notifier_of
 from pyredis_cluster.execution.maintenance.replacement import (
     Schedule,
@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 
 _MemberT = TypeVar("_MemberT", bound=Member)
 
+_FIRST_MEET_S: Final = 2.0
+"""MEET is repeated after this time. Nodes give up a handshake that takes too long, as on a busy machine."""
 _MEET_LIMIT_S: Final = 30.0
 _STEP_LIMIT_S: Final = 60.0
 """The time limit for each step of replacing a node: the new node's full sync, and the failover to it."""
@@ -46,8 +48,14 @@ async def introduce(node: Member, others: Sequence[Member]) -> None:
     Wait until it is connected to them and, unless the cluster is down, serves clients. Raises TimeoutError.
     """
     addresses = [(other.host, other.port, await other.call(_get_bus_port)) for other in others]
-    await node.call(_meet, addresses)
+    retries = Backoff(_FIRST_MEET_S, factor=2)
+
+    async def meet_if_due() -> None:
+        if retries.is_due():
+            await node.call(_meet, addresses)
+
     settler = Settler(lambda: [node, *others])
+    settler.before_check.append(meet_if_due)
     await settler.wait_for(
         partial(find_strangers, node.port), Deadline(_MEET_LIMIT_S), "the new node has joined"
     )

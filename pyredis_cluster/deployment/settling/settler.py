@@ -30,7 +30,7 @@ class Settler(Generic[_MemberT]):
         self.removed: set[PeerName] = set()
         """The nodes that were removed. A node that has missed that forgets them during the next wait."""
         self.before_check: list[Callable[[], Awaitable[None]]] = []
-        """Called before each check, to update nodes that have missed other changes."""
+        """Called before each check, to repeat requests that nodes have missed."""
 
     async def find_reachable(self) -> dict[_MemberT, NodeStatus]:
         """Return the nodes that are neither down, paused nor cut off, each with its status."""
