@@ -31,7 +31,7 @@ VARIABLES = {
         " [in your thread](../tasks/your-test-process.md#commands-in-your-thread).",
     ),
     "PYREDIS_CLUSTER_HOME": (
-        "`up --detach`, `down`, `status`",
+        "`up`, `down`, `logs`, `ps`, `node`, `status`",
         "Holds the files of [detached clusters](up.md#in-the-background).",
     ),
     "PYREDIS_CLUSTER_SHARED_PORTS": (

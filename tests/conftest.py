@@ -31,6 +31,8 @@ if sys.dont_write_bytecode:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 
 put_tools_on_path()
+# Keep the deployments of the tests out of the developer's `ps` and `down --all`.
+os.environ["PYREDIS_CLUSTER_HOME"] = str(_HERE.parent / ".pytest_cache" / "deployments")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

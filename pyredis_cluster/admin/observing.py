@@ -10,6 +10,7 @@ from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.answers import Answers, ask
 from pyredis_cluster.admin.errors import AdminError, ReplyError, UnreachableError
 from pyredis_cluster.admin.link import Link
+from pyredis_cluster.admin.roster import Roster
 from pyredis_cluster.admin.sentinel_status import SentinelStatus, ask_groups
 from pyredis_cluster.admin.status import Member, Status
 from pyredis_cluster.admin.status_report import find_problems
@@ -28,13 +29,15 @@ class _SentinelError(AdminError):
 class Observer:
     """Asks the nodes of a cluster for their state, and keeps the connections for the next time.
 
-    `dial` opens a connection; it raises UnreachableError and ReplyError.
+    `dial` opens a connection; it raises UnreachableError and ReplyError. `roster` has the nodes to show even
+    if no other node lists them.
     """
 
-    def __init__(self, dial: Callable[[Address], Link], first: Address) -> None:
+    def __init__(self, dial: Callable[[Address], Link], first: Address, roster: Roster | None = None) -> None:
         self._dial = dial
         self._first = first
-        self._known: list[Address] = []
+        self._known: list[Address] = list(roster.servers) if roster is not None else []
+        self._roster = roster
         self._links: dict[Address, Link] = {}
         self._without_config: set[Address] = set()
         """Nodes that have refused CONFIG GET. Asking again would only fill their ACL LOG."""
@@ -42,6 +45,8 @@ class Observer:
 
     def look(self) -> Status:
         """The present state of all nodes. Raises AdminError if none of the known nodes answers."""
+        if self._roster is not None and not self._roster.is_cluster:
+            return self._look_at_group(self._roster)
         failure: AdminError | None = None
         for address in dict.fromkeys([self._first, *self._known]):
             try:
@@ -49,6 +54,8 @@ class Observer:
             except (UnreachableError, ReplyError) as error:
                 failure = failure or error
         assert failure is not None
+        if self._roster is not None and isinstance(failure, UnreachableError):
+            raise AdminError(f"No node answers: {', '.join(map(str, sorted(self._roster.servers)))}.")
         raise failure
 
     def look_at_any(self) -> Status | SentinelStatus:
@@ -75,7 +82,7 @@ class Observer:
         nodes = list(answers.nodes)
         if not is_cluster:
             address, nodes = self._group_around(address, answers)
-        members = self._ask_all([Member(_reached(node, address)) for node in nodes])
+        members = self._ask_all([Member(_reached(node, address) if is_cluster else node) for node in nodes])
         seen_from = _best_view(members)
         if is_cluster and seen_from is not None and not seen_from.node.is_myself:
             # The node that was asked is cut off from the others, so show the state that most nodes agree on.
@@ -88,6 +95,22 @@ class Observer:
         status = Status(address, members, is_cluster)
         number_nodes(self._letters, [(each.node.node_id, belief_of(each.node)) for each in members])
         status.letters = dict(self._letters)
+        status.problems = find_problems(status)
+        return status
+
+    def _look_at_group(self, roster: Roster) -> Status:
+        """Ask each server and sentinel of a deployment, and the other replicas that these servers list."""
+        asked = self._ask_all(
+            [Member(_server(address, None)) for address in roster.servers + roster.sentinels]
+        )
+        servers, sentinels = asked[: len(roster.servers)], asked[len(roster.servers) :]
+        ports = {address.port for address in roster.servers}
+        listed = [address for each in servers if each.answers for address in each.answers.replica_addresses]
+        servers += self._ask_all([Member(_server(each, None)) for each in listed if each.port not in ports])
+        primary = _assign_roles(servers)
+        viewer = next((member for member in (primary, *servers) if member.answers is not None), primary)
+        status = Status(viewer.node.address, servers, is_cluster=False, sentinels=sentinels)
+        status.has_managed_failover = roster.has_managed_failover
         status.problems = find_problems(status)
         return status
 
@@ -127,15 +150,39 @@ class Observer:
     def _group_around(self, address: Address, answers: Answers) -> tuple[Address, list[Node]]:
         """Find the primary and replicas of the non-cluster server at `address`, using INFO.
 
-        Returns the primary's address, and a list of the primary and its replicas. Raises AdminError.
+        Returns the primary's address, or `address` if the primary is down, and a list of the primary and its
+        replicas. Raises AdminError.
         """
         if answers.is_sentinel:
             raise _SentinelError(f"{address} is a sentinel: give the address of a server or a cluster node.")
         if answers.primary_address is not None:
-            address = answers.primary_address
-            answers = self.ask(address)
+            replica, address = address, answers.primary_address
+            try:
+                answers = self.ask(address)
+            except UnreachableError:
+                others = dict.fromkeys([replica._replace(bus_port=0), *self._known])
+                replicas = [_server(each, str(address)) for each in others if str(each) != str(address)]
+                return replica, [_server(address, None), *replicas]
         replicas = [_server(each, str(address)) for each in answers.replica_addresses]
         return address, [_server(address, None), *replicas]
+
+
+def _assign_roles(servers: list[Member]) -> Member:
+    """Give each server the role that it reports, and return the primary with the most replicas.
+
+    Any other server that does not answer is listed as a replica of that primary.
+    """
+    followed = [member.answers and member.answers.primary_address for member in servers]
+    candidates = [member for member, address in zip(servers, followed, strict=True) if not address]
+    primary = max(
+        candidates or servers, key=lambda member: (followed.count(member.node.address), bool(member.answers))
+    )
+    for member, address in zip(servers, followed, strict=True):
+        if address:
+            member.node = _server(member.node.address, str(address))
+        elif member.answers is None and member is not primary:
+            member.node = _server(member.node.address, str(primary.node.address))
+    return primary
 
 
 def _best_view(members: Iterable[Member]) -> Member | None:

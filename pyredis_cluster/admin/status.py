@@ -62,6 +62,8 @@ class Status:
     problems: list[str] = field(default_factory=list)
     letters: dict[str, int] = field(default_factory=dict)
     """For each node, by id: a number that selects its letter and colour in the output."""
+    sentinels: list[Member] = field(default_factory=list)
+    has_managed_failover: bool = False
 
     @cached_property
     def survey(self) -> Survey:
@@ -75,12 +77,19 @@ class Status:
             )
             for member in self.members
         }
-        return Survey(nodes, replace(asked, beliefs=beliefs, is_cluster=self.is_cluster, is_ok=self.is_ok))
+        viewer = replace(asked, beliefs=beliefs, is_cluster=self.is_cluster, is_ok=self.is_ok)
+        return Survey(nodes, viewer, has_managed_failover=self.has_managed_failover)
 
     @cached_property
     def reason(self) -> Reason:
         """The most important reason for the state."""
-        return reasons(self.survey)[0]
+        if not self.is_cluster and all(member.answers is None for member in self.members):
+            return Reason("no-answer", "bad", "No server answers.")
+        if not self.sentinels:
+            return reasons(self.survey)[0]
+        if all(sentinel.answers is None for sentinel in self.sentinels):
+            return Reason("no-sentinel", "bad", "No sentinel answers, so nothing can replace the primary.")
+        return reasons(Survey([member.facts for member in self.members + self.sentinels]))[0]
 
     @property
     def primaries(self) -> list[Member]:
@@ -105,8 +114,8 @@ class Status:
 
     @property
     def strays(self) -> list[Member]:
-        """Replicas whose primary is unknown."""
-        known = {member.node.node_id for member in self.members}
+        """Replicas whose primary is unknown, or is itself a replica."""
+        known = {member.node.node_id for member in self.primaries}
         return [
             member
             for member in self.members

@@ -62,6 +62,11 @@ def draw(status: Status, width: int, moves: Iterable[Move] = ()) -> list[Line]:
     for move in moves:
         lines += _wrapped(Span("> ", "warn"), Span(f"{move} so far"), width)
     lines += [[], *_table(status, marks, width)]
+    if status.sentinels:
+        lines += [[], [Span("sentinels", "head")]]
+    for sentinel in status.sentinels:
+        state = Span(sentinel.state, "bad") if sentinel.state else Span("ok", "good")
+        lines.append([Span(str(sentinel.node) + " " * _GAP), state])
     if status.problems:
         lines += [[], *_problems(status.problems, width)]
     return lines

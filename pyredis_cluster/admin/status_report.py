@@ -11,7 +11,12 @@ from pyredis_cluster.diagnosis.problems import problems
 
 def find_problems(status: Status) -> list[str]:
     """Descriptions of all problems, the most severe first."""
-    return list(problems(status.survey))
+    found = list(problems(status.survey))
+    if not status.is_cluster and len(status.primaries) > 1:
+        found.append(
+            f"several servers are primaries: {', '.join(str(each.node) for each in status.primaries)}"
+        )
+    return found + [f"{each.node} {each.state}: {each.failure}" for each in status.sentinels if each.state]
 
 
 def as_json(status: Status) -> dict[str, object]:
@@ -25,6 +30,10 @@ def as_json(status: Status) -> dict[str, object]:
         "reason": {"code": status.reason.code, "text": str(status.reason)},
         "problems": status.problems,
         "nodes": [_member_as_json(status, member) for member in _in_order(status)],
+        "sentinels": [
+            {"host": each.node.address.host, "port": each.node.address.port, "state": each.state or "ok"}
+            for each in status.sentinels
+        ],
     }
 
 

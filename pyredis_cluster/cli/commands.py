@@ -82,7 +82,8 @@ class _UpCommand(GroupedCommand):
     heading=Heading.COMMON,
     short_flag="-d",
     is_flag=True,
-    help="Run in the background, and return once the nodes are ready. Stop them with `down`.",
+    help="Run in the background, and return once the nodes are ready. Stop them with `down`. If they already"
+    " run, start those that have ended.",
 )
 @grouped_option(
     "--name",
@@ -133,7 +134,10 @@ def up(
                 del options[option]
         summary = json.dumps([options, context.args], sort_keys=True)
         words = ["up", "--in-background", *words]
-        return detaching.detach(words, summary, name, as_json=is_json, files=context.params["load"])
+        paths = [path for option in ("directory", "config_file") if (path := context.params[option])]
+        return detaching.detach(
+            words, summary, name, as_json=is_json, files=context.params["load"], paths=paths
+        )
     from pyredis_cluster.cli.up.run import bring_up_detached, bring_up_here
 
     with read_request(context) as request:
@@ -186,7 +190,8 @@ def _read_selector(argument: str | None, name: str | None, directory: str | None
 
 @program.command()
 @_selector_options
-def down(argument: str | None, name: str | None, directory: str | None) -> int:
+@click.option("--all", "stops_all", is_flag=True, help="Stop all deployments that `ps` lists.")
+def down(argument: str | None, name: str | None, directory: str | None, stops_all: bool) -> int:
     """Stop a cluster that was started with `up --detach`.
 
     By default, stops the cluster that was started from the current directory. If you started it with
@@ -195,20 +200,61 @@ def down(argument: str | None, name: str | None, directory: str | None) -> int:
     """
     from pyredis_cluster.cli.up.background import detaching
 
-    return detaching.down(_read_selector(argument, name, directory))
+    if not stops_all:
+        return detaching.down(_read_selector(argument, name, directory))
+    if (argument, name, directory) != (None, None, None):
+        raise click.UsageError("--all cannot be used with NAME, --name or --dir.")
+    return detaching.down_all()
+
+
+@program.command()
+@click.option("--json", "is_json", is_flag=True, help="Print a JSON array, which also describes each node.")
+def ps(is_json: bool) -> int:
+    """List the deployments that you have started with `up`, detached or not.
+
+    Shows the name, shape, ports, health and project folder of each. `status` shows the roles of the nodes.
+    """
+    from pyredis_cluster.cli.up.background.listing import list_deployments
+
+    list_deployments(as_json=is_json)
+    return 0
+
+
+@program.command(no_args_is_help=True)
+@click.argument("action", type=click.Choice(["stop", "kill", "start", "restart", "pause", "resume"]))
+@click.argument("ports", nargs=-1, required=True, type=int, metavar="PORT...")
+@click.option("--name", metavar="NAME", default="", help="Look for the ports only in this deployment.")
+def node(action: str, ports: tuple[int, ...], name: str) -> int:
+    """Stop, start or pause nodes of a running `up`, detached or not.
+
+    `stop` shuts a node down, which saves its data if you used `up --dir`. `kill` ends it without saving, as a
+    crash does. `start` starts it from its files, and `restart` stops it first. `pause` suspends it with its
+    connections open, until `resume`.
+
+    To see a failover, kill a primary, as in `node kill 7000`, and run `status --watch`.
+    """
+    from pyredis_cluster.cli.up.background.node_control import control_nodes
+
+    control_nodes(action, ports, name)
+    return 0
 
 
 @program.command()
 @_selector_options
 @click.option("-f", "--follow", is_flag=True, help="Keep printing new lines until the cluster stops.")
-def logs(argument: str | None, name: str | None, directory: str | None, follow: bool) -> int:
+@click.option(
+    "-n", "--tail", type=click.IntRange(0, 10**9), metavar="N", help="Show only the last N lines of each log."
+)
+def logs(
+    argument: str | None, name: str | None, directory: str | None, follow: bool, tail: int | None
+) -> int:
     """Show the events and logs of a cluster that was started with `up --detach`.
 
     By default, shows the cluster that was started from the current directory.
     """
     from pyredis_cluster.cli.up.background.logs import show_logs
 
-    show_logs(_read_selector(argument, name, directory), follow=follow)
+    show_logs(_read_selector(argument, name, directory), follow=follow, tail=tail)
     return 0
 
 
@@ -313,7 +359,7 @@ def status(
     """Show a cluster's nodes, slots and replication lag.
 
     Pass the address or redis:// URL of any node or sentinel, or the name of a detached cluster. By default,
-    `status` checks the cluster that you started from this directory with `up --detach`. If there is none, it
+    `status` checks the cluster that you started from this directory with `up`. If there is none, it
     connects to 127.0.0.1:7000. The exit code is 1 if there are problems, or if the cluster is not running.
     """
     from pyredis_cluster.admin.errors import UsageError
@@ -330,9 +376,9 @@ def status(
     given_credentials = Credentials(user, ask_password() if askpass else password, tls)
     try:
         if selector:
-            node_address, credentials = find_detached_node(selector, given_credentials)
+            target = find_detached_node(selector, given_credentials)
         else:
-            node_address, credentials = find_node(address, given_credentials)
+            target = find_node(address, given_credentials)
     except UpError as error:
         if is_json:
             click.echo(json.dumps({"ok": False, "error": str(error)}))
@@ -340,10 +386,12 @@ def status(
     except UsageError as error:
         raise click.UsageError(str(error).removeprefix("[ERR] ")) from None
     if web:
-        return show_page(node_address, credentials, interval_s=interval, is_json=is_json)
+        return show_page(target.address, target.credentials, interval_s=interval, is_json=is_json)
     if watch:
-        return watch_status(node_address, credentials, interval_s=interval, is_json=is_json)
-    return show(node_address, credentials, is_json=is_json)
+        return watch_status(
+            target.address, target.credentials, interval_s=interval, is_json=is_json, roster=target.roster
+        )
+    return show(target.address, target.credentials, is_json=is_json, roster=target.roster)
 
 
 def run_subcommand(words: Sequence[str]) -> int:

@@ -4,23 +4,28 @@ from __future__ import annotations
 
 import contextlib
 import re
-import socket
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any
+from typing import NamedTuple
 
 from pyredis_cluster.admin.address import Address, address_of
 from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.link import Credentials
+from pyredis_cluster.admin.roster import Roster
 from pyredis_cluster.admin.tls import TlsOptions
-from pyredis_cluster.cli.up.background.state_directory import ClusterSelector, StateDirectory, is_valid_name
+from pyredis_cluster.cli.up.background.state_directory import (
+    ClusterSelector,
+    StateDirectory,
+    is_valid_name,
+    list_running,
+)
+from pyredis_cluster.cli.up.background.view import View, look_at
 from pyredis_cluster.cli.up.request.arguments import FIRST_PORT
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.cli.urls import split_url
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 _DEFAULT_URL_PORT = 6379
-_CONNECT_TIMEOUT_S = 1.0
 _HOST_OR_PORT = re.compile(r"localhost|[\d.]+")
 """Matches a host without a port, or a port without a host.
 
@@ -28,26 +33,34 @@ Such a word is treated as an incomplete address, except if a running cluster has
 """
 
 
-def find_node(words: Sequence[str], given: Credentials) -> tuple[Address, Credentials]:
+class Target(NamedTuple):
+    """The node to ask first. For a deployment of `up`, `roster` has all nodes."""
+
+    address: Address
+    credentials: Credentials
+    roster: Roster | None = None
+
+
+def find_node(words: Sequence[str], given: Credentials) -> Target:
     """Return the address and credentials of the node that the command-line arguments `words` refer to.
 
     They may be an address, a URL, or the name of a detached cluster. Without arguments, the node belongs to
-    the detached cluster of the current directory, or else it is 127.0.0.1:7000. A password or TLS options in
+    the `up` of the current directory, or else it is 127.0.0.1:7000. A password or TLS options in
     `given` override those of a URL or a detached cluster. Raises UsageError and UpError.
     """
     if len(words) == 1 and "://" in words[0]:
-        return _parse_node_url(words[0], given)
+        return Target(*_parse_node_url(words[0], given))
     if len(words) == 1 and is_valid_name(words[0]) and not _HOST_OR_PORT.fullmatch(words[0]):
         return find_detached_node(ClusterSelector(words[0]), given)
     # Look for a detached cluster first. This fails, and the words are then read as an address, if they have
     # a colon (no cluster name does), or if the directory of detached clusters is missing or unreadable.
     with contextlib.suppress(UpError, OSError):
-        if len(words) <= 1 and (cluster := StateDirectory.for_name("".join(words)).find()) is not None:
-            return _first_listening_node(cluster.details, given)
-    return address_of(words or [f"127.0.0.1:{FIRST_PORT}"]), given
+        if len(words) <= 1 and (view := _find_default_deployment("".join(words))) is not None:
+            return _target_of(view, given)
+    return Target(address_of(words or [f"127.0.0.1:{FIRST_PORT}"]), given)
 
 
-def find_detached_node(selector: ClusterSelector, given: Credentials) -> tuple[Address, Credentials]:
+def find_detached_node(selector: ClusterSelector, given: Credentials) -> Target:
     """Return the address and credentials of a node of the detached cluster that `selector` chooses.
 
     Raises UpError if that cluster is not running, or is starting or stopping.
@@ -61,7 +74,7 @@ def find_detached_node(selector: ClusterSelector, given: Credentials) -> tuple[A
         cluster = state_directory.find()
         if cluster is None:
             raise UpError(f"The cluster is starting or stopping. Its output is in {state_directory.log}.")
-    return _first_listening_node(cluster.details, given)
+        return _target_of(look_at(state_directory, cluster), given)
 
 
 def _parse_node_url(url: str, given: Credentials) -> tuple[Address, Credentials]:
@@ -82,25 +95,34 @@ def _parse_node_url(url: str, given: Credentials) -> tuple[Address, Credentials]
     return Address(parts.host, port, port + BUS_PORT_OFFSET), given
 
 
-def _first_listening_node(details: dict[str, Any], given: Credentials) -> tuple[Address, Credentials]:
-    """Return the address and credentials of a detached cluster's first node that accepts connections.
+def _find_default_deployment(name: str) -> View | None:
+    """Look at the detached cluster `name`, or without a name at any unnamed `up` of this directory."""
+    state_dir = StateDirectory.for_name(name)
+    if (cluster := state_dir.find()) is not None:
+        return look_at(state_dir, cluster)
+    for state_dir, cluster in list_running().items():
+        if not (name or state_dir.is_detached) and state_dir.belongs_to_current_directory():
+            return look_at(state_dir, cluster)
+    return None
 
-    If no node does, use the cluster's main URL. `details` is the cluster's output of `up --json`.
-    """
+
+def _target_of(view: View, given: Credentials) -> Target:
+    """Return all nodes of a deployment, with the address of one that runs, and their present credentials."""
+    details = view.cluster.details
     if given.tls is None and (files := details.get("tls")):
         given = replace(
             given, tls=TlsOptions(ca_file=files["ca"], certificate=files["cert"], key=files["key"])
         )
-    for node in details["nodes"]:
-        if _is_listening(node):
-            return _parse_node_url(node["url"], given)
-    return _parse_node_url(details["url"], given)
-
-
-def _is_listening(node: dict[str, Any]) -> bool:
-    with (
-        contextlib.suppress(OSError),
-        socket.create_connection((node["host"], node["port"]), _CONNECT_TIMEOUT_S),
-    ):
-        return True
-    return False
+    _, credentials = _parse_node_url(details["url"], given)
+    member_ports = {node["port"] for node in details["nodes"]}  # A node may have left its cluster.
+    nodes = sorted(view.nodes, key=lambda node: (node.state != "running", node.port not in member_ports))
+    servers = [Address(node.host, node.port, 0) for node in nodes if node.role != "sentinel"]
+    sentinels = [Address(node.host, node.port, 0) for node in view.nodes if node.role == "sentinel"]
+    roster = Roster(
+        servers,
+        sentinels,
+        Credentials(None, details.get("sentinel_password"), credentials.tls),
+        is_cluster=view.shape == "cluster",
+        has_managed_failover="endpoint" in details and view.shape == "replicas",
+    )
+    return Target(servers[0], credentials, roster)

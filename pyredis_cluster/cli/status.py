@@ -18,6 +18,7 @@ from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.errors import AdminError, NotRedisError, ReplyError
 from pyredis_cluster.admin.link import Credentials, Link, NodeLink, resolve
 from pyredis_cluster.admin.observing import Observer
+from pyredis_cluster.admin.roster import Roster
 from pyredis_cluster.admin.sentinel_status import SentinelStatus
 from pyredis_cluster.admin.status import Status
 from pyredis_cluster.admin.status_drawing import Line, Span, draw, draw_sentinel, draw_timeline, plain
@@ -52,9 +53,9 @@ _STYLES = {
 }
 
 
-def show(address: Address, credentials: Credentials, *, is_json: bool) -> int:
+def show(address: Address, credentials: Credentials, *, is_json: bool, roster: Roster | None = None) -> int:
     """Print the state of the cluster once. Returns the exit code, 0 if there are no problems."""
-    with contextlib.closing(_new_observer(address, credentials)) as observer:
+    with contextlib.closing(_new_observer(address, credentials, roster)) as observer:
         try:
             status = observer.look_at_any()
         except AdminError as error:
@@ -66,10 +67,17 @@ def show(address: Address, credentials: Credentials, *, is_json: bool) -> int:
     return 1 if status.problems else 0
 
 
-def watch(address: Address, credentials: Credentials, *, interval_s: float, is_json: bool) -> int:
+def watch(
+    address: Address,
+    credentials: Credentials,
+    *,
+    interval_s: float,
+    is_json: bool,
+    roster: Roster | None = None,
+) -> int:
     """Print the state of the cluster every `interval_s` seconds, until Ctrl-C or q. Returns exit code 0."""
     with (
-        contextlib.closing(_new_observer(address, credentials)) as observer,
+        contextlib.closing(_new_observer(address, credentials, roster)) as observer,
         contextlib.suppress(KeyboardInterrupt),
     ):
         if is_json or not sys.stdout.isatty():
@@ -135,11 +143,13 @@ def _report_error(error: AdminError, *, is_json: bool) -> int:
     return 1
 
 
-def _new_observer(address: Address, credentials: Credentials) -> Observer:
+def _new_observer(address: Address, credentials: Credentials, roster: Roster | None = None) -> Observer:
     def connect(node_address: Address) -> Link:
+        if roster is not None and node_address in roster.sentinels:
+            return NodeLink(node_address, roster.sentinel_credentials, LIMIT_S)
         return NodeLink(node_address, credentials, LIMIT_S)
 
-    return Observer(connect, address)
+    return Observer(connect, address, roster)
 
 
 def _poll_status(observer: Observer) -> Status | SentinelStatus | str:

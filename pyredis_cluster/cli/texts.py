@@ -21,6 +21,7 @@ def unknown_subcommand(word: str, subcommands: Collection[str]) -> str:
     from difflib import get_close_matches
 
     suggestions = {name: name for name in subcommands} | {"start": "up", "stop": "down", "help": "--help"}
+    suggestions |= {action: f"node {action} PORT" for action in ("kill", "restart", "pause", "resume")}
     similar = get_close_matches(word.lower(), suggestions, n=1, cutoff=0.5)
     hint = f"Did you mean `pyredis-cluster {suggestions[similar[0]]}`? " if similar else ""
     return (
@@ -44,6 +45,8 @@ Subcommands:
        up       Start a local cluster, or a primary with replicas and sentinels.
        down     Stop the servers that `up --detach` started.
        logs     Show what those servers have logged.
+       ps       List the deployments that are running.
+       node     Stop, kill, start, restart, pause or resume one of their nodes.
        run      Run a command, such as a test suite, with a temporary cluster.
        status   Show the nodes, their roles and their health.
        cluster  Create, check, reshard or repair a cluster, like redis-cli --cluster.
@@ -57,6 +60,7 @@ Examples:
        pyredis-cluster --port 7000 --cluster-enabled yes
        pyredis-cluster /etc/myredis.conf --loglevel verbose -
        pyredis-cluster up (run a whole cluster on ports 7000 to 7005)
+       pyredis-cluster node kill 7000 (crash one of its nodes)
        pyredis-cluster run -- npm test (run a command with its own cluster)
        pyredis-cluster cli -c -p 7000 (type commands, as in redis-cli)
        pyredis-cluster status 127.0.0.1:7000 --watch (watch the state of a cluster)

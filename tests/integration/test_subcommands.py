@@ -98,6 +98,20 @@ def test_every_program_and_subcommand_has_a_test():
         assert any(each.startswith(prefix) for each in globals()), name
 
 
+def test_ps_lists_a_detached_cluster(detached):
+    assert run("pyredis-cluster ps").split()[5:9] == [
+        "(unnamed)",
+        "cluster",
+        f"{detached}-{detached + 5}",
+        "healthy",
+    ]
+
+
+def test_node_kills_one_node(detached):
+    assert run(f"pyredis-cluster node kill {detached}") == f"Killed 127.0.0.1:{detached}.\n"
+    assert f"127.0.0.1:{detached} no answer" in run("pyredis-cluster status", code=1)
+
+
 def test_logs_shows_that_a_node_stopped(detached):
     run(f"pyredis-cli -p {detached} shutdown nosave")
     wait_until(lambda: f"127.0.0.1:{detached} is stopped" in run("pyredis-cluster logs"))

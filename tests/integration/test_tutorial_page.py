@@ -56,7 +56,8 @@ def type_in(line: str, shown: str, directory: Path) -> None:
 
 
 @pytest.mark.parametrize("part", PARTS, ids=["replication", "sentinels", "cluster"])
-def test_the_commands_work(part: str, tmp_path: Path) -> None:
+def test_the_commands_work(part: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYREDIS_CLUSTER_HOME", str(tmp_path / "home"))
     with contextlib.ExitStack() as stack:
         first = min(
             stack.enter_context(

@@ -23,9 +23,9 @@ from pyredis_cluster.cli.up.background.state_directory import (
     list_detached_clusters,
 )
 from tests.support.program import LIMIT_S, started, wait_until, with_lasting_ports
+from tests.support.project import KILL, listens
 from tests.support.servers import our_program
 
-KILL = getattr(signal, "SIGKILL", signal.SIGTERM)
 DETACH = ("up", "--detach", "--port", "auto")
 Call = Callable[..., subprocess.CompletedProcess[str]]
 
@@ -45,11 +45,6 @@ def call(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Call]:
     yield run
     for cluster in list_detached_clusters():
         os.kill(cluster.pid, KILL)
-
-
-def listens(port: int) -> bool:
-    with socket.socket() as client:
-        return client.connect_ex(("127.0.0.1", port)) == 0
 
 
 @pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])

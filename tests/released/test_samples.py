@@ -84,6 +84,7 @@ def test_a_cluster_that_a_release_has_detached(
     monkeypatch.setenv(HOME_VARIABLE, str(tmp_path))
     home = StateDirectory(shutil.copytree(HERE / release / "detached", tmp_path / "named-kept"))
     stored = json.loads((home.path / "ready.json").read_text())
+    (home.path / "ready.json").write_text(json.dumps(stored | {"started_in": str(tmp_path)}))
     with contextlib.ExitStack() as stack:
         with home.mark_running():
             words = [
@@ -97,7 +98,10 @@ def test_a_cluster_that_a_release_has_detached(
                 *options.split(),
             ]
             again = subprocess.run(words, capture_output=True, text=True, timeout=LIMIT_S)
-            assert (again.returncode, again.stdout) == (0, stored["table"] + "\n"), again.stderr
+            assert again.stderr.startswith("The cluster kept is already running.\n")
+            assert (again.returncode, " is down." in again.stdout) == (3, True)  # The test plays no nodes.
+            [listed] = json.loads(subprocess.check_output([*our_program().argv, "ps", "--json"]))
+            assert (listed["name"], listed["ports"][0], listed["project"]) == ("kept", 17000, str(tmp_path))
             down = stack.enter_context(subprocess.Popen([*our_program().argv, "down", "kept"]))
             wait_until(home.stop.exists)
             home.clear()

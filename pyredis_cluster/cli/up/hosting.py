@@ -18,12 +18,13 @@ from pyredis_cluster.cli.up.directory.last_start import LastStart, read_last_sta
 from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
 from pyredis_cluster.cli.up.directory.saved_nodes import begin_first_start, end_first_start, find_saved_nodes
 from pyredis_cluster.cli.up.directory.sentinel_backup import back_up_sentinels, discard_sentinel_backup
-from pyredis_cluster.cli.up.options import NodePlan, UpOptions, UpRequest
-from pyredis_cluster.cli.up.report import complain
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions, UpRequest, relocate_options
+from pyredis_cluster.cli.up.report import NodeReport, complain, format_json, format_table
 from pyredis_cluster.cli.up.request.notes import option_notes
 from pyredis_cluster.cli.up.request.settling import FinalOptions, settle_options
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.bind import client_host
+from pyredis_cluster.printable import printable
 from pyredis_cluster.server.errors import InitialDataError, StartError
 from pyredis_cluster.server.storage.installation import follow_installation
 
@@ -59,6 +60,24 @@ class PreparedNodes:
         """Notes on the files that were loaded or skipped, and on the keys that were dropped."""
         loaded = [self.fleet.load_summary] if self.fleet.load_summary else self.not_loaded_notes
         return [*loaded, *self.fleet.dropped_notes]
+
+    @property
+    def present_options(self) -> UpOptions:
+        """The options, with the paths that their files have now."""
+        return relocate_options(self.options, self.fleet.locate)
+
+    def format_table(
+        self, reports: Sequence[NodeReport], problems: Sequence[str], page_url: str, *notes: str, end: str
+    ) -> str:
+        """Return the table of nodes with all notes for the user. `end` says how to stop the nodes."""
+        all_notes = [*map(printable, self.fleet.notes + self.load_notes), *self.notes, *notes]
+        return format_table(
+            self.present_options, reports, all_notes, end=end, web=page_url, problems=problems
+        )
+
+    def format_json(self, reports: Sequence[NodeReport], problems: Sequence[str], page_url: str) -> str:
+        """Return the line that `up --json` prints."""
+        return format_json(self.present_options, reports, page_url, problems, self.load_notes)
 
     async def start(self) -> None:
         """Start all nodes, and wait until they are ready or the user has stopped them.

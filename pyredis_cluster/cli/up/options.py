@@ -118,12 +118,22 @@ class NodePlan:
         return os.path.join(self.directory, "sentinel.conf" if self.is_sentinel else "redis.conf")
 
 
+def relocate_options(options: UpOptions, locate: Locate) -> UpOptions:
+    """Return `options` with the present paths of its files. Relative paths follow the working directory."""
+    return replace(
+        options,
+        directory=options.directory and locate(options.directory),
+        config_file=options.config_file and locate(options.config_file),
+        certificates=locate(options.certificates),
+    )
+
+
 def relocate_paths(options: UpOptions, node: NodePlan, locate: Locate) -> tuple[UpOptions, NodePlan]:
     """Return copies of `options` and `node` whose paths are valid even if their directory was renamed.
 
     `locate` translates a path from before the renaming into the current path.
     """
     return (
-        replace(options, certificates=locate(options.certificates)),
+        relocate_options(options, locate),
         replace(node, directory=locate(node.directory), log_file=locate(node.log_file)),
     )

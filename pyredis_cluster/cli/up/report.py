@@ -276,7 +276,7 @@ def _node_table_lines(options: UpOptions, reports: Sequence[NodeReport], *, show
     hidden_count = len(rows) - 1 - _MAX_TABLE_ROWS
     if hidden_count > 0:
         rows = rows[: _MAX_TABLE_ROWS + 1]
-    lines = [line.rstrip() for line in _align_columns(rows)]
+    lines = [line.rstrip() for line in align_columns(rows)]
     if hidden_count > 0:
         lines.append(f"  and {hidden_count} more")
     if options.shape.endpoint:
@@ -294,7 +294,7 @@ def _node_table_lines(options: UpOptions, reports: Sequence[NodeReport], *, show
     return lines
 
 
-def _align_columns(rows: Sequence[Sequence[str]]) -> list[str]:
+def align_columns(rows: Sequence[Sequence[str]]) -> list[str]:
     """Return each row as an indented line with padded cells. Columns without any text are left out."""
     widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
     return [

@@ -7,18 +7,17 @@ import contextlib
 import os
 import shutil
 import signal
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Coroutine, Iterator
 from typing import TYPE_CHECKING, NoReturn
 
 from pyredis_cluster.cli.parent import watch_parent
 from pyredis_cluster.cli.signals import handle_ending_signals
-from pyredis_cluster.cli.up.background.detaching import down_command
-from pyredis_cluster.cli.up.background.state_directory import POLL_S, DetachedCluster, StateDirectory
+from pyredis_cluster.cli.up.background.state_directory import StateDirectory
 from pyredis_cluster.cli.up.hosting import PreparedNodes, host_nodes
 from pyredis_cluster.cli.up.options import UpOptions, UpRequest
-from pyredis_cluster.cli.up.report import complain, format_json, format_table, is_stderr_a_terminal
+from pyredis_cluster.cli.up.presence import Presence
+from pyredis_cluster.cli.up.report import complain, is_stderr_a_terminal
 from pyredis_cluster.deployment.events.timeline import Event
-from pyredis_cluster.printable import printable
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.nodes.fleet import Fleet
@@ -41,27 +40,53 @@ def bring_up_here(request: UpRequest, *, as_json: bool, parent_pid: int | None =
 
     async def run(nodes: PreparedNodes) -> int:
         handle_signal = _handle_signals(nodes)
-        if parent_pid is None:
-            return await _run_in_foreground(nodes, request, as_json=as_json)
-        watch = asyncio.ensure_future(watch_parent(parent_pid, lambda: handle_signal("SIGHUP")))
-        try:
-            return await _run_in_foreground(nodes, request, as_json=as_json)
-        finally:
-            watch.cancel()
+        with contextlib.ExitStack() as stack:
+            if parent_pid is not None:
+                stack.enter_context(_in_background(watch_parent(parent_pid, lambda: handle_signal("SIGHUP"))))
+            try:
+                state_dir = stack.enter_context(StateDirectory.for_foreground())
+            except OSError:  # The nodes also run without a home directory, but `ps` and `node` miss them.
+                return await _run_in_foreground(nodes, request, None, as_json=as_json)
+            presence = Presence(state_dir, "", nodes, handle_signal)
+            with _in_background(presence.serve()):
+                exit_code = await _run_in_foreground(nodes, request, presence, as_json=as_json)
+            if exit_code == 0:
+                state_dir.record_clean_end()
+            return exit_code
 
     return host_nodes(request, run)
 
 
-async def _run_in_foreground(nodes: PreparedNodes, request: UpRequest, *, as_json: bool) -> int:
+@contextlib.contextmanager
+def _in_background(work: Coroutine[None, None, None]) -> Iterator[None]:
+    """Run a coroutine as a task during the block."""
+    task = asyncio.ensure_future(work)
+    try:
+        yield
+    finally:
+        task.cancel()
+
+
+async def _run_in_foreground(
+    nodes: PreparedNodes, request: UpRequest, presence: Presence | None, *, as_json: bool
+) -> int:
     """Start the nodes, print how to reach them, and wait until they have stopped. Return the exit code."""
+    fleet = nodes.fleet
 
     def announce(page_url: str) -> None:
+        if presence is not None:
+            with contextlib.suppress(OSError):
+                presence.publish(page_url)
+        if as_json:
+            text = nodes.format_json(fleet.reports, fleet.problems, page_url)
+        else:
+            text = nodes.format_table(fleet.reports, fleet.problems, page_url, end="Ctrl-C")
         # The program that reads the output may have ended. The nodes keep running.
         with contextlib.suppress(BrokenPipeError):
-            print(_format_json(nodes, page_url) if as_json else _format_table(nodes, page_url), flush=True)
+            print(text, flush=True)
 
     if as_json and not is_stderr_a_terminal():
-        nodes.fleet.print_progress = lambda _: None
+        fleet.print_progress = lambda _: None
     return await _serve(nodes, request, announce)
 
 
@@ -85,19 +110,8 @@ async def _serve(nodes: PreparedNodes, request: UpRequest, announce: Callable[[s
             announce(page_url)
             fleet.timeline.listeners.append(_print_event)
         if fleet.problems:
-            tasks.callback(asyncio.ensure_future(announce_when_ready(page_url)).cancel)
+            tasks.enter_context(_in_background(announce_when_ready(page_url)))
         return await fleet.wait_until_stopped()
-
-
-def _format_table(nodes: PreparedNodes, page_url: str, *more_notes: str, end: str = "Ctrl-C") -> str:
-    """Return the table of nodes with all notes for the user. `end` says how to stop the nodes."""
-    fleet = nodes.fleet
-    notes = [*map(printable, fleet.notes + nodes.load_notes), *nodes.notes, *more_notes]
-    return format_table(nodes.options, fleet.reports, notes, end=end, web=page_url, problems=fleet.problems)
-
-
-def _format_json(nodes: PreparedNodes, page_url: str) -> str:
-    return format_json(nodes.options, nodes.fleet.reports, page_url, nodes.fleet.problems, nodes.load_notes)
 
 
 def _serve_page_if_requested(
@@ -117,54 +131,17 @@ def bring_up_detached(request: UpRequest, name: str) -> int:
     `name` is the value of --name, or empty. Return the exit code. Raises UpError and OSError.
     """
     state_dir = StateDirectory.for_name(name)
-    started_in = os.getcwd()
 
     async def run(nodes: PreparedNodes) -> int:
-        def announce(page_url: str) -> None:
-            note = f"The events of the nodes are in {state_dir.log}."
-            text = _format_table(nodes, page_url, note, end=f"`{down_command(name)}`")
-            state_dir.publish(
-                DetachedCluster(name, started_in, os.getpid(), text, _format_json(nodes, page_url))
-            )
-
-        watch = asyncio.ensure_future(_watch_for_down(state_dir, nodes.fleet, _handle_signals(nodes)))
-        try:
-            return await _serve(nodes, request, announce)
-        finally:
-            watch.cancel()
+        presence = Presence(state_dir, name, nodes, _handle_signals(nodes))
+        with _in_background(presence.serve()):
+            return await _serve(nodes, request, presence.publish)
 
     with state_dir.mark_running():
         exit_code = host_nodes(request, run)
         if exit_code == 0:
             state_dir.record_clean_end()
         return exit_code
-
-
-async def _watch_for_down(
-    state_dir: StateDirectory, fleet: Fleet, handle_signal: Callable[[str], None]
-) -> None:
-    """Poll the state directory for the file that `down` creates, and handle that file like SIGTERM.
-
-    If a node then keeps running because it cannot save its data, create the file that tells `down` so. Each
-    poll also restores the files of the state directory if someone has deleted them.
-    """
-    has_told_down = False
-    while True:
-        await asyncio.sleep(2 * POLL_S)
-        with contextlib.suppress(OSError):
-            if not state_dir.restore():  # Another cluster has taken over the state directory.
-                continue
-            if not state_dir.log.exists():
-                # The log was deleted. Send stdout and stderr to a new one.
-                with state_dir.log.open("ab") as log:
-                    os.dup2(log.fileno(), 1)
-                    os.dup2(log.fileno(), 2)
-            if state_dir.stop.exists():
-                state_dir.stop.unlink()
-                handle_signal("SIGTERM")
-            elif fleet.keeps_running and not has_told_down:
-                has_told_down = True
-                state_dir.keeps_running.touch()
 
 
 def _handle_signals(nodes: PreparedNodes) -> Callable[[str], None]:

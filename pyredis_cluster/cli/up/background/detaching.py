@@ -13,18 +13,21 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from pyredis_cluster.cli.exit_codes import NOT_READY
+from pyredis_cluster.cli.up.background.records import DetachedCluster, is_same_path
 from pyredis_cluster.cli.up.background.state_directory import (
     HOME_VARIABLE,
     POLL_S,
     ClusterSelector,
-    DetachedCluster,
     StateDirectory,
     list_detached_clusters,
+    list_running,
 )
+from pyredis_cluster.cli.up.background.view import look_at
 from pyredis_cluster.cli.up.nodes.launch import start_background_process
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import complain, is_stderr_a_terminal
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.printable import printable
 
 _RESPONSE_TIMEOUT_S: Final = 30.0
 """How long `down` waits for the cluster to notice its request. Saving the data then has no time limit."""
@@ -50,15 +53,23 @@ def explain_os_errors() -> Iterator[None]:
 
 
 @explain_os_errors()
-def detach(words: Sequence[str], options: str, name: str, *, as_json: bool, files: Sequence[str] = ()) -> int:
+def detach(
+    words: Sequence[str],
+    options: str,
+    name: str,
+    *,
+    as_json: bool,
+    files: Sequence[str] = (),
+    paths: Sequence[str] = (),
+) -> int:
     """Start the cluster in the background, and print how to reach it. Return the exit code.
 
-    If the cluster is already running with the same options, only print how to reach it. Raise UpError if it
-    runs with other options, or cannot be started.
+    If the cluster is already running with the same options, start only its nodes that have ended. Raise
+    UpError if it runs with other options or for another project, or cannot be started.
 
     `words` are the command-line arguments for the background process. `options` is the options as one
-    canonical string, used to compare them with those of a running cluster. `name` is the value of --name, and
-    `files` are the paths given to --load.
+    canonical string, used to compare them with those of a running cluster. `name` is the value of --name.
+    `files` are the paths given to --load, and `paths` those given to other options, such as --dir.
     """
     state_dir = StateDirectory.for_name(name)
     digest = hashlib.sha256(options.encode()).hexdigest()
@@ -71,19 +82,52 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool, file
             )
         elif (running := state_dir.find()) is None:
             raise UpError(f"The cluster is starting or stopping. Its output is in {state_dir.log}.")
-        elif state_dir.options.read_text() != digest:
-            raise UpError(
-                f"{_cluster_title(running)} is already running with other options."
-                f" `{down_command(name)}` ends it. To run both, give each its own --name."
-            )
         else:
-            cluster = running
-            complain(f"{_cluster_title(cluster)} is already running.")
-            if "load" in cluster.details:
-                complain("Its data was not loaded again.")
+            _require_same_project(state_dir, name, [*files, *paths])
+            if state_dir.options.read_text() != digest:
+                origin = "" if state_dir.belongs_to_current_directory() else f" for {running.started_in}"
+                raise UpError(
+                    f"{_cluster_title(running)} is already running{origin} with other options."
+                    f" `{down_command(name)}` ends it. To run both, give each its own --name."
+                )
+            cluster = _start_ended_nodes(state_dir, running)
     text = cluster.json_line if as_json else cluster.table
     sys.stdout.write(f"{text}\n")  # One write succeeds even if the reader leaves after the first line.
     return 0 if cluster.details.get("ready", True) else NOT_READY
+
+
+def _require_same_project(state_dir: StateDirectory, name: str, paths: Sequence[str]) -> None:
+    """Raise UpError if the running cluster was started in another folder, where `paths` are other files."""
+    location = state_dir.find_location()
+    if location is None:
+        return
+    if all(is_same_path(path, os.path.join(location.project, path)) for path in paths):
+        return
+    # A script that goes on with `down NAME` must not stop the cluster of the other project.
+    state_dir.refuse_current_directory()
+    raise UpError(
+        f"The name {name} is taken by a cluster of {location.project}, which uses the files there."
+        f"\nChoose another --name, or run `{down_command(name)}` in that folder."
+    )
+
+
+def _start_ended_nodes(state_dir: StateDirectory, running: DetachedCluster) -> DetachedCluster:
+    """Have a running cluster start its nodes that have ended, and return its present description."""
+    complain(f"{_cluster_title(running)} is already running.")
+    if state_dir.takes_requests():
+        for sentence in state_dir.ask("start-ended"):
+            complain(sentence)
+    else:
+        complain("An earlier version started it, so nodes are not restarted, and the roles may be outdated.")
+    view = look_at(state_dir, running)
+    if not state_dir.belongs_to_current_directory():
+        complain(f"It was started in {view.cluster.started_in}, and you share its data with that project.")
+    if "load" in running.details:
+        complain("Its data was not loaded again.")
+    if view.has_changed_config:
+        command = down_command(running.name)
+        complain(f"Its configuration file has changed. To apply that, run `{command}`, and start it again.")
+    return view.cluster
 
 
 def _start_and_wait(
@@ -151,6 +195,31 @@ def down(selector: ClusterSelector) -> int:
         if state_dir.has_left_data_unsaved():
             complain(f"The last one did not end cleanly. {_MAY_BE_LOST}")
         return 0
+    print(_stop(state_dir, down_command(selector.name, selector.directory)) or "The cluster has ended.")
+    return 0
+
+
+@explain_os_errors()
+def down_all() -> int:
+    """Stop all deployments of this user. Return the exit code: 1 if any of them fails to stop cleanly."""
+    running = list_running()
+    if not running:
+        complain("Nothing is running.")
+    exit_code = 0
+    for state_dir, cluster in running.items():
+        title = cluster.name or f"the deployment of {cluster.started_in}"
+        try:
+            output = _stop(state_dir, "pyredis-cluster down --all")
+        except UpError as error:
+            complain(f"Could not stop {title} cleanly:\n{error}")
+            exit_code = 1
+        else:
+            print(printable(f"{output}\nStopped {title}.".lstrip()))
+    return exit_code
+
+
+def _stop(state_dir: StateDirectory, command: str) -> str:
+    """Stop a running cluster, and return its last output. `command` is the user's. Raises UpError."""
     with state_dir.exclusive_access():
         cluster = state_dir.find()
         output = _ClusterOutput(state_dir, start=len(_read_log(state_dir)))
@@ -161,7 +230,6 @@ def down(selector: ClusterSelector) -> int:
         # the lock back as soon as this one has stopped.
         while state_dir.is_occupied() and (cluster is None or state_dir.find() in (cluster, None)):
             if state_dir.keeps_running.exists():
-                command = down_command(selector.name, selector.directory)
                 raise UpError(
                     f"{output.text_without_progress()}\nHere `{command}` takes the place of Ctrl-C."
                 )
@@ -177,9 +245,9 @@ def down(selector: ClusterSelector) -> int:
         if state_dir.has_left_data_unsaved():
             last_output = output.text_without_progress()
             raise UpError(f"{last_output}\nThe cluster has ended, but not cleanly. {_MAY_BE_LOST}".lstrip())
-        state_dir.clear()
-    print(output.text_without_progress() or "The cluster has ended.")
-    return 0
+        if not state_dir.is_occupied():
+            state_dir.clear()
+    return output.text_without_progress()
 
 
 def not_running_message(selector: ClusterSelector) -> str:
@@ -188,6 +256,9 @@ def not_running_message(selector: ClusterSelector) -> str:
     Raises OSError.
     """
     others = list_detached_clusters()
+    for other in others:
+        if selector.name and other.name == selector.name:
+            return f"The cluster {other.name} belongs to {other.started_in}. To reach it, go to that folder."
     if not others:
         return f"No cluster {selector} is running."
     lines = [f"  {other.name or other.started_in}: {other.details['startup_nodes'][0]}" for other in others]

@@ -1,4 +1,4 @@
-"""The state directory of a detached cluster: the files through which other commands find and stop it.
+"""The state directory of a running `up`: the files through which other commands find, ask and stop it.
 
 Process ids are reused, so none is trusted and no signal is sent. Instead, the cluster's process holds a lock
 on the file `running`, which the operating system releases however that process exits. To stop the cluster,
@@ -14,52 +14,34 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import itertools
 import json
 import os
 import re
+import shutil
 import time
 from collections.abc import Iterator
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import click
 
+from pyredis_cluster.cli.up.background.mailbox import Mailbox
+from pyredis_cluster.cli.up.background.records import DetachedCluster, Location, is_same_path
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
+
+_RecordT = TypeVar("_RecordT", DetachedCluster, Location)
 
 HOME_VARIABLE: Final = "PYREDIS_CLUSTER_HOME"
 POLL_S: Final = 0.05
 _RESTORE_TIMEOUT_S: Final = 1.0
 _DELETE_TIMEOUT_S: Final = 1.0
+_FOREGROUND: Final = "foreground"
+"""The subdirectory for the deployments that are not detached."""
 _NAME: Final = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}", re.IGNORECASE)
-
-
-@dataclass(frozen=True, slots=True)
-class DetachedCluster:
-    """Describes a cluster that `up --detach` has started. This is the content of `ready.json`.
-
-    `started_in` is the working directory of that command. `table` is the text that `up` prints about the
-    cluster, and `json_line` is the text that it prints with --json.
-    """
-
-    name: str
-    started_in: str
-    pid: int
-    table: str
-    json_line: str
-
-    @property
-    def details(self) -> dict[str, Any]:
-        """The parsed `json_line`: the addresses, the login, and other details of the nodes."""
-        return dict(json.loads(self.json_line))
-
-    @property
-    def directory(self) -> Path | None:
-        """The absolute path of the cluster's --dir, or None if it was started without one."""
-        directory = self.details.get("directory")
-        return None if directory is None else Path(self.started_in, directory)
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,12 +61,13 @@ class ClusterSelector:
         return f"named {self.name}" if self.name else "that was started from this directory"
 
     def home(self) -> StateDirectory | None:
-        """Return the state directory of the selected cluster, or None if no cluster uses the given --dir.
+        """Return the state directory of the selected cluster. Raises UpError and OSError.
 
-        Raises UpError and OSError.
+        Return None if no cluster uses the given --dir, or if the name is taken by another project.
         """
         if not self.directory:
-            return StateDirectory.for_name(self.name)
+            state_dir = StateDirectory.for_name(self.name)
+            return None if state_dir.has_refused_current_directory() else state_dir
         matches = [
             state_dir for state_dir in _all_state_directories() if state_dir.has_directory(self.directory)
         ]
@@ -93,7 +76,7 @@ class ClusterSelector:
 
 
 class StateDirectory:
-    """The directory with the state of one detached cluster: its log, its locks and its `ready.json`.
+    """The directory with the state of one `up`: its log, its locks and its `ready.json`.
 
     All methods may raise OSError.
     """
@@ -108,6 +91,10 @@ class StateDirectory:
         """`down` creates this file to stop the cluster, whose process then deletes it."""
         self.keeps_running = path / "goes-on"
         """The process creates this file if it keeps running because a node cannot save its data."""
+        self.mailbox = Mailbox(path / "requests")
+        self._location = path / "location.json"
+        self._refused = path / "refused"
+        """Has a file for each other project that has tried to start a cluster with this name."""
         self._ready = path / "ready.json"
         self._running = path / "running"
         self._running_lock: tuple[SystemLockedFile, os.stat_result] | None = None
@@ -122,13 +109,42 @@ class StateDirectory:
         An empty name means the unnamed cluster that was started from the current directory.
         """
         if not name:
-            directory = os.path.normcase(os.path.realpath(os.getcwd()))
-            return cls(_root_directory() / f"of-{hashlib.sha256(os.fsencode(directory)).hexdigest()[:16]}")
+            return cls._for_current_directory()
         if not is_valid_name(name):
             raise UpError(
                 f"{name!r} is not a valid cluster name: use up to 64 letters, digits, `.`, `_` and `-`."
             )
         return cls(_root_directory() / f"named-{name}")
+
+    @classmethod
+    def _for_current_directory(cls) -> StateDirectory:
+        """Find the unnamed cluster of this folder, even if the folder has moved, or a place for a new one."""
+        unnamed = map(cls, sorted(_root_directory().glob("of-*")))
+        if own := [state_dir for state_dir in unnamed if state_dir.belongs_to_current_directory()]:
+            return max(own, key=StateDirectory.is_occupied)
+        state_dir = cls(_root_directory() / f"of-{_hash_current_directory()}")
+        # A project that was moved away from this path keeps its state directory.
+        while state_dir.find_location() is not None and not state_dir.belongs_to_current_directory():
+            state_dir = cls(Path(f"{state_dir.path}+"))
+        return state_dir
+
+    @classmethod
+    @contextlib.contextmanager
+    def for_foreground(cls) -> Iterator[StateDirectory]:
+        """Take the first free state directory for an `up` that is not detached, and mark it as running."""
+        for number in itertools.count(1):
+            state_dir = cls(_root_directory() / _FOREGROUND / str(number))
+            state_dir.path.mkdir(mode=0o700, parents=True, exist_ok=True)
+            if (lock := state_dir._try_lock("running")) is not None:
+                state_dir.clear()
+                with state_dir.mark_running(lock):
+                    yield state_dir
+                return
+
+    @property
+    def is_detached(self) -> bool:
+        """Whether this directory is for `up --detach`. The others are numbered."""
+        return not self.path.name.isdecimal()
 
     @contextlib.contextmanager
     def exclusive_access(self) -> Iterator[None]:
@@ -138,12 +154,12 @@ class StateDirectory:
             yield
 
     @contextlib.contextmanager
-    def mark_running(self) -> Iterator[None]:
-        """Hold the `running` lock during the block. Only the cluster's own process calls this.
+    def mark_running(self, lock: SystemLockedFile | None = None) -> Iterator[None]:
+        """Take the `running` lock, unless it is given, and hold it during the block in the cluster's process.
 
         If the cluster stops without losing data, call `record_clean_end` before the block ends.
         """
-        self._running_lock = self._wait_for_lock("running"), self._running.stat()
+        self._running_lock = lock or self._wait_for_lock("running"), self._running.stat()
         with contextlib.suppress(FileNotFoundError):
             self._contents_to_restore[self.options] = self.options.read_bytes()
         try:
@@ -187,6 +203,7 @@ class StateDirectory:
                 return False
             self._running_lock[0].close()
             self._running_lock = lock, self._running.stat()
+        self.mailbox.open()
         for path, content in self._contents_to_restore.items():
             if not path.exists() or path.read_bytes() != content:
                 write_privately(str(path), content.decode(errors="surrogateescape"))
@@ -220,10 +237,12 @@ class StateDirectory:
         return lock is None
 
     def clear(self) -> None:
-        """Delete the files that describe or control a running cluster. The log and the lock files stay."""
+        """Delete the files that describe or control a running cluster. The log, locks and location stay."""
         for path in (self._ready, self.options, self.stop, self.keeps_running):
             with contextlib.suppress(OSError):  # Windows refuses while another program reads the file.
                 path.unlink()
+        for directory in (self.mailbox.path, self._refused):
+            shutil.rmtree(directory, ignore_errors=True)
 
     def publish(self, cluster: DetachedCluster) -> None:
         """Write `ready.json`, which tells other programs that the cluster has started and how to reach it."""
@@ -240,12 +259,44 @@ class StateDirectory:
         cluster = None if self.is_occupied() else self._read_ready_file()
         return cluster is not None and cluster.details.get("directory") is not None
 
+    def set_location(self, location: Location) -> None:
+        """Make `restore` record these folders."""
+        self._contents_to_restore[self._location] = json.dumps(asdict(location)).encode()
+
+    def find_location(self) -> Location | None:
+        """Return the folders of the cluster that runs, or ran last. None if they are unknown."""
+        cluster, location = self._read_ready_file(), _read_record(Location, self._location)
+        if cluster is not None and (location is None or location.pid != cluster.pid):
+            return Location.at_start_of(cluster)
+        return location
+
+    def takes_requests(self) -> bool:
+        """Return whether the cluster's process reads its mailbox. Releases before 0.9 have none."""
+        cluster, location = self._read_ready_file(), _read_record(Location, self._location)
+        return cluster is not None and location is not None and location.pid == cluster.pid
+
+    def ask(self, *request: object) -> Any:
+        """Send a request to the cluster's process, and return its result. Raises UpError."""
+        return self.mailbox.ask(list(request), self.is_occupied)
+
     def has_directory(self, directory: str) -> bool:
-        """Return whether `directory` is the --dir of this cluster, which may be running or have crashed."""
-        cluster = self._read_ready_file()
-        if cluster is None or cluster.directory is None:
-            return False
-        return cluster.directory.resolve() == Path(directory).resolve()
+        """Return whether `directory` is the --dir of this cluster, which may have ended."""
+        location = self.find_location()
+        return bool(location and location.directory and is_same_path(location.directory, directory))
+
+    def belongs_to_current_directory(self) -> bool:
+        """Return whether the cluster was started in this folder, wherever that was at the time."""
+        location = self.find_location()
+        return location is not None and is_same_path(location.project, os.getcwd())
+
+    def refuse_current_directory(self) -> None:
+        """Note that the current directory means another cluster by this name, until this one ends."""
+        self._refused.mkdir(exist_ok=True)
+        (self._refused / _hash_current_directory()).touch()
+
+    def has_refused_current_directory(self) -> bool:
+        """Return whether the current directory has tried to start its own cluster with this name."""
+        return self._refused.exists() and (self._refused / _hash_current_directory()).exists()
 
     def find_without_lock(self) -> DetachedCluster | None:
         """Return the description of the cluster if its lock file was deleted, and otherwise None.
@@ -255,11 +306,20 @@ class StateDirectory:
         return None if self._running.exists() else self._read_ready_file()
 
     def _read_ready_file(self) -> DetachedCluster | None:
-        """Return the cluster that `ready.json` describes, or None if the file is missing or damaged."""
-        try:
-            return DetachedCluster(**json.loads(self._ready.read_bytes()))
-        except (FileNotFoundError, ValueError, TypeError):
-            return None
+        return _read_record(DetachedCluster, self._ready)
+
+
+def _read_record(kind: type[_RecordT], path: Path) -> _RecordT | None:
+    """Return the record in a JSON file, or None if the file is missing or damaged."""
+    try:
+        return kind(**json.loads(path.read_bytes()))
+    except (FileNotFoundError, ValueError, TypeError):
+        return None
+
+
+def _hash_current_directory() -> str:
+    directory = os.path.normcase(os.path.realpath(os.getcwd()))
+    return hashlib.sha256(os.fsencode(directory)).hexdigest()[:16]
 
 
 def is_valid_name(name: str) -> bool:
@@ -267,9 +327,19 @@ def is_valid_name(name: str) -> bool:
     return _NAME.fullmatch(name) is not None
 
 
+def list_running() -> dict[StateDirectory, DetachedCluster]:
+    """Return all running deployments of this user, with their present project folders. Raises OSError."""
+    in_foreground = map(StateDirectory, sorted(_root_directory().glob(f"{_FOREGROUND}/*")))
+    running = {}
+    for state_dir in (*_all_state_directories(), *in_foreground):
+        if (cluster := state_dir.find()) and (location := state_dir.find_location()):
+            running[state_dir] = replace(cluster, started_in=location.project)
+    return running
+
+
 def list_detached_clusters() -> list[DetachedCluster]:
     """Return all running detached clusters of this user. Raises OSError."""
-    return [cluster for state_dir in _all_state_directories() if (cluster := state_dir.find())]
+    return [cluster for state_dir, cluster in list_running().items() if state_dir.is_detached]
 
 
 def _all_state_directories() -> list[StateDirectory]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 from collections.abc import Collection, Mapping
@@ -13,6 +14,8 @@ from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import Monitoring, Shape, UpError, option_name
 
 LAST_START_FILE = "cluster.json"
+_RELATIVE_CONFIG_FILE = "relative_config_file"
+"""The path of --config, seen from --dir. It is not among the `options`, where older versions refuse it."""
 _ENCODING = "latin-1"
 """The encoding of directives in JSON: they are bytes, and latin-1 has a character for every byte."""
 
@@ -49,7 +52,7 @@ def read_last_start(directory: str | None) -> LastStart | None:
     try:
         # Read as bytes, because `json` then detects the encoding.
         with open(path, "rb") as file:
-            return _parse_last_start(json.load(file))
+            return _parse_last_start(json.load(file), directory)
     except (FileNotFoundError, NotADirectoryError):
         return None
     except OSError as error:
@@ -58,7 +61,7 @@ def read_last_start(directory: str | None) -> LastStart | None:
         raise UpError(f"{path} does not say what nodes there are; it was not written by `up`.") from None
 
 
-def _parse_last_start(stored: Any) -> LastStart:
+def _parse_last_start(stored: Any, directory: str) -> LastStart:
     """Build a `LastStart` from the parsed cluster.json of any release."""
     primaries, replicas, sentinels, port = map(
         int, itemgetter("primaries", "replicas", "sentinels", "port")(stored)
@@ -80,6 +83,11 @@ def _parse_last_start(stored: Any) -> LastStart:
         options["bind"] = tuple(options["bind"])
         options["directives"] = options["directives"].encode(_ENCODING)
         options["monitoring"] = Monitoring(**options.get("monitoring", {}))
+    if relative_path := stored.get(_RELATIVE_CONFIG_FILE):
+        # A project that was moved or copied has its own configuration file.
+        path = os.path.abspath(os.path.join(directory, relative_path))
+        if os.path.exists(path):
+            options["config_file"] = path
     return LastStart(shape, **options)
 
 
@@ -91,8 +99,12 @@ def save_last_start(directory: str | None, start: LastStart) -> None:
     shape = options.pop("shape")
     options["directives"] = start.directives.decode(_ENCODING)
     path = os.path.join(directory, LAST_START_FILE)
+    stored = shape | {"options": options}
+    if start.config_file:
+        with contextlib.suppress(ValueError):  # On Windows, the file may be on another drive.
+            stored[_RELATIVE_CONFIG_FILE] = os.path.relpath(start.config_file, directory)
     # The directives may contain passwords.
-    write_privately(path, json.dumps(shape | {"options": options}) + "\n")
+    write_privately(path, json.dumps(stored) + "\n")
 
 
 def require_same_shape(shape: Shape, before: Shape, given: Collection[str]) -> Shape:

@@ -14,6 +14,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from pyredis_cluster.cli.up.config.files import current_directory
 from pyredis_cluster.cli.up.config.layers import node_config
 from pyredis_cluster.cli.up.config.sentinels import write_group_files
 from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
@@ -34,7 +35,7 @@ from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.errors import StateError
-from pyredis_cluster.server.storage.moving_directory import MovingDirectory
+from pyredis_cluster.server.storage.moving_directory import MovingDirectory, locate_in
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
@@ -54,6 +55,10 @@ class Fleet(NodeHost[Any]):
         self.options = options
         self._plans = plans
         self._directory = MovingDirectory(os.path.dirname(plans[0].directory))
+        self.project = MovingDirectory(current_directory())
+        """The folder in which the command was started."""
+        self.awaited_nodes: set[Any] = set()
+        """The nodes that `pyredis-cluster node` has stopped. `up` waits for them, even if no other runs."""
         self.timeline = timeline
         """The events of the nodes since they became ready."""
         self.random = random.Random()
@@ -103,6 +108,10 @@ class Fleet(NodeHost[Any]):
 
         Subclasses call `_shut_down` for each node, and then `_report_nodes_still_running`.
         """
+
+    def locate(self, path: str) -> str:
+        """Return the present path of a file in the nodes' directory or the project, which may have moved."""
+        return locate_in([self._directory, self.project], path)
 
     def kill(self) -> None:
         """Kill the nodes without saving, if they run in other processes."""
@@ -342,8 +351,13 @@ class Fleet(NodeHost[Any]):
             self.keeps_running = True
             complain(text)
 
+    def _may_start_again(self) -> bool:
+        """Return whether FAULT or the user may still start a node, although all have ended."""
+        is_awaiting = any(node.has_ended for node in self.awaited_nodes) and not self.deployment.running
+        return not self.is_stopped and (is_awaiting or self._running_fault_operations > 0)
+
     async def wait_until_stopped(self) -> int:
-        """Wait until all nodes have stopped and no FAULT operation could restart one. Then clean up.
+        """Wait until all nodes have stopped and nothing could restart one. Then clean up.
 
         Return the exit code: 1 if data was lost or if a node failed without a call of `stop`, and otherwise
         0.
@@ -351,14 +365,13 @@ class Fleet(NodeHost[Any]):
         deployment = self.deployment
         while True:
             exit_codes = [await node.wait_until_ended() for node in deployment.nodes]
-            await until(
-                lambda: self.is_stopped or not self._running_fault_operations, math.inf, "FAULT has ended"
-            )
+            await until(lambda: not self._may_start_again(), math.inf, "no node can be started")
             if all(node.has_ended for node in deployment.nodes):
                 break
         deployment.end()
         self._end_progress()
         self._directory.close()
+        self.project.close()
         self._port_reservation.close()
         if isinstance(deployment, ClusterDeployment) and deployment.is_partly_created:
             # The new cluster was never complete. Empty each nodes.conf: the next start may use other ports.

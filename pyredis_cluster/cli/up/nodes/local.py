@@ -76,7 +76,7 @@ class LocalFleet(Fleet):
 
     def _create_node(self, plan: NodePlan) -> UpNode:
         node = UpNode(self.options, plan, self.timeline, self._new_server, self._server_clock)
-        node.locate = self._directory.locate
+        node.locate = self.locate
         if not self._is_starting:
             node.release_output()
         return node

@@ -59,7 +59,7 @@ class ProcessFleet(Fleet):
         if self.is_stopped:
             raise StateError("the nodes are ending")
         process = self._launched.pop(plan.port, None) or spawn(f"{self.options.host}:{plan.port}")
-        options, plan = relocate_paths(self.options, plan, self._directory.locate)
+        options, plan = relocate_paths(self.options, plan, self.locate)
         is_joining = not self._is_starting
         with contextlib.suppress(OSError):  # If the process has ended, its channel reports that.
             process.requests.write(pickle.dumps((options, plan, is_joining)))

@@ -6,7 +6,7 @@ import contextlib
 import os
 import shutil
 from collections.abc import Callable
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from pyredis_cluster.cli.up.config.layers import inherited_config, load_chosen_profile, node_config
 from pyredis_cluster.cli.up.config.sentinels import sentinel_config
@@ -18,7 +18,7 @@ from pyredis_cluster.cli.up.options import NodePlan, UpOptions, relocate_paths
 from pyredis_cluster.cli.up.report import NodeReport, cannot_save_message, make_node_report, not_saved_message
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.readiness import are_serving, read_state
-from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.server.errors import StartError, StateError
 from pyredis_cluster.system import Locate, unmoved
 
 if TYPE_CHECKING:
@@ -33,6 +33,7 @@ class SaveFailure(NamedTuple):
 
     text: str
     keeps_running: bool
+    reasons: list[str]
 
 
 class UpNode(LocalNode):
@@ -161,6 +162,16 @@ class UpNode(LocalNode):
         assert isinstance(self.server, UpServer)
         return make_node_report(self.server, self.server.inherited)
 
+    def run_state(self) -> Literal["running", "paused"]:
+        """Return whether the server, which must be up, is running or paused."""
+        return "paused" if self.is_paused else "running"
+
+    def stop_if_saved(self) -> None:
+        """Stop only this server, as SHUTDOWN does. If it cannot save its data, raise StateError instead."""
+        self._warnings.take()
+        if (failure := self._save_and_stop(None, force=False)) is not None:
+            raise StateError("\n  ".join(["it cannot save its data, and keeps running.", *failure.reasons]))
+
     def shut_down(self, signal_name: str = "", force: bool = False) -> SaveFailure | None:
         """Save the data and stop the server. Return None, or a `SaveFailure` if saving fails.
 
@@ -194,9 +205,13 @@ class UpNode(LocalNode):
             reasons = self._warnings.take()
             save = False
         if not force:
-            return SaveFailure(cannot_save_message(self.host, self.port, reasons), keeps_running=True)
+            return SaveFailure(
+                cannot_save_message(self.host, self.port, reasons), keeps_running=True, reasons=reasons
+            )
         server.shutdown(save=save, now=True, force=True)
-        return SaveFailure(not_saved_message(self.host, self.port, reasons), keeps_running=False)
+        return SaveFailure(
+            not_saved_message(self.host, self.port, reasons), keeps_running=False, reasons=reasons
+        )
 
 
 def _protect_saved_keys(server: UpServer) -> None:

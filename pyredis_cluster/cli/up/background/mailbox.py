@@ -1,0 +1,77 @@
+"""Requests to the process of `up`, and their replies, as files in a directory that only its user can access.
+
+Files need no port or password, and work alike on all systems. Renaming a request claims it, so that it is
+either carried out or withdrawn, but never both.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, Final
+
+from pyredis_cluster.cli.up.private_file import write_privately
+from pyredis_cluster.cli.up.shape import UpError
+
+_POLL_S: Final = 0.01
+_CLAIM_LIMIT_S: Final = 5.0
+"""How long the process may take to claim a request. Carrying it out has no time limit."""
+
+
+class NoResponseError(UpError):
+    """The process of `up` is suspended or busy, or has ended."""
+
+
+class Mailbox:
+    """The directory for the requests to one process. All methods may raise OSError."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+
+    def ask(self, request: list[Any], is_alive: Callable[[], bool]) -> Any:
+        """Send a request, and return its result. Raises UpError if it fails, and NoResponseError."""
+        path = self.path / f"{os.urandom(8).hex()}.request"
+        reply_path = path.with_suffix(".reply")
+        write_privately(str(path), json.dumps(request))
+        deadline_s = time.monotonic() + _CLAIM_LIMIT_S
+        try:
+            while not reply_path.exists():
+                if not is_alive():
+                    raise NoResponseError("The process of the deployment has ended.")
+                if time.monotonic() > deadline_s and not path.with_suffix(".claimed").exists():
+                    path.unlink(missing_ok=True)
+                    if not path.with_suffix(".claimed").exists():
+                        raise NoResponseError("The process of the deployment does not respond.")
+                time.sleep(_POLL_S)
+            reply = json.loads(reply_path.read_bytes())
+        finally:
+            for suffix in (".request", ".claimed", ".reply"):
+                with contextlib.suppress(OSError):
+                    path.with_suffix(suffix).unlink()
+        if "error" in reply:
+            raise UpError(reply["error"])
+        return reply["result"]
+
+    def open(self) -> None:
+        """Create the directory if it is missing."""
+        self.path.mkdir(mode=0o700, exist_ok=True)
+
+    def claim_requests(self) -> Iterator[tuple[Path, list[Any]]]:
+        """Yield each new request, after the path that `reply` needs."""
+        for path in self.path.glob("*.request"):
+            try:
+                request = json.loads(path.replace(path.with_suffix(".claimed")).read_bytes())
+            except FileNotFoundError:  # It has just been withdrawn.
+                continue
+            yield path, request
+
+    def reply(self, request_path: Path, **reply: object) -> None:
+        """Answer a request with its `result`, or with the message of an `error`."""
+        try:
+            write_privately(str(request_path.with_suffix(".reply")), json.dumps(reply))
+        except OSError:  # On a full disk, at least do not let the other program wait forever.
+            request_path.with_suffix(".claimed").unlink(missing_ok=True)

@@ -1,0 +1,69 @@
+"""Carries out `pyredis-cluster node` in the process of `up`. This works even if FAULT is disabled."""
+
+from __future__ import annotations
+
+import math
+from typing import Any, Final
+
+from pyredis_cluster.cli.up.nodes.fleet import Fleet
+from pyredis_cluster.cli.up.nodes.up_node import UpNode
+from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.server.errors import StateError
+
+_PAST_TENSES: Final = {
+    "stop": "Stopped",
+    "kill": "Killed",
+    "start": "Started",
+    "restart": "Restarted",
+    "pause": "Paused",
+    "resume": "Resumed",
+}
+
+
+async def act_on_node(fleet: Fleet, action: str, port: int) -> str:
+    """Carry out an action, such as `kill`, and return a sentence about the result. Raises UpError."""
+    node = next((node for node in fleet.deployment.nodes if node.port == port), None)
+    if node is None:
+        raise UpError(f"The node on port {port} has been removed.")
+    address = f"{node.host}:{port}"
+    if action == "start" and node.is_up:
+        is_paused = await node.query(UpNode.run_state) != "running"
+        return (
+            f"{address} is paused: `node resume` continues it."
+            if is_paused
+            else f"{address} is already running."
+        )
+    if action in ("stop", "kill") and not node.is_up:
+        return f"{address} is already down."
+    fleet.awaited_nodes.add(node)
+    try:
+        await _perform(fleet, action, node)
+    except (CommandError, StateError) as error:
+        raise UpError(f"Cannot {action} {address}: {str(error).removeprefix('ERR ')}") from None
+    finally:
+        if node.is_up:
+            fleet.awaited_nodes.discard(node)
+    return f"{_PAST_TENSES[action]} {address}."
+
+
+async def _perform(fleet: Fleet, action: str, node: Any) -> None:
+    match action:
+        case "stop":
+            await _stop(node)
+        case "restart":
+            await _stop(node)
+            await fleet.perform("start", [node.port])
+        case "pause":
+            await fleet.perform("pause", [node.port, math.inf])
+        case "kill" | "start" | "resume":
+            await fleet.perform(action, [node.port])
+        case _:
+            raise StateError("the version that has started it does not know this action")
+
+
+async def _stop(node: Any) -> None:
+    """Stop a node if it runs. Unlike FAULT, leave it running if it cannot save its data."""
+    if node.is_up:
+        await node.call(UpNode.stop_if_saved)
+        await node.wait_until_ended()

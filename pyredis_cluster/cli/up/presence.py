@@ -1,0 +1,177 @@
+"""Lets `ps`, `status`, `node`, `down` and a repeated `up --detach` find this process, and answers them."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+from collections.abc import Callable, Sequence
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any, Final
+
+from pyredis_cluster.cli.up.background.detaching import down_command
+from pyredis_cluster.cli.up.background.records import DetachedCluster, Location
+from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
+from pyredis_cluster.cli.up.background.view import NodeView, View
+from pyredis_cluster.cli.up.hosting import PreparedNodes
+from pyredis_cluster.cli.up.nodes.node_actions import act_on_node
+from pyredis_cluster.cli.up.nodes.up_node import UpNode
+from pyredis_cluster.cli.up.report import SENTINEL, NodeReport
+from pyredis_cluster.cli.up.shape import UpError
+
+_READY_LIMIT_S: Final = 60.0
+"""How long a repeated `up --detach` waits for the nodes that it has started."""
+_RECOVERY_LIMIT_S: Final = 3.0
+"""How long it waits if all nodes are running, but are not ready."""
+
+
+class Presence:
+    """The part of a running `up` that other programs talk to, through its state directory.
+
+    `name` is the value of --name. `handle_signal` stops the nodes, and takes the name of a signal.
+    """
+
+    def __init__(
+        self, state_dir: StateDirectory, name: str, nodes: PreparedNodes, handle_signal: Callable[[str], None]
+    ) -> None:
+        self._state_dir = state_dir
+        self._name = name
+        self._nodes = nodes
+        self._fleet = nodes.fleet
+        self._handle_signal = handle_signal
+        self._page_url = ""
+        self._initial_config = self._read_config_file()
+        self._has_told_down = False
+        self._replies: set[asyncio.Future[None]] = set()
+        self._change_lock = asyncio.Lock()
+
+    def publish(self, page_url: str) -> None:
+        """Record how to reach the nodes, which have just started. Raises OSError."""
+        self._page_url = page_url
+        self._update_files()
+        self._state_dir.publish(self._describe_cluster(self._fleet.reports, self._fleet.problems))
+
+    async def serve(self) -> None:
+        """Poll the state directory for requests, and keep its files up to date, until cancelled."""
+        try:
+            while True:
+                with contextlib.suppress(OSError):
+                    if self._update_files():
+                        self._check_for_down()
+                        self._begin_replies()
+                await asyncio.sleep(2 * POLL_S)
+        finally:
+            for reply in self._replies:
+                reply.cancel()
+
+    def _update_files(self) -> bool:
+        """Restore deleted files, and record moved folders. Return False if another `up` has taken over."""
+        state_dir, fleet = self._state_dir, self._fleet
+        directory = fleet.locate(self._nodes.directory) if fleet.is_kept else None
+        state_dir.set_location(Location(os.getpid(), fleet.project.present_path(), directory))
+        if not state_dir.restore():
+            return False
+        if state_dir.is_detached and not state_dir.log.exists():
+            with state_dir.log.open("ab") as log:
+                os.dup2(log.fileno(), 1)
+                os.dup2(log.fileno(), 2)
+        return True
+
+    def _check_for_down(self) -> None:
+        """Handle the file that `down` creates like SIGTERM. Tell `down` if a node then cannot save."""
+        if self._state_dir.stop.exists():
+            self._state_dir.stop.unlink()
+            self._handle_signal("SIGTERM")
+        elif self._fleet.keeps_running and not self._has_told_down:
+            self._has_told_down = True
+            self._state_dir.keeps_running.touch()
+
+    def _begin_replies(self) -> None:
+        for path, request in self._state_dir.mailbox.claim_requests():
+            reply = asyncio.ensure_future(self._reply(path, request))
+            self._replies.add(reply)
+            reply.add_done_callback(self._replies.discard)
+
+    async def _reply(self, path: Path, request: list[Any]) -> None:
+        mailbox = self._state_dir.mailbox
+        try:
+            mailbox.reply(path, result=await self._carry_out(request))
+        except UpError as error:
+            mailbox.reply(path, error=str(error))
+        except Exception as error:
+            mailbox.reply(path, error=f"The process of the deployment has failed with {error!r}.")
+            raise
+
+    async def _carry_out(self, request: list[Any]) -> object:
+        if request == ["describe"]:
+            return asdict(await self._look())
+        async with self._change_lock:
+            if self._fleet.is_stopped:
+                raise UpError("The deployment is stopping.")
+            match request:
+                case ["start-ended"]:
+                    return await self._start_ended_nodes()
+                case ["node", str(action), int(port)]:
+                    return await act_on_node(self._fleet, action, port)
+        raise UpError("The deployment was started by another version, which does not know this request.")
+
+    async def _start_ended_nodes(self) -> list[str]:
+        """Start the nodes that have ended, and wait until all are ready. Return a sentence about each."""
+        deployment = self._fleet.deployment
+        sentences = []
+        limit_s = _RECOVERY_LIMIT_S
+        for node in [node for node in deployment.nodes if node.has_ended]:
+            try:
+                sentences.append(await act_on_node(self._fleet, "start", node.port))
+                limit_s = _READY_LIMIT_S
+            except UpError as error:
+                sentences.append(str(error))
+        view = await self._look()
+        if (sentences or view.problems) and not any(node.problem for node in view.nodes):
+            with contextlib.suppress(TimeoutError):  # The next view has the reasons.
+                await deployment.wait_ready(limit_s)
+        return sentences
+
+    async def _look(self) -> View:
+        """Ask each node for its state and role."""
+        from pyredis_cluster.cli.up.nodes.completeness import check_completeness
+
+        members = list(self._fleet.deployment.nodes)
+        reports = [await member.query(UpNode.report) for member in members]
+        nodes = [await self._look_at_node(*pair) for pair in zip(members, reports, strict=True)]
+        problems = [node.problem for node in nodes if node.problem]
+        problems = problems or (await check_completeness(members)).problems
+        running = [report for report in reports if report is not None]
+        if all(report.role == SENTINEL for report in running):
+            running = self._fleet.reports  # The addresses and the login are needed in any case.
+        has_changed_config = self._read_config_file() != self._initial_config
+        return View(self._describe_cluster(running, problems), nodes, problems, has_changed_config)
+
+    async def _look_at_node(self, member: Any, report: NodeReport | None) -> NodeView:
+        if report is not None:
+            return NodeView(
+                member.host, member.port, report.role, await member.query(UpNode.run_state) or "down"
+            )
+        role = SENTINEL if member.port in self._nodes.options.shape.sentinel_ports else None
+        # A process that runs but does not answer was suspended by a signal.
+        return NodeView(member.host, member.port, role, "paused" if member.is_up else "down")
+
+    def _describe_cluster(self, reports: Sequence[NodeReport], problems: Sequence[str]) -> DetachedCluster:
+        note = f"The events of the nodes are in {self._state_dir.log}."
+        end = f"`{down_command(self._name)}`"
+        return DetachedCluster(
+            self._name,
+            self._fleet.project.present_path(),
+            os.getpid(),
+            self._nodes.format_table(reports, problems, self._page_url, note, end=end),
+            self._nodes.format_json(reports, problems, self._page_url),
+        )
+
+    def _read_config_file(self) -> bytes | None:
+        """Return the content of the --config file. None if it is missing, unreadable or a pipe."""
+        path = self._nodes.present_options.config_file
+        with contextlib.suppress(OSError):
+            if path and os.path.isfile(path):
+                return Path(path).read_bytes()
+        return None
