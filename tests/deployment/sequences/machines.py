@@ -200,6 +200,11 @@ class Operations(RuleBasedStateMachine):
 
 
 class ClusterOperations(Operations):
+    def supports(self, how, port):
+        # Two isolated primaries suspect all other nodes. When they meet again, their reports are a quorum,
+        # and the protocol replaces healthy primaries.
+        return how != "isolate" or not (self.model.is_primary(port) and self.model.isolated)
+
     def check_roles(self):
         super().check_roles()
         model = self.model
