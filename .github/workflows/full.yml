@@ -19,7 +19,7 @@ jobs:
           - versions
           - oldest pythons loopback benchmarks
           - windows page
-          - redis-suite known-bugs databases strace
+          - redis-suite redis-py known-bugs databases strace
           - clients applications
           - backups durability
     uses: ./.github/workflows/script.yml
