@@ -37,6 +37,9 @@ class PairedSocket(Socket):
     def getpeername(self) -> Address:
         return self._peer_address
 
+    def dup(self) -> Any:
+        return socket.fromfd(self.fileno(), self.family, self.type)
+
     def setsockopt(self, level: int, *option: Any) -> None:
         if level != socket.IPPROTO_TCP:
             super().setsockopt(level, *option)
@@ -70,7 +73,8 @@ class ClientSocket(PairedSocket):
 
     def _deliver(self, data: Any, send: Callable[..., int | None], *flags: int) -> int:
         """Run `data` inline, or else pass it to `send`. Return the number of bytes that were accepted."""
-        if self.fileno() >= 0 and self.run_inline(data):
+        # A patch of `recv` applies to the server, too, but only if that reads from its socket.
+        if self.fileno() >= 0 and not is_socket_method_patched("recv") and self.run_inline(data):
             return len(data)
         try:
             return send(data, *flags) or len(data)

@@ -21,6 +21,7 @@ BLOCKING = [
 ]
 ASYNC = [
     *(f"redis.asyncio.connection.Connection.{name}" for name in CONNECTION_METHODS),
+    "redis.asyncio.connection.Connection._connection_arguments",
     "asyncio.open_connection",
     "asyncio.StreamWriter.drain",
     "socket.socket.connect",
@@ -70,3 +71,13 @@ async def test_a_patch_breaks_an_async_client(async_redis_server, name):
     by_url = redis.asyncio.Redis(host=server.host, port=server.port, **options)
     async with by_url, server.client(**options) as direct:
         await compare_outages(name, by_url, direct)
+
+
+def test_a_patch_of_recv_breaks_an_open_connection(redis_server):
+    client = redis_server.client(retry=Retry(NoBackoff(), 0))
+    client.ping()
+    with (
+        mock.patch("socket.socket.recv", side_effect=ConnectionResetError),
+        pytest.raises(redis.ConnectionError),
+    ):
+        client.ping()
