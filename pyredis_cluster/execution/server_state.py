@@ -178,8 +178,11 @@ class ServerState:
         self.cluster: Cluster | None = None
         self.slot_migrations: SlotMigrations | None = None
         """None unless this is a cluster node of a version with atomic slot migration."""
-        self.log_import: Callable[[int, bytes, int, bytes], None] | None = None
-        """Gets database, key, expiry time and payload before a key is imported. May raise CommandError."""
+        self.log_moved_key: Callable[[int, bytes, int, bytes], None] | None = None
+        """Gets database, key, expiry time and payload of a key that migrates. May raise CommandError.
+
+        The payload is empty when the key has left.
+        """
         self.served_slots: ServedSlots | None = None
         self.faults: Faults | None = None
         """The faults that tests have requested; None without `enable-fault-command`."""

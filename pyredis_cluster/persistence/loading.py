@@ -90,8 +90,6 @@ class KeyspaceSink:
         self.function_codes: list[bytes] = []
         self.migration_task = b""
         """The slot migration that a node of Redis 8.4 was running when it wrote the data."""
-        self.covered_imports: list[str] = []
-        """The files of the node's import log whose keys are in the data."""
         self.select(0)
 
     @property
@@ -226,8 +224,6 @@ class KeyspaceSink:
             self._slot_marks = value
         elif lower == b"cluster-asm-task":
             self.migration_task = value
-        elif lower == b"covered-imports":
-            self.covered_imports = text.split()
         elif lower == b"repl-offset":
             self._offset = _number(value)
 

@@ -86,7 +86,11 @@ FORMS = {
     "failing command": ({"x.aof": aof("SET a 1", "LPOP a", "SET b 1")}, [], "1 command failed"),
     "shard dumps": ({"1.rdb": dump(key("a")), "2.rdb.gz": gzip.compress(dump(key("b")))}, [], ""),
     "shard AOFs": ({"1.aof": aof("SET a 1"), "2.aof": aof("FLUSHALL", "SET b 1")}, [], ""),
-    "repeated key": ({"1.rdb": dump(key("a", "old")), "2.rdb": BOTH}, [], "one copy of 1 key"),
+    "repeated key": (
+        {"1.rdb": dump(key("a", "old")), "2.rdb": BOTH},
+        ["1.rdb", "2.rdb"],
+        "one copy of 1 key",
+    ),
     "commands on shards": (
         {"s/1.rdb": STALE, "s/2.rdb": dump(key("c")), "x": b"SET a 1\nRENAME c b\nDEL deleted"},
         ["s", "x"],
@@ -113,7 +117,7 @@ FORMS = {
         {"1/dump.rdb": BOTH, "1/nodes.conf": make_nodes_conf("a", slots="1-16383")}
         | {"2/dump.rdb": dump(key("a", "old")), "2/nodes.conf": make_nodes_conf("b", slots="0")},
         [],
-        "one copy of 1 key",
+        "in the slots of other nodes",
     ),
     "failover by sentinels": (
         {"1/dump.rdb": STALE, "2/dump.rdb": BOTH, "3/s.conf": b"sentinel monitor m 127.0.0.1 2 2\n"},
@@ -152,7 +156,7 @@ def test_loading_a_backup_prefers_migrated_keys_to_stale_copies_on_the_source_no
         expected["c"] = "1"
     data, summary = load_and_read(tmp_path, files)
     assert data == expected
-    assert "Not read" not in summary
+    assert ("Not read" in summary) == has_saved
 
 
 @pytest.mark.parametrize("name", ["moved-keys.aof", "dropped-keys-1.aof"])

@@ -489,6 +489,47 @@ def test_an_import_log_that_a_snapshot_covers_is_not_replayed(laptop):
     assert laptop.ask(1, "GET", "{b}changed") == "2"
 
 
+@pytest.mark.parametrize("appendonly", ["no", "yes"])
+def test_an_import_log_does_not_overwrite_what_another_server_has_saved(laptop, appendonly):
+    move_saved_keys(laptop)
+    laptop.ask(0, "SAVE")
+    laptop.process.signal(signal.SIGKILL)
+    laptop.process.wait()
+    plain = laptop.serve(1, laptop.folder(1), "--appendonly", appendonly)
+    laptop.ask(1, "SET", "{b}changed", 2)
+    plain.signal(signal.SIGTERM)
+    plain.wait()
+    laptop.up()
+    assert laptop.ask(1, "MGET", "{b}kept", "{b}changed") == [None, "2"]
+    (copy,) = laptop.folder(1).glob("dropped-keys-*")
+    assert b"{b}kept" in copy.read_bytes()
+    assert copy.name in laptop.process.text()
+
+
+@pytest.mark.parametrize("kills_only_source", [False, True])
+def test_a_kill_in_the_middle_of_a_slot_brings_back_no_moved_key(laptop, kills_only_source):
+    laptop.up("--replicas", 0)
+    keys = ("{b}changed", "{b}deleted", "{b}kept")
+    laptop.ask(0, "MSET", keys[0], 1, keys[1], 1, keys[2], 1)
+    laptop.ask(0, "SAVE")
+    laptop.ask(0, "SET", "{b}changed", 2)
+    laptop.ask(1, "CLUSTER", "SETSLOT", key_slot(b"b"), "IMPORTING", laptop.id_of(0))
+    laptop.ask(0, "CLUSTER", "SETSLOT", key_slot(b"b"), "MIGRATING", laptop.id_of(1))
+    laptop.ask(0, "MIGRATE", "127.0.0.1", laptop.port + 1, "", 0, 20000, "KEYS", *keys[:2])
+    with redis.RedisCluster("127.0.0.1", laptop.port) as client:
+        assert client.delete("{b}deleted") == 1
+    laptop.ask(1, "SAVE")
+    if kills_only_source:
+        laptop.ask(1, "FAULT", "NODE", laptop.port, "KILL")
+        laptop.ask(1, "FAULT", "NODE", laptop.port, "START")
+        wait_until(lambda: "cluster_state:ok" in laptop.ask(0, "CLUSTER", "INFO"))
+    else:
+        kill_and_restart(laptop)
+    laptop.administer("fix", laptop.address(0))
+    with redis.RedisCluster("127.0.0.1", laptop.port) as client:
+        assert client.mget(keys) == [b"2", None, b"1"]
+
+
 def test_a_key_that_the_new_owner_lacks_is_reported_with_a_copy(laptop):
     move_saved_keys(laptop)
     laptop.ask(1, "DEL", "{b}changed")

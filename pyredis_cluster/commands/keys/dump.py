@@ -158,8 +158,8 @@ def _restore(call: Call, argv: list[bytes], *, is_import: bool) -> Reply:
             db.changed(key, NOTIFY_GENERIC, b"del")
             call.propagate(deletion(lazily=keyspace.lazy_free.server_del), key)
         return OK
-    if is_import and call.server.log_import is not None:
-        call.server.log_import(db.index, key, when_ms, argv[3])
+    if is_import and call.server.log_moved_key is not None:
+        call.server.log_moved_key(db.index, key, when_ms, argv[3])
     old = db.add_replacing(key, value)
     if when_ms:
         db.set_expire(key, when_ms)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 from dataclasses import dataclass, field
 
@@ -135,6 +136,10 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
     port = int(matched[1]) if matched else 0
     timeout_ms = timeout_ms if timeout_ms > 0 else _DEFAULT_TIMEOUT_MS
     request = Migration(argv[1], port, database, timeout_ms, options.auth, restores)
+    if server.log_moved_key is not None and not options.copies:
+        # A kill during the transfer can leave a key on both nodes. They must then have the same value.
+        for _, key, _, payload, *_ in restores:
+            server.log_moved_key(db.index, key, db.expires.get(key, 0), payload)
     moving = _Moving(call, [] if options.copies else [each[1] for each in restores])
     started_ns = server.monotonic_ns()
     outcome = server.host.migrate(request, lambda late: moving.finish_later(late, later))
@@ -162,6 +167,9 @@ class _Moving:
         for key in deleted:
             db.discard_replaced(key)
             db.changed(key, NOTIFY_GENERIC, b"del")
+            if self._server.log_moved_key is not None:
+                with contextlib.suppress(CommandError):  # The key has moved anyway. The failure is logged.
+                    self._server.log_moved_key(db.index, key, 0, b"")
         if deleted:
             self._server.propagation.replace(db.index, [b"DEL", *deleted])
         if error is not None:

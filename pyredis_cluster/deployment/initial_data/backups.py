@@ -3,48 +3,59 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
-from pyredis_cluster.deployment.initial_data.files import begins_with_command, load_error, read_content
-from pyredis_cluster.deployment.initial_data.roles import find_current_folders, is_directory_of_up
+from pyredis_cluster.deployment.initial_data.files import (
+    begins_with_command,
+    load_error,
+    read_content,
+    read_snapshot_time_ns,
+)
+from pyredis_cluster.deployment.initial_data.folder_search import (
+    AOF_NAME,
+    AOF_PART_NAME,
+    DUMP_NAME,
+    MANIFEST_NAME,
+    search_folder,
+)
+from pyredis_cluster.deployment.initial_data.roles import Role, choose_servers
+from pyredis_cluster.deployment.initial_data.saved_servers import SavedServer
 from pyredis_cluster.persistence.aof.manifest import ManifestError, parse_manifest
 from pyredis_cluster.server.storage.aof_mark import AOF_MARK, is_newer_than_aof
-from pyredis_cluster.server.storage.import_log import IMPORT_LOG_NAME
+from pyredis_cluster.server.storage.import_log import get_log_time_ns
 
-_MANIFEST: Final = re.compile(r".+\.manifest(\.gz)?")
-_AOF_PART: Final = re.compile(r"(?P<aof>.+)\.\d+\.(base\.(rdb|aof)|(?P<incr>incr)\.aof)(\.gz)?")
-"""Matches a file of a multi-part AOF, such as `appendonly.aof.1.base.rdb` or `appendonly.aof.2.incr.aof`."""
-_AOF: Final = re.compile(r".+\.aof(\.gz)?")
-_DUMP: Final = re.compile(r".+\.(rdb|rdb\.gz)|[^.]+\.gz")
-_MOVED_KEYS_FILE: Final = re.compile(r"(imported-keys-\d+|moved-keys|dropped-keys-\d+)\.aof")
-"""The files in which a node of `up` keeps keys of moved slots. They are not the node's AOF."""
-_AOF_FOLDER: Final = "appendonlydir"
-_MAX_FOLDER_DEPTH: Final = 2
-"""How far below a named folder the nodes' folders may be, as in `backup/node-1/data`."""
+_COPY_TIME_NS: Final = 1_000_000_000
+"""Modification times that differ by less may only show the order in which the files were copied."""
 
 
 @dataclass(frozen=True, slots=True)
 class Backup:
-    """The files that hold one server's data: a single file, or the files of an AOF in load order.
-
-    If `is_aof` is false, the format is detected from the content. `slots` are the slots that the node owned,
-    if known. `imports` are the files in which the node logged keys that it received in a slot migration,
-    oldest first; a new node may have only these.
-    """
+    """The files that hold one server's data: a single file, or the files of an AOF in load order."""
 
     paths: tuple[str, ...]
     is_aof: bool = False
-    slots: frozenset[int] | None = None
+    """If false, the format is detected from the content."""
     imports: tuple[str, ...] = ()
+    """The files of the node's `ImportLog` to replay, oldest first. A new node may have only these."""
+    manifest: str = ""
+    folder: str = ""
+    """The folder that the user has named. Empty if the user has named the files."""
+    role: Role = field(default_factory=Role)
+    alternative: Backup | None = None
+    """Other files that the server may have been using. They must have the same data."""
+
+    @property
+    def name(self) -> str:
+        """The path by which the user can load this backup."""
+        return self.manifest or (self.paths + self.imports)[0]
 
 
 def has_aof_name(path: str) -> bool:
     """Return whether the file name ends in `.aof` or `.aof.gz`."""
-    return _AOF.fullmatch(path) is not None
+    return AOF_NAME.fullmatch(path) is not None
 
 
 def find_backups(paths: Sequence[str], add_note: Callable[[str], None]) -> list[Backup]:
@@ -56,12 +67,12 @@ def find_backups(paths: Sequence[str], add_note: Callable[[str], None]) -> list[
     for path in paths:
         if os.path.isdir(path):
             backups += _find_backups_in_folder(path, add_note)
-        elif _MANIFEST.fullmatch(path):
+        elif MANIFEST_NAME.fullmatch(path):
             backups.append(_read_manifest(path))
         elif backups and backups[-1].paths and _continues_previous_file(path, backups[-1].paths[-1]):
             backups[-1] = Backup((*backups[-1].paths, path), is_aof=True)
         else:
-            backups.append(Backup((path,), is_aof=bool(_AOF_PART.fullmatch(path))))
+            backups.append(Backup((path,), is_aof=bool(AOF_PART_NAME.fullmatch(path))))
     return backups
 
 
@@ -70,12 +81,12 @@ def _continues_previous_file(path: str, previous: str) -> bool:
 
     For example, `appendonly.aof.1.incr.aof` continues `appendonly.aof.1.base.rdb`.
     """
-    part = _AOF_PART.fullmatch(path)
-    if previous_part := _AOF_PART.fullmatch(previous):
+    part = AOF_PART_NAME.fullmatch(path)
+    if previous_part := AOF_PART_NAME.fullmatch(previous):
         return part is not None and bool(part["incr"]) and part["aof"] == previous_part["aof"]
     if part is not None:
-        return bool(part["incr"]) and (has_aof_name(previous) or bool(_DUMP.fullmatch(previous)))
-    return bool(_DUMP.fullmatch(previous)) and has_aof_name(path) and begins_with_command(path)
+        return bool(part["incr"]) and (has_aof_name(previous) or bool(DUMP_NAME.fullmatch(previous)))
+    return bool(DUMP_NAME.fullmatch(previous)) and has_aof_name(path) and begins_with_command(path)
 
 
 def _read_manifest(path: str) -> Backup:
@@ -87,7 +98,7 @@ def _read_manifest(path: str) -> Backup:
     if manifest.is_empty:
         raise load_error(path, "the manifest names no file")
     paths = [os.path.join(os.path.dirname(path), file.name) for file in manifest.to_load()]
-    return Backup(tuple(map(_find_plain_or_gzip, paths)), is_aof=True)
+    return Backup(tuple(map(_find_plain_or_gzip, paths)), is_aof=True, manifest=path)
 
 
 def _find_plain_or_gzip(path: str) -> str:
@@ -98,105 +109,82 @@ def _find_plain_or_gzip(path: str) -> str:
 def _find_backups_in_folder(path: str, add_note: Callable[[str], None]) -> list[Backup]:
     """Return the backups in a folder that the user has named, and report skipped files to `add_note`."""
     try:
-        backups, skip_reasons = _search_folder(Path(path), _MAX_FOLDER_DEPTH)
+        found = search_folder(Path(path))
+        if not found.data_files:
+            raise load_error(path, "the folder has no .rdb file and no AOF. Name other files one by one.")
+        roles = choose_servers(Path(path), found.servers, found.monitors)
+        skip_reasons = dict.fromkeys(found.unused, "unless you name them")
+        backups = []
+        for server in found.servers:
+            if server in roles:
+                backups.append(replace(_choose_files(server, skip_reasons), folder=path, role=roles[server]))
+            else:
+                skip_reasons |= dict.fromkeys(server.data_files, "as they are replicas or former primaries")
     except OSError as error:
         raise load_error(error.filename or path, error.strerror or str(error)) from None
-    if not backups:
-        raise load_error(path, "the folder has no .rdb file and no AOF. Name other files one by one.")
     for reason in dict.fromkeys(skip_reasons.values()):
         names = ", ".join(str(skipped) for skipped in skip_reasons if skip_reasons[skipped] == reason)
         add_note(f"Not read, {reason}: {names}.")
     return backups
 
 
-def _search_folder(folder: Path, depth: int) -> tuple[list[Backup], dict[Path, str]]:
-    """Find the backups in a folder. If it has none, search its subfolders, up to `depth` levels down.
+def _choose_files(server: SavedServer, skip_reasons: dict[Path, str]) -> Backup:
+    """Return the files that the server would load, and add its other files to `skip_reasons`."""
+    aof, dump = server.aof, server.dump
+    if aof is None:
+        return _make_dump_backup(server, skip_reasons)
+    if dump is None:
+        return _make_aof_backup(aof, server, skip_reasons)
+    if is_newer_than_aof(dump, server.folder / AOF_MARK):
+        skip_reasons[aof] = "as the dump is newer"
+        return _make_dump_backup(server, skip_reasons)
 
-    Like a server, this prefers an AOF to a dump, except if the dump is marked as newer. Of several
-    subfolders, only those with the current data of a shard are used, which usually leaves out replicas.
+    appendonly = "yes" if server.is_of_up else server.directives.get("appendonly", "").lower()
+    aof_ns = _read_last_write_ns(aof)
+    if appendonly == "no":
+        skip_reasons[aof] = "as `appendonly` is off"
+        backup = _make_dump_backup(server, skip_reasons)
+        if aof_ns > read_snapshot_time_ns(dump):  # The command line may have turned the AOF on.
+            return replace(backup, alternative=_read_aof(aof))
+        return backup
+    backup = _make_aof_backup(aof, server, skip_reasons)
+    if server.may_aof_be_a_copy:
+        is_certain = aof_ns > dump.stat().st_mtime_ns + _COPY_TIME_NS
+    else:
+        is_certain = appendonly == "yes" or read_snapshot_time_ns(dump) <= aof_ns
+    return backup if is_certain else replace(backup, alternative=Backup((str(dump),)))
 
-    Returns the backups, and a mapping from each skipped path to the reason, worded for the user.
-    """
-    files, subfolders = _list_folder(folder)
-    aofs = _find_aofs(files)
-    if (aof_folder := _find_aof_folder(subfolders)) is not None:
-        aof_files, _ = _list_folder(aof_folder)
-        aofs = _find_aofs(aof_files) or aofs
-        subfolders.remove(aof_folder)
-    dumps = [file for file in files if _DUMP.fullmatch(file.name) and not _AOF_PART.fullmatch(file.name)]
-    skip_reasons = {}
-    if aofs and any(is_newer_than_aof(dump, folder / AOF_MARK) for dump in dumps):
-        skip_reasons[aof_folder or Path(aofs[0].paths[0])] = "as the dump is newer"
-        aofs = []
-    backups = aofs or _make_dump_backups(dumps, files)
-    if is_directory_of_up(folder):  # The nodes of `up --dir` read only their own subfolders.
-        backups = []
 
-    used_paths = {path for backup in backups for path in backup.paths + backup.imports}
-    for file in files:
-        if str(file) in used_paths or file in skip_reasons or _MANIFEST.fullmatch(file.name):
-            continue
-        if aofs and file in dumps:
-            skip_reasons[file] = "as a server prefers its AOF"
-        elif file.suffix in (".rdb", ".aof", ".gz", ".redis"):
-            skip_reasons[file] = "unless you name them"
-    subfolder_results = {}
-    if depth:
-        subfolder_results = {subfolder: _search_folder(subfolder, depth - 1) for subfolder in subfolders}
-    folders_with_data = [
-        subfolder for subfolder, (inner_backups, _) in subfolder_results.items() if inner_backups
-    ]
-    if backups:
-        return backups, skip_reasons | dict.fromkeys(folders_with_data, "unless you name them")
-
-    slots_by_current_folder = find_current_folders(folder, folders_with_data) if folders_with_data else {}
-    for subfolder in folders_with_data:
-        if subfolder in slots_by_current_folder:
-            inner_backups, inner_reasons = subfolder_results[subfolder]
-            slots = slots_by_current_folder[subfolder]
-            backups += [replace(backup, slots=backup.slots or slots) for backup in inner_backups]
-            skip_reasons |= inner_reasons
+def _make_dump_backup(server: SavedServer, skip_reasons: dict[Path, str]) -> Backup:
+    """Return the backup with the server's dump, and the files of its import log that are newer."""
+    dump_ns = read_snapshot_time_ns(server.dump) if server.dump and server.import_log else 0
+    imports = []
+    for path in server.import_log:
+        if get_log_time_ns(path.name) > dump_ns:
+            imports.append(str(path))
         else:
-            skip_reasons[subfolder] = "as they are replicas or former primaries"
-    return backups, skip_reasons
+            skip_reasons[path] = "as the dump is newer"
+    return Backup((str(server.dump),) if server.dump else (), imports=tuple(imports))
 
 
-def _make_dump_backups(dumps: Sequence[Path], files: Sequence[Path]) -> list[Backup]:
-    """Return a backup for each dump, including the files of keys that its node imported in a reshard."""
-    imports = tuple(str(file) for file in files if IMPORT_LOG_NAME.fullmatch(file.name))
-    if imports and not dumps:
-        return [Backup((), imports=imports)]
-    return [Backup((str(dump),), imports=imports) for dump in dumps]
+def _make_aof_backup(aof: Path, server: SavedServer, skip_reasons: dict[Path, str]) -> Backup:
+    for path in server.data_files:
+        if path != aof:
+            skip_reasons[path] = "as a server prefers its AOF"
+    return _read_aof(aof)
 
 
-def _list_folder(folder: Path) -> tuple[list[Path], list[Path]]:
-    """Return the files and the subfolders, except hidden and temporary ones."""
-    ignored = (".", "temp-", "lost+found")
-    entries = sorted(entry for entry in folder.iterdir() if not entry.name.startswith(ignored))
-    files = [entry for entry in entries if not entry.is_dir()]
-    subfolders = [entry for entry in entries if entry.is_dir()]
-    return files, subfolders
-
-
-def _find_aof_folder(subfolders: Sequence[Path]) -> Path | None:
-    """Return the subfolder that holds the server's AOF, or None.
-
-    That is `appendonlydir`, or else the only subfolder with a manifest. Several subfolders with a manifest
-    are taken to be the folders of different shards.
-    """
-    for folder in subfolders:
-        if folder.name == _AOF_FOLDER:
-            return folder
-    with_manifest = [folder for folder in subfolders if any(folder.glob("*.manifest"))]
-    return with_manifest[0] if len(with_manifest) == 1 else None
-
-
-def _find_aofs(files: Sequence[Path]) -> list[Backup]:
-    """Return a backup for each AOF in `files`. Raises InitialDataError if an AOF lacks its manifest."""
-    if manifests := [file for file in files if _MANIFEST.fullmatch(file.name)]:
-        return [_read_manifest(str(file)) for file in manifests]
-    if parts := [file for file in files if _AOF_PART.fullmatch(file.name)]:
+def _read_aof(aof: Path) -> Backup:
+    """Return the backup for a manifest or a single file. Raises InitialDataError."""
+    if not MANIFEST_NAME.fullmatch(aof.name):
+        return Backup((str(aof),), is_aof=True)
+    if not aof.exists():
         cause = "the manifest of the AOF is missing. Name its base file, and then its incr files."
-        raise load_error(str(parts[0].parent), cause)
-    aofs = [file for file in files if has_aof_name(file.name) and not _MOVED_KEYS_FILE.fullmatch(file.name)]
-    return [Backup((str(file),), is_aof=True) for file in aofs]
+        raise load_error(str(aof.parent), cause)
+    return _read_manifest(str(aof))
+
+
+def _read_last_write_ns(aof: Path) -> int:
+    """Return the latest modification time of the files of an AOF. Raises OSError."""
+    prefix = aof.name.removesuffix(".gz").removesuffix("manifest")
+    return max(path.stat().st_mtime_ns for path in aof.parent.iterdir() if path.name.startswith(prefix))

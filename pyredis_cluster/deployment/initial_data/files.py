@@ -9,12 +9,13 @@ import os
 import re
 import sys
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final, NoReturn
 
 from pyredis_cluster.printable import printable
 from pyredis_cluster.server.errors import InitialDataError
+from pyredis_cluster.server.storage.dump_time import HEAD_BYTES, read_dump_time_ns
 
 _GZIP: Final = b"\x1f\x8b"
 _OTHER_ARCHIVES: Final = {
@@ -31,6 +32,12 @@ _OTHER_ARCHIVES: Final = {
 def load_error(place: str, cause: str) -> InitialDataError:
     """Return the exception for a file, or a place in a file, that cannot be loaded."""
     return InitialDataError(printable(f"Cannot load {place}: {cause}"))
+
+
+def ambiguity_error(folder: str | Path, cause: str, choices: Iterable[str | Path]) -> InitialDataError:
+    """Return the exception for a folder that does not show which of its files have the current data."""
+    names = ", ".join(dict.fromkeys(map(str, choices)))
+    return load_error(str(folder), f"{cause}. Name the files to load instead. Choose from: {names}.")
 
 
 def read_content(path: str) -> bytes:
@@ -66,6 +73,15 @@ def begins_with_command(path: str) -> bool:
 def read_modification_time_ms(path: str) -> int | None:
     """Return the Unix time at which a file was last changed, or None for a pipe."""
     return int(1000 * os.path.getmtime(path)) if os.path.isfile(path) else None
+
+
+def read_snapshot_time_ns(dump: Path) -> int:
+    """Return the Unix time of the snapshot in a dump, or 0. Raises OSError and InitialDataError."""
+    with dump.open("rb") as file:
+        head = file.read(HEAD_BYTES)
+    if head.startswith(_GZIP):
+        head = read_content(str(dump))
+    return read_dump_time_ns(str(dump), head)
 
 
 class ReadOnlyDisk:

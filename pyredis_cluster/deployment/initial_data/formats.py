@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
 import re
 from collections.abc import Callable, Sequence
 from typing import Final
 
 from pyredis_cluster.persistence.aof.stream import AofFormatError, CommandReader
-from pyredis_cluster.persistence.rdb import opcodes
-from pyredis_cluster.persistence.rdb.errors import RdbError
-from pyredis_cluster.persistence.rdb.strings import read_string
+from pyredis_cluster.persistence.rdb.header_fields import read_header_fields
 
 _RDB_HEADER: Final = re.compile(rb"REDIS\d{4}|VALKEY\d{3}")
 _RESP: Final = re.compile(rb"(#TS:\d+\r\n)*\*\d+\r\n\$")
@@ -27,7 +24,7 @@ def is_rdb(content: bytes) -> bool:
 
 def is_aof_preamble(content: bytes) -> bool:
     """Return whether the RDB data at the start of `content` says that it is part of an AOF."""
-    fields = _read_header_fields(content)
+    fields = read_header_fields(content)
     return b"1" in (fields.get(b"aof-base"), fields.get(b"aof-preamble"))
 
 
@@ -61,21 +58,7 @@ def is_written_by_server(content: bytes, is_data_command: Callable[[list[bytes]]
 def find_save_time_ms(contents: Sequence[bytes]) -> int | None:
     """Return the latest Unix time that is recorded in a dump or the files of an AOF, or None."""
     times_s = [int(text) for content in contents for text in _TIMESTAMP.findall(content)[-1:]]
-    created = _read_header_fields(contents[0]).get(b"ctime", b"")
+    created = read_header_fields(contents[0]).get(b"ctime", b"")
     if created.isdigit() and len(created) <= 12:  # A longer number is no plausible time in seconds.
         times_s.append(int(created))
     return 1000 * max(times_s) if times_s else None
-
-
-def _read_header_fields(content: bytes) -> dict[bytes, bytes]:
-    """Return the auxiliary RDB fields before the first key.
-
-    Damaged data is ignored; the loader reports it.
-    """
-    fields = {}
-    position = opcodes.HEADER_BYTES
-    with contextlib.suppress(RdbError, IndexError):
-        while is_rdb(content) and content[position] == opcodes.OPCODE_AUX:
-            name, position = read_string(content, position + 1)
-            fields[name], position = read_string(content, position)
-    return fields

@@ -6,7 +6,6 @@ Dumps and AOFs go through the code that loads them when a server starts, so the 
 from __future__ import annotations
 
 import asyncio
-import os
 import random
 import re
 from collections.abc import Callable, Iterator, Mapping
@@ -22,6 +21,7 @@ from pyredis_cluster.execution.clients.gate_bits import GATE_LOADING
 from pyredis_cluster.persistence.aof.manifest import BASE, INCREMENT, AofFile, Manifest
 from pyredis_cluster.persistence.aof.stream import AofFormatError
 from pyredis_cluster.persistence.rdb.errors import RdbError
+from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.aof.directory import AofDirectory
 from pyredis_cluster.server.errors import InitialDataError, StartError, StateError
 from pyredis_cluster.server.log import Log, write_nowhere
@@ -173,17 +173,21 @@ class Loader:
         return [f"{failure['command'].upper()}: {failure['error']}" for failure in failures]
 
     def load_imports(self, path: str) -> None:
-        """Load a file of keys that a node received in a slot migration (see `ImportLog`).
-
-        The file is skipped if the dump already contains these keys. Raises InitialDataError.
-        """
-        if os.path.basename(path) in self.server.loading.covered_imports:
-            return
+        """Replay a file of a node's `ImportLog`. Raises InitialDataError."""
         try:
             keys = decode_keys(read_content(path))
             apply_unchecked(self.server, [request for key in keys for request in key.requests()])
         except (AofFormatError, StateError) as error:
             raise load_error(path, str(error)) from None
+
+    def delete_slots(self, slots: frozenset[int]) -> int:
+        """Delete the keys in these slots, and return their number. O(keys)."""
+        count = 0
+        for db in self.databases:
+            if keys := [key for key in db.values if key_slot(key) in slots]:
+                apply_unchecked(self.server, [[b"SELECT", b"%d" % db.index], [b"DEL", *keys]])
+                count += len(keys)
+        return count
 
     def _finish_loading(self) -> None:
         """End the loading, and delete the keys and hash fields that a server would now expire."""

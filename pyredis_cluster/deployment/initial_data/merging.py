@@ -32,11 +32,10 @@ class Merger:
         self.conflicts: list[bytes] = []
         """The names of the libraries and indexes that were defined differently in two data sets."""
 
-    def add(self, data: InitialData, slots: frozenset[int] | None = None) -> None:
+    def add(self, data: InitialData, importing_slots: frozenset[int]) -> None:
         """Add the keys, functions, scripts and indexes of one shard. O(keys).
 
-        A key replaces an earlier key of the same name, unless `slots` (the slots that the shard owned) is
-        given and the key is in none of them.
+        A key replaces an earlier key of the same name, except in the slots that the shard was importing.
         """
         keys = dict(data.keys)
         if delay_ms := self._time_ms - data.time_ms:
@@ -44,7 +43,7 @@ class Merger:
         for location in sorted(keys.keys() & self._keys.keys()):
             _, key = location
             self.repeated_keys.append(key)
-            if slots is not None and key_slot(key) not in slots:
+            if key_slot(key) in importing_slots:
                 del keys[location]
         self._keys.update(keys)
         self._scripts.update(data.scripts)

@@ -23,7 +23,9 @@ from pyredis_cluster.deployment.initial_data.command_file import (
     selects_database,
 )
 from pyredis_cluster.deployment.initial_data.content import InitialData
+from pyredis_cluster.deployment.initial_data.copies import CopyFinder, have_same_data
 from pyredis_cluster.deployment.initial_data.files import (
+    ambiguity_error,
     load_error,
     read_content,
     read_modification_time_ms,
@@ -63,8 +65,8 @@ class InitialDataReader:
         self._merger = Merger(now_ms)
         self._loader: Loader | None = None
         """The loader with the data of the last file, which is not merged yet."""
-        self._owned_slots: frozenset[int] | None = None
-        """The slots of the node that wrote the last file, or None if they are unknown."""
+        self._importing_slots: frozenset[int] = frozenset()
+        """The slots that the node which wrote the last file was importing."""
         self._can_run_commands = False
         """Whether the loader has all data so far, in its final form, so that commands can run on it."""
         self._notes: list[str] = []
@@ -76,8 +78,12 @@ class InitialDataReader:
     async def read(self, paths: Sequence[str]) -> tuple[InitialData, str]:
         """Read the files in order, and return their data and a summary. Raises InitialDataError."""
         try:
-            for number, backup in enumerate(find_backups(paths, self._notes.append)):
+            backups = find_backups(paths, self._notes.append)
+            copies = CopyFinder(backups)
+            for number, backup in enumerate(backups):
                 await self._read_backup(backup, is_first=number == 0)
+                if backup.folder:
+                    await self._keep_current_data(backup, copies)
             self._merge_loader_data()
         finally:
             self._close_loader()
@@ -112,13 +118,42 @@ class InitialDataReader:
         self._finish_backup(backup, is_first=is_first)
 
     def _finish_backup(self, backup: Backup, *, is_first: bool) -> None:
-        """After loading a backup, add the keys that its node got in slot migrations, and record its slots."""
+        """After loading a backup, replay the import log of its node."""
         assert self._loader is not None
         for path in backup.imports:
             self._loader.load_imports(path)
-        self._owned_slots = backup.slots
         # Commands can run on this loader only if its data needs no merging, filtering or shifting of TTLs.
         self._can_run_commands = is_first and self._choices.db is None and not self._choices.fresh_ttls
+
+    async def _keep_current_data(self, backup: Backup, copies: CopyFinder) -> None:
+        """After loading a backup from a folder, drop the keys that its server would not serve.
+
+        Raises InitialDataError if the folder has another version of the same data.
+        """
+        loader = self._loader
+        if loader is None:  # It was a file of commands, whose data is merged already.
+            return
+        for other in (backup.alternative, copies.find_earlier_copy(backup, loader.server)):
+            if other is not None and not await self._has_same_data(loader, other):
+                cause = "it has two versions of the same data, and does not show which is current"
+                raise ambiguity_error(backup.folder, cause, [other.name, backup.name])
+        role = backup.role
+        self._importing_slots = role.importing_slots
+        if role.foreign_slots and (count := loader.delete_slots(role.foreign_slots)):
+            self._notes.append(
+                f"Left out {counted(count, 'key')} of {backup.name} in the slots of other nodes."
+            )
+
+    async def _has_same_data(self, loader: Loader, backup: Backup) -> bool:
+        """Return whether `backup` has the same keys and values as the loader. O(data)."""
+        keyspace = loader.server.state.keyspace
+        reader = InitialDataReader(self._config, keyspace.now_ms, self._show_progress)
+        try:
+            await reader._read_backup(backup, is_first=True)
+            assert reader._loader is not None
+            return have_same_data(reader._loader.server.state.keyspace, keyspace)
+        finally:
+            reader._close_loader()
 
     def _read_file(self, path: str) -> bytes:
         """Read a file, and repair its line ends if it is an AOF that was converted to LF."""
@@ -234,19 +269,20 @@ class InitialDataReader:
         self._expired_count += self._loader.expired_count
         if any(db.had_field_times and not db.expires_fields for db in self._loader.databases):
             self._notes.append("Hash fields will not expire, because that needs Redis 7.4 or Valkey 9.")
-        slots = self._owned_slots
+        importing_slots = self._importing_slots
         self._close_loader()
         chosen_db = self._choices.db if db_index is None else db_index
         if chosen_db is not None:
             self._skipped_key_counts.update(db for db, _ in data.keys if db != chosen_db)
             keys = {(0, key): copy for (db, key), copy in data.keys.items() if db == chosen_db}
             data = replace(data, keys=keys)
-        self._merger.add(data, slots)
+        self._merger.add(data, importing_slots)
 
     def _close_loader(self) -> None:
         if self._loader is not None:
             self._loader.close()
-        self._loader = self._owned_slots = None
+        self._loader = None
+        self._importing_slots = frozenset()
         self._can_run_commands = False
 
     def _check_databases(self, data: InitialData, file_names: str) -> None:

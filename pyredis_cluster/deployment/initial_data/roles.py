@@ -1,100 +1,166 @@
-"""Uses the nodes' configuration files to find the folders that hold the current data of a deployment."""
+"""Uses the nodes' configuration files to choose the servers that hold the current data of a deployment."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import combinations
 from pathlib import Path
-from typing import Final
 
-_UP_FILE: Final = "cluster.json"
-"""Marks the directory of `up --dir`, which has a folder for each port."""
-_MYSELF: Final = re.compile(r"^(\w{40}) \S+ (myself\S*) (\S+) \d+ \d+ (\d+) \S+(.*)", re.MULTILINE)
-_SLOTS: Final = re.compile(r" (\d{1,5})(?:-(\d{1,5}))?\b")
-_REPLICA_OF: Final = re.compile(r"^(?:replicaof|slaveof) +\S+ +\"?(\d+)", re.MULTILINE | re.IGNORECASE)
-_MONITOR: Final = re.compile(r"^sentinel monitor .+ (\d+) \d+\s*$", re.MULTILINE)
-_EPOCH: Final = re.compile(r"^sentinel config-epoch .+ (\d+)\s*$", re.MULTILINE)
+from pyredis_cluster.deployment.initial_data.conf_files import Monitor, NodeLine, NodesConf
+from pyredis_cluster.deployment.initial_data.files import ambiguity_error
+from pyredis_cluster.deployment.initial_data.saved_servers import SavedServer
 
 
 @dataclass(frozen=True, slots=True)
-class _ClusterNode:
-    """What the nodes.conf in `folder` says about the node that wrote it."""
+class Role:
+    """The part of a deployment's data that a server holds."""
 
-    folder: Path
-    shard: str
-    """The node id of the shard's primary."""
-    is_replica: bool
-    epoch: int
-    slots: frozenset[int]
-
-
-def is_directory_of_up(root: Path) -> bool:
-    """Return whether `up --dir` has used this directory."""
-    return (root / _UP_FILE).is_file()
+    shard: str = ""
+    """The same for all servers that hold copies of the same data. Empty if that is unknown."""
+    is_cluster_node: bool = False
+    foreign_slots: frozenset[int] = frozenset()
+    """No client would get the server's keys in these slots."""
+    importing_slots: frozenset[int] = frozenset()
+    """In these slots, a client would get only the keys that the owner lacks."""
 
 
-def find_current_folders(root: Path, folders: Sequence[Path]) -> dict[Path, frozenset[int] | None]:
-    """Choose the folder with the current data of each shard from the node folders `folders` in `root`.
+def choose_servers(
+    root: Path, servers: Sequence[SavedServer], monitors: Sequence[Monitor]
+) -> dict[SavedServer, Role]:
+    """Choose the primaries among the servers in `root`, or replicas if a primary's data is missing.
 
-    That is the primary's folder, or a replica's if the primary's data is missing. Returns a mapping from each
-    chosen folder to the shard's slots, or to None if these are unknown. Raises OSError.
+    Raises InitialDataError if the files contradict each other, or if only a former primary has data.
     """
-    nodes = [node for folder in folders if (node := _read_cluster_node(folder))]
-    if nodes:
-        cluster_folders = {node.folder for node in nodes}
-        other_folders = {folder: None for folder in folders if folder not in cluster_folders}
-        return other_folders | _choose_folder_per_shard(nodes)
-    # Outside a cluster, trust the sentinels first, and then the servers' own configuration files.
-    primaries = [folder for folder in folders if not _REPLICA_OF.search(_read_conf_files(folder))]
-    monitored = [folder for folder in folders if folder.name == _read_monitored_port(root)]
-    chosen = monitored or primaries or folders
-    if is_directory_of_up(root):  # All its servers belong to one shard.
-        chosen = chosen[:1]
-    return dict.fromkeys(chosen)
+    nodes = {server: server.nodes_conf for server in servers if server.nodes_conf is not None}
+    others = [server for server in servers if server not in nodes]
+    if any(server.data_files for server in nodes):
+        return _choose_in_cluster(root, nodes) | {server: Role() for server in others if server.data_files}
+    return _choose_outside_cluster(root, others, monitors)
 
 
-def _read_conf_files(folder: Path) -> str:
-    """Return the joined text of all `.conf` files in a folder."""
-    return "\n".join(path.read_text("latin-1") for path in sorted(folder.glob("*.conf")) if path.is_file())
+def _choose_in_cluster(root: Path, nodes: Mapping[SavedServer, NodesConf]) -> dict[SavedServer, Role]:
+    with_data = {server: conf.myself for server, conf in nodes.items() if server.data_files}
+    _require_one_cluster(root, {server: nodes[server] for server in with_data})
+    # A node knows best about itself. About a missing node, the view with the highest epoch is the newest.
+    hearsay = sorted((line for conf in nodes.values() for line in conf.others), key=lambda line: line.epoch)
+    own_lines = [conf.myself for conf in nodes.values()]
+    lines = {line.node_id: line for line in (*hearsay, *own_lines, *with_data.values())}
+    owners: dict[int, NodeLine] = {}
+    for line in sorted(lines.values(), key=lambda line: line.epoch):
+        owners.update(dict.fromkeys(line.slots, line))
+
+    ids_with_data = {line.node_id for line in with_data.values()}
+    shards_with_data = {line.shard for line in with_data.values()}
+    chosen = {}
+    for server, myself in with_data.items():
+        is_replica = myself.shard != myself.node_id
+        if is_replica and myself.shard in ids_with_data:
+            continue
+        primary = lines.get(myself.shard, myself)
+        if primary.shard != myself.shard:  # Its primary has become a replica, too.
+            continue
+        # A primary that was down during a failover still claims its slots, but with an older epoch.
+        successors = {owners[slot].node_id for slot in primary.slots}
+        if successors and primary.node_id not in successors:
+            if successors.isdisjoint(shards_with_data):
+                raise _former_primary_error(root, [server])
+            continue
+        chosen[server] = _make_cluster_role(primary, nodes[server], owners, own_lines)
+    if not chosen:
+        raise ambiguity_error(root, "none of the nodes is a primary", _list_files(with_data))
+    return chosen
 
 
-def _read_cluster_node(folder: Path) -> _ClusterNode | None:
-    """Parse the `myself` line of the nodes.conf in a folder. Return None if there is none."""
-    line = _MYSELF.search(_read_conf_files(folder))
-    if line is None:
-        return None
-    node_id, flags, primary_id, epoch, ranges = line.groups()
-    slots: set[int] = set()
-    for first, last in _SLOTS.findall(ranges):
-        slots.update(range(int(first), int(last or first) + 1))
-    is_replica = "slave" in flags
-    return _ClusterNode(
-        folder, primary_id if is_replica else node_id, is_replica, int(epoch), frozenset(slots)
+def _make_cluster_role(
+    primary: NodeLine, conf: NodesConf, owners: Mapping[int, NodeLine], own_lines: Sequence[NodeLine]
+) -> Role:
+    """Return the role of the node with `conf`, which has the data of `primary`."""
+    foreign = {slot for slot, owner in owners.items() if owner.node_id != primary.shard}
+    # The node may have given a slot away before the new owner has claimed it.
+    foreign.update(slot for line in conf.others for slot in line.slots if slot not in owners)
+    importing = set()
+    for slot in primary.importing:
+        # Only the owner's own file shows whether it sends clients to the importing node.
+        if owners.get(slot) not in own_lines or slot in owners[slot].migrating:
+            importing.add(slot)
+    return Role(
+        primary.shard,
+        is_cluster_node=True,
+        foreign_slots=frozenset(foreign - importing),
+        importing_slots=frozenset(importing),
     )
 
 
-def _choose_folder_per_shard(nodes: Sequence[_ClusterNode]) -> dict[Path, frozenset[int] | None]:
-    """Return the folder and slots of one node per shard, preferring primaries and newer epochs."""
-    chosen: dict[Path, frozenset[int] | None] = {}
-    shards: set[str] = set()
-    claimed: set[int] = set()
-    for node in sorted(nodes, key=lambda node: (node.is_replica, -node.epoch)):
-        # A primary that was down during a failover still claims its slots, but with an older epoch.
-        was_replaced = bool(node.slots) and node.slots <= claimed
-        if node.shard not in shards and not was_replaced:
-            chosen[node.folder] = node.slots - claimed
-        shards.add(node.shard)
-        claimed |= node.slots
-    return dict(sorted(chosen.items()))
+def _require_one_cluster(root: Path, nodes: Mapping[SavedServer, NodesConf]) -> None:
+    """Raise InitialDataError if two nodes claim a slot, and their epochs do not tell which is right."""
+    for (first, one), (second, other) in combinations(nodes.items(), 2):
+        if one.myself.node_id == other.myself.node_id:
+            if one.myself != other.myself:
+                raise ambiguity_error(root, "it has two copies of a node", _list_files([first, second]))
+        elif one.myself.slots & other.myself.slots:
+            are_strangers = bool(one.others or other.others) and _get_ids(one).isdisjoint(_get_ids(other))
+            if are_strangers or one.myself.epoch == other.myself.epoch:
+                raise ambiguity_error(root, "two nodes claim the same slots", _list_files([first, second]))
 
 
-def _read_monitored_port(root: Path) -> str | None:
-    """Return the primary's port from the newest sentinel configuration in `root`, or None."""
-    epochs_and_ports = []
-    for folder in root.iterdir():
-        text = _read_conf_files(folder)
-        if monitor := _MONITOR.search(text):
-            epoch = _EPOCH.search(text)
-            epochs_and_ports.append((int(epoch[1]) if epoch else 0, monitor[1]))
-    return max(epochs_and_ports)[1] if epochs_and_ports else None
+def _get_ids(conf: NodesConf) -> set[str]:
+    return {line.node_id for line in (conf.myself, *conf.others)}
+
+
+def _choose_outside_cluster(
+    root: Path, servers: Sequence[SavedServer], monitors: Sequence[Monitor]
+) -> dict[SavedServer, Role]:
+    """Trust the sentinels first, and then the servers' own configuration files."""
+    primaries = _find_monitored(root, servers, monitors)
+    if not primaries:
+        primaries = [server for server in servers if not _get_primary_address(server)]
+    if len({server.folder.parent for server in servers}) == 1 and servers[0].is_of_up:
+        primaries = primaries[:1]  # `up` makes the others its replicas.
+    if any(server.data_files for server in primaries):
+        return {server: Role() for server in primaries if server.data_files}
+    replicas = [server for server in servers if server.data_files and _get_primary_address(server)]
+    if not replicas:
+        raise _former_primary_error(root, servers)
+    return {server: Role(_get_primary_address(server)) for server in replicas}
+
+
+def _find_monitored(
+    root: Path, servers: Sequence[SavedServer], monitors: Sequence[Monitor]
+) -> list[SavedServer]:
+    """Return the primaries that the sentinels chose last, or none if their ports do not identify them."""
+    newest = {monitor.name: monitor for monitor in sorted(monitors)}
+    primaries = []
+    for monitor in newest.values():
+        matches = [server for server in servers if _has_port(root, server, monitor.port)]
+        if len(matches) != 1:
+            return []
+        primary = matches[0]
+        # Such a sentinel.conf may be the template that the sentinels were started from.
+        if monitor.epoch == 0 and _get_primary_address(primary) and not primary.is_of_up:
+            return []
+        primaries.append(primary)
+    return primaries
+
+
+def _has_port(root: Path, server: SavedServer, port: str) -> bool:
+    """Return whether the server's configuration has this port, or else the path of its files."""
+    if "port" in server.directives:
+        return server.directives["port"] == port
+    path = server.dump or server.aof or server.folder
+    return port in re.findall(r"\d+", str(path.relative_to(root)))
+
+
+def _get_primary_address(server: SavedServer) -> str:
+    address = server.directives.get("replicaof", "")
+    return "" if address.lower() == "no one" else address
+
+
+def _former_primary_error(root: Path, servers: Iterable[SavedServer]) -> Exception:
+    cause = "it has the data of a former primary, but not that of its successor"
+    return ambiguity_error(root, cause, _list_files(servers))
+
+
+def _list_files(servers: Iterable[SavedServer]) -> list[Path]:
+    return [path for server in servers for path in server.data_files]

@@ -1,21 +1,25 @@
-"""Keeps the keys that a cluster node imports on disk, until one of its snapshots has them.
+"""Keeps the keys that migrate to or from a cluster node on disk, until the node's next snapshot.
 
-The source of a migration may save before the target does. A key that had been saved would then be in no file.
-Redis accepts that; the nodes of `up --dir` do not. A node with an AOF needs no log.
+The two nodes of a migration save at different times. A key that had been saved could then be in neither dump,
+or in both with different values. Redis accepts that; the nodes of `up --dir` do not. A node with an AOF needs
+no log.
 
-The log consists of files with RESTORE commands. Each snapshot begins a new file, and names the earlier ones
-in an AUX field. So a start knows which files its snapshot covers, even if they could not be removed.
+The log consists of files with RESTORE and DEL commands, named after the time when they were begun. Each
+snapshot ends a file. A file is replayed only if it is newer than the dump, whichever server has written that.
 """
 
 from __future__ import annotations
 
 import contextlib
+import os
 import re
-from collections.abc import Iterable, Sequence
+import time
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.server.storage.key_files import DumpedKey, decode_keys, dump_slots, encode_keys
+from pyredis_cluster.server.storage.dump_time import HEAD_BYTES, read_dump_time_ns
+from pyredis_cluster.server.storage.key_files import DumpedKey, dump_slots, encode_keys
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
@@ -25,36 +29,42 @@ IMPORT_LOG_NAME: Final = re.compile(r"imported-keys-(\d+)\.aof")
 _SYNC_INTERVAL_MS: Final = 1000
 
 
+def get_log_time_ns(path: str) -> int:
+    """Return the Unix time at which a file of the log was begun."""
+    match = IMPORT_LOG_NAME.fullmatch(os.path.basename(path))
+    assert match is not None
+    return int(match[1])
+
+
 class ImportLog:
     """The log of one server, in its `dir`."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
-        self._names: list[str] = []
+        self.names: list[str] = []
         """The files on disk, oldest first."""
-        self._last_number = 0
+        self._last_ns = 0
         self._file: File | None = None
         self._is_synced = True
         server.cron.every(_SYNC_INTERVAL_MS, self._sync)
         server.append_only.on_synced.append(self._remove_if_in_aof)
 
-    def read_uncovered(self) -> list[DumpedKey]:
-        """Return the imported keys that the loaded files lack, oldest first.
+    def find_files(self) -> int:
+        """Fill `names`, and return the Unix time of the loaded data in ns. Older files must not be replayed.
 
-        Call it once, when the server has loaded its data. Raises OSError and AofFormatError.
+        Call it once, when the server has loaded its data. Raises OSError.
         """
-        server = self._server
-        names = server.disk.names(server.config.text("dir"))
-        matches = [match for name in names if (match := IMPORT_LOG_NAME.fullmatch(name))]
-        self._names = sorted(match[0] for match in matches)
-        self._last_number = max([int(match[1]) for match in matches], default=0)
-        covered = list(self._names) if server.append_only.has_all_data else server.loading.covered_imports
-        self.remove(covered)
-        paths = [server.config.in_directory(name) for name in self._names if name not in covered]
-        return [key for path in paths for key in decode_keys(server.disk.read(path))]
+        disk, config = self._server.disk, self._server.config
+        self.names = sorted(filter(IMPORT_LOG_NAME.fullmatch, disk.names(config.text("dir"))))
+        dump_ns = 0
+        with contextlib.suppress(FileNotFoundError):
+            path = config.locate(config.path("dbfilename"))
+            dump_ns = read_dump_time_ns(path, disk.read_head(path, HEAD_BYTES))
+        self._last_ns = max([dump_ns, *map(get_log_time_ns, self.names)])
+        return self._last_ns if self._server.append_only.has_all_data else dump_ns
 
     def add(self, database: int, key: bytes, expires_ms: int, payload: bytes) -> None:
-        """Write a key with its DUMP payload. `expires_ms` is 0 without a TTL. Raises CommandError."""
+        """Write a key; the arguments are those of `DumpedKey`. Raises CommandError."""
         if not self._is_needed:
             return
         try:
@@ -62,8 +72,8 @@ class ImportLog:
             file.write(encode_keys([DumpedKey(database, key, expires_ms, payload)]))
         except OSError as error:
             self.close()  # Only the last command of a file may be incomplete.
-            self._server.log.warning(f"Cannot write an imported key to disk: {error.strerror}")
-            raise CommandError(f"MISCONF Cannot write the imported key to disk: {error.strerror}") from None
+            self._server.log.warning(f"Cannot write a migrating key to disk: {error.strerror}")
+            raise CommandError(f"MISCONF Cannot write the migrating key to disk: {error.strerror}") from None
         self._is_synced = False
 
     def add_slots(self, slots: Iterable[int]) -> None:
@@ -78,28 +88,31 @@ class ImportLog:
 
     def _open(self) -> File:
         server = self._server
-        # A name must never return: a snapshot may list it as covered.
-        self._last_number = max(server.state.unix_ns(), self._last_number + 1)
-        name = f"imported-keys-{self._last_number:020}.aof"
+        name = f"imported-keys-{self._next_time_ns():020}.aof"
         self._file = server.disk.create(server.config.in_directory(name))
-        self._names.append(name)
+        self.names.append(name)
         return self._file
 
-    def begin_snapshot(self) -> list[str]:
-        """Return the files that a snapshot which begins now covers. Later keys go to a new file."""
-        self.close()
-        return list(self._names)
+    def _next_time_ns(self) -> int:
+        """Return a Unix time after that of all files and snapshots, even if the clock was set back."""
+        self._last_ns = max(time.time_ns(), self._last_ns + 1)
+        return self._last_ns
 
-    def remove(self, covered: Sequence[str]) -> None:
-        """Remove the files whose keys are safe elsewhere."""
-        for name in set(covered).intersection(self._names):
-            with contextlib.suppress(OSError):  # The next snapshot lists the file again.
+    def begin_snapshot(self) -> int:
+        """Return the Unix time in ns for a snapshot that begins now. Later keys go to a new file."""
+        self.close()
+        return self._next_time_ns()
+
+    def remove_until(self, time_ns: int) -> None:
+        """Remove the files that were begun until this time, because their keys are safe elsewhere."""
+        for name in [name for name in self.names if get_log_time_ns(name) <= time_ns]:
+            with contextlib.suppress(OSError):  # The next snapshot tries again.
                 self._server.disk.remove(self._server.config.in_directory(name))
-                self._names.remove(name)
+                self.names.remove(name)
 
     def _remove_if_in_aof(self) -> None:
-        if self._names and self._server.append_only.has_all_data:
-            self.remove(self.begin_snapshot())
+        if self.names and self._server.append_only.has_all_data:
+            self.remove_until(self.begin_snapshot())
 
     def _sync(self, now_ms: int) -> None:
         if self._file is not None and not self._is_synced:

@@ -1,4 +1,4 @@
-"""Files of RESTORE commands, which hold some keys of a cluster node apart from its snapshot."""
+"""Files of RESTORE and DEL commands, which hold some keys of a cluster node apart from its snapshot."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from itertools import product
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from pyredis_cluster.persistence.aof.stream import CommandReader
+from pyredis_cluster.persistence.aof.stream import AofFormatError, CommandReader
 from pyredis_cluster.protocol.command_stream import encode_requests
 
 if TYPE_CHECKING:
@@ -16,7 +16,10 @@ _READ_BYTES: Final = 1 << 20
 
 
 class DumpedKey(NamedTuple):
-    """A key with its DUMP payload. `expires_ms` is a Unix time, or 0 without a TTL."""
+    """A key with its DUMP payload. `expires_ms` is a Unix time, or 0 without a TTL.
+
+    An empty payload says that the key has left the node.
+    """
 
     database: int
     key: bytes
@@ -24,11 +27,11 @@ class DumpedKey(NamedTuple):
     payload: bytes
 
     def requests(self) -> list[list[bytes]]:
-        """The requests that write the key."""
-        return [
-            [b"SELECT", b"%d" % self.database],
-            [b"RESTORE", self.key, b"%d" % self.expires_ms, self.payload, b"REPLACE", b"ABSTTL"],
-        ]
+        """The requests that write or delete the key."""
+        select = [b"SELECT", b"%d" % self.database]
+        if not self.payload:
+            return [select, [b"DEL", self.key]]
+        return [select, [b"RESTORE", self.key, b"%d" % self.expires_ms, self.payload, b"REPLACE", b"ABSTTL"]]
 
 
 def dump_slots(keyspace: Keyspace, slots: Iterable[int]) -> Iterator[DumpedKey]:
@@ -53,7 +56,13 @@ def decode_keys(content: bytes | memoryview) -> list[DumpedKey]:
     requests = []
     while batch := reader.read(_READ_BYTES):
         requests += batch
-    return [
-        DumpedKey(int(select[1]), restore[1], int(restore[2]), restore[3])
-        for select, restore in zip(requests[::2], requests[1::2], strict=False)
-    ]
+    keys = []
+    for pair in zip(requests[::2], requests[1::2], strict=False):
+        match pair:
+            case [b"SELECT", db], [b"DEL", key] if db.isdigit():
+                keys.append(DumpedKey(int(db), key, 0, b""))
+            case [b"SELECT", db], [b"RESTORE", key, when, payload, *_] if db.isdigit() and when.isdigit():
+                keys.append(DumpedKey(int(db), key, int(when), payload))
+            case _:
+                raise AofFormatError(len(encode_keys(keys)))
+    return keys

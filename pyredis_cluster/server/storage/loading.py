@@ -137,8 +137,6 @@ class Loading:
         self.keys_expired = 0
         self.replication_note: ReplicationNote | None = None
         """The replication id and offset in the RDB data that was loaded last, or None."""
-        self.covered_imports: list[str] = []
-        """The files of the `ImportLog` whose keys were in the RDB data that was loaded last."""
         self.keys_empty = 0
         """How many keys of the RDB data that was loaded last were skipped, as they had no elements."""
         self.rdb_bytes = 0
@@ -470,7 +468,6 @@ class Loading:
         )
         self.keys_loaded, self.keys_expired = sink.keys_loaded, sink.keys_expired
         self.replication_note = sink.replication_note
-        self.covered_imports = sink.covered_imports
         self.keys_empty = len(reader.empty_keys)
         self.rdb_bytes = reader.position
         if self._server.state.slot_migrations is not None:

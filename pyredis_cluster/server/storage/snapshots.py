@@ -98,9 +98,9 @@ class Snapshots(interface.Snapshots):
         server.state.deliver_effects()
         file = self._file = self._new_file(waits=True)
         delay_s = self._key_delay_s()
-        imports = self._cover_imports()
+        begun_ns = self._end_import_file()
         try:
-            for piece in rdb_at_once(server.state.keyspace, self.options(covered_imports=imports)):
+            for piece in rdb_at_once(server.state.keyspace, self.options(begun_ns=begun_ns)):
                 file.write(piece)
                 if delay_s:
                     time.sleep(delay_s)
@@ -113,13 +113,13 @@ class Snapshots(interface.Snapshots):
             file.discard()
         server.log.notice("DB saved on disk")
         self.changes_are_saved()
-        self._succeeded(imports)
+        self._succeeded(begun_ns)
         return True
 
-    def _cover_imports(self) -> list[str]:
-        """Return the files of the import log whose keys a snapshot that begins now will have."""
+    def _end_import_file(self) -> int:
+        """Tell the import log that a snapshot begins, and return its Unix time in ns; 0 without a log."""
         import_log = self._server.import_log
-        return import_log.begin_snapshot() if import_log is not None else []
+        return import_log.begin_snapshot() if import_log is not None else 0
 
     def _key_delay_s(self) -> float:
         """How many seconds SAVE has to wait in total, according to `rdb-key-save-delay`.
@@ -150,12 +150,12 @@ class Snapshots(interface.Snapshots):
             self.own_job_count += 1
         self._last_try_s = self._now_s()
         file = self._new_file(waits=False)
-        imports = self._cover_imports()
+        begun_ns = self._end_import_file()
         server.log.notice(f"Background saving started by pid {os.getpid()}")
 
         def done(error: Exception | None) -> None:
             file.discard()
-            self._background_save_ended(error, dirty, imports)
+            self._background_save_ended(error, dirty, begun_ns)
             if ended is not None:
                 ended(error)
 
@@ -167,7 +167,7 @@ class Snapshots(interface.Snapshots):
 
             file.commit_soon(committed)
 
-        snapshot = RdbSnapshot(state.keyspace, self.options(covered_imports=imports))
+        snapshot = RdbSnapshot(state.keyspace, self.options(begun_ns=begun_ns))
         server.background.start("rdb", snapshot, file.write, done, finish=finish, discard=file.discard)
 
     def schedule_save(self) -> None:
@@ -236,7 +236,7 @@ class Snapshots(interface.Snapshots):
         self._server.background.last_rdb_duration_s = -1
         self.changes_are_saved()
 
-    def options(self, *, aof_base: bool = False, covered_imports: Sequence[str] = ()) -> RdbOptions:
+    def options(self, *, aof_base: bool = False, begun_ns: int = 0) -> RdbOptions:
         """The settings and header fields for RDB data of this server; `aof_base` is set for the base of an
         AOF.
         """
@@ -250,14 +250,14 @@ class Snapshots(interface.Snapshots):
         options = RdbOptions(
             compress=config.flag("rdbcompression"),
             checksum=config.flag("rdbchecksum"),
-            notes=self._notes(aof_base, covered_imports),
+            notes=self._notes(aof_base, begun_ns),
             functions=state.function_libraries,
             access=access,
             module_data=state.modules.auxiliary_data(config.flag("rdbcompression")),
         )
         return options if state.slot_migrations is None else state.slot_migrations.noted_in(options)
 
-    def _notes(self, aof_base: bool, covered_imports: Sequence[str]) -> Sequence[tuple[bytes, bytes]]:
+    def _notes(self, aof_base: bool, begun_ns: int) -> Sequence[tuple[bytes, bytes]]:
         state = self._server.state
         product = b"valkey" if is_valkey(self._server.config.version) else b"redis"
         notes = [
@@ -274,8 +274,8 @@ class Snapshots(interface.Snapshots):
                 (b"repl-offset", b"%d" % state.replication.offset),
                 *self.stream_notes(),
             ]
-        if covered_imports:
-            notes.append((b"covered-imports", " ".join(covered_imports).encode()))
+        if begun_ns:
+            notes.append((b"ctime-ns", b"%d" % begun_ns))
         name = b"aof-base" if self._server.config.version >= (7, 0) else b"aof-preamble"
         return [*notes, (name, b"%d" % aof_base)]
 
@@ -326,13 +326,13 @@ class Snapshots(interface.Snapshots):
             waits=waits,
         )
 
-    def _background_save_ended(self, error: Exception | None, dirty: int, imports: Sequence[str]) -> None:
+    def _background_save_ended(self, error: Exception | None, dirty: int, begun_ns: int) -> None:
         log = self._server.log
         if error is None:
             log.notice("DB saved on disk")
             log.notice("Background saving terminated with success")
             self._saved_dirty = max(dirty, self._saved_dirty)
-            self._succeeded(imports)
+            self._succeeded(begun_ns)
         elif isinstance(error, JobKilledError):
             log.warning(f"Background saving terminated by signal {error.signal}")
         else:
@@ -341,9 +341,9 @@ class Snapshots(interface.Snapshots):
             self._server.state.statistics.rdb_consecutive_failures += 1
             self._judge_writes()
 
-    def _succeeded(self, covered_imports: Sequence[str]) -> None:
+    def _succeeded(self, begun_ns: int) -> None:
         if self._server.import_log is not None:
-            self._server.import_log.remove(covered_imports)
+            self._server.import_log.remove_until(begun_ns)
         self.save_count += 1
         self.last_save_s = self._now_s()
         self.last_save_ok = True

@@ -1,0 +1,133 @@
+"""Reads what the redis.conf, nodes.conf and sentinel.conf files in a backup say about their servers.
+
+These files may come from any version, so lines that are not understood are ignored.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final, NamedTuple
+
+DEFAULT_NAMES: Final = {
+    "dbfilename": "dump.rdb",
+    "appendfilename": "appendonly.aof",
+    "appenddirname": "appendonlydir",
+    "cluster-config-file": "nodes.conf",
+}
+_UP_FILE: Final = "cluster.json"
+"""Marks the directory of `up --dir`, which has a folder for each port."""
+_NODE: Final = re.compile(r"^(\w{40}) \S*?:(\d+)(?:@\S*)? (\S+) (\S+) \d+ \d+ (\d+) \S+(.*)", re.MULTILINE)
+_SLOTS: Final = re.compile(r" (\d{1,5})(?:-(\d{1,5}))?\b")
+_MIGRATING: Final = re.compile(r"\[(\d{1,5})->-")
+_IMPORTING: Final = re.compile(r"\[(\d{1,5})-<-")
+_DIRECTIVE: Final = re.compile(r"^[ \t]*([\w-]+)[ \t]+(\S.*)", re.MULTILINE)
+_MONITOR: Final = re.compile(r"^sentinel monitor (.+) \S+ (\d+) \d+\s*$", re.MULTILINE)
+_EPOCH: Final = re.compile(r"^sentinel config-epoch (.+) (\d+)\s*$", re.MULTILINE)
+
+Directives = Mapping[str, str]
+
+
+@dataclass(frozen=True, slots=True)
+class NodeLine:
+    """A line of a nodes.conf. `shard` is the id of the node's primary, or its own id."""
+
+    node_id: str
+    port: str
+    shard: str
+    epoch: int
+    slots: frozenset[int]
+    migrating: frozenset[int]
+    importing: frozenset[int]
+
+
+class NodesConf(NamedTuple):
+    """A cluster node's view of itself and of the other nodes."""
+
+    path: Path
+    myself: NodeLine
+    others: list[NodeLine]
+
+
+class Monitor(NamedTuple):
+    """The port of the primary that a sentinel knew by `name` in the configuration `epoch`."""
+
+    name: str
+    epoch: int
+    port: str
+
+
+@dataclass(slots=True)
+class ConfFiles:
+    """The content of some `.conf` files, by their kind."""
+
+    servers: list[Directives] = field(default_factory=list)
+    nodes: list[NodesConf] = field(default_factory=list)
+    monitors: list[Monitor] = field(default_factory=list)
+
+
+def read_conf_files(paths: Iterable[Path]) -> ConfFiles:
+    """Read files of any of the three kinds. Raises OSError."""
+    confs = ConfFiles()
+    for path in paths:
+        text = path.read_text("utf-8", "surrogateescape")
+        if nodes_conf := _parse_nodes_conf(path, text):
+            confs.nodes.append(nodes_conf)
+        elif monitors := _parse_monitors(text):
+            confs.monitors += monitors
+        elif directives := _parse_directives(text):
+            confs.servers.append(directives)
+    return confs
+
+
+def read_file_names_of_up(folder: Path) -> Directives | None:
+    """Return the names of the nodes' files if `up --dir` has used `folder`, or else None. Raises OSError."""
+    path = folder / _UP_FILE
+    if not path.is_file():
+        return None
+    try:
+        stored = json.loads(path.read_bytes())
+        if "primaries" not in stored:
+            return None
+        names = stored.get("options", {}).get("data_files", {})
+        return {directive: str(names.get(directive, name)) for directive, name in DEFAULT_NAMES.items()}
+    except (ValueError, TypeError, AttributeError):  # Another program has written the file.
+        return None
+
+
+def _parse_nodes_conf(path: Path, text: str) -> NodesConf | None:
+    myself = None
+    others = []
+    for node_id, port, flags, primary_id, epoch, ranges in _NODE.findall(text):
+        slots: set[int] = set()
+        for first, last in _SLOTS.findall(ranges):
+            slots.update(range(int(first), int(last or first) + 1))
+        line = NodeLine(
+            node_id,
+            port,
+            shard=primary_id if "slave" in flags else node_id,
+            epoch=int(epoch),
+            slots=frozenset(slots),
+            migrating=frozenset(map(int, _MIGRATING.findall(ranges))),
+            importing=frozenset(map(int, _IMPORTING.findall(ranges))),
+        )
+        if "myself" in flags:
+            myself = line
+        else:
+            others.append(line)
+    return None if myself is None else NodesConf(path, myself, others)
+
+
+def _parse_monitors(text: str) -> list[Monitor]:
+    epochs = dict(_EPOCH.findall(text))
+    return [Monitor(name, int(epochs.get(name, 0)), port) for name, port in _MONITOR.findall(text)]
+
+
+def _parse_directives(text: str) -> Directives:
+    directives = {}
+    for name, value in _DIRECTIVE.findall(text):
+        directives[name.lower().replace("slaveof", "replicaof")] = value.strip().strip("\"'")
+    return directives

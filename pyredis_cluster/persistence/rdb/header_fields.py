@@ -1,0 +1,22 @@
+"""Reads the auxiliary fields at the start of RDB data, without loading any key."""
+
+from __future__ import annotations
+
+import contextlib
+
+from pyredis_cluster.persistence.rdb import opcodes
+from pyredis_cluster.persistence.rdb.errors import RdbError
+from pyredis_cluster.persistence.rdb.strings import read_string
+
+
+def read_header_fields(content: bytes) -> dict[bytes, bytes]:
+    """Return the auxiliary fields before the first key. Damaged data is ignored; loading reports it."""
+    if not content.startswith((b"REDIS", b"VALKEY")):
+        return {}
+    fields = {}
+    position = opcodes.HEADER_BYTES
+    with contextlib.suppress(RdbError, IndexError):
+        while content[position] == opcodes.OPCODE_AUX:
+            name, position = read_string(content, position + 1)
+            fields[name], position = read_string(content, position)
+    return fields
