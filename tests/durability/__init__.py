@@ -1,1 +1,1 @@
-"""Fails each file operation of `up --dir` in turn, and checks that no saved key is lost."""
+"""Fails each file operation of `up --dir` in turn, and checks that no saved write is lost."""

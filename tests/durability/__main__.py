@@ -1,7 +1,7 @@
 """Usage: python -m tests.durability [--sample N] [--jobs N] [SHAPE[/PERSISTENCE]...]
 
-Prints the number of injection points of each setup, and each point after which a saved key is lost.
-Needs Linux.
+Prints the number of injection points of each setup, and each point after which a saved write is lost,
+`--load` of the directory differs from its restart, or `cluster fix` fails. Needs Linux.
 """
 
 import argparse

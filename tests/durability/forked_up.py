@@ -14,7 +14,17 @@ from pathlib import Path
 
 from pyredis_cluster.cli.main import main
 
-_PACKAGES = ("cli.up", "cluster", "commands", "deployment", "diagnosis", "persistence", "sentinel", "server")
+_PACKAGES = (
+    "admin",
+    "cli.up",
+    "cluster",
+    "commands",
+    "deployment",
+    "diagnosis",
+    "persistence",
+    "sentinel",
+    "server",
+)
 _POLL_S = 0.02
 
 
@@ -38,8 +48,8 @@ def poll(holds, limit_s):
     return True
 
 
-class ForkedUp:
-    """`up --json` with these arguments. The end of its with-block kills it, and waits for its nodes."""
+class ForkedProgram:
+    """The program with these arguments. The end of its with-block kills it, and waits for its nodes."""
 
     def __init__(self, arguments, output: Path, operations=None):
         self._output = output
@@ -50,10 +60,10 @@ class ForkedUp:
         sys.stdout.flush()
         self._pid = os.fork()
         if not self._pid:
-            self._be_up(arguments, operations)
+            self._run(arguments, operations)
         os.close(keeps_alive)
 
-    def _be_up(self, arguments, operations):
+    def _run(self, arguments, operations):
         code = 1
         try:
             with self._output.open("ab") as output:
@@ -61,7 +71,7 @@ class ForkedUp:
                 os.dup2(output.fileno(), 2)
             if operations is not None:
                 operations.install()
-            code = main(["up", "--json", *arguments])
+            code = main(arguments)
         except BaseException:
             traceback.print_exc()
         finally:
@@ -90,6 +100,18 @@ class ForkedUp:
             if pid:
                 self.exit_code = os.waitstatus_to_exitcode(status)
         return self.exit_code is not None
+
+    def wait(self, limit_s):
+        """Return the exit code, or None if the program has not ended in time."""
+        poll(self._has_ended, limit_s)
+        return self.exit_code
+
+
+class ForkedUp(ForkedProgram):
+    """`up --json` with these arguments."""
+
+    def __init__(self, arguments, output: Path, operations=None):
+        super().__init__(["up", "--json", *arguments], output, operations)
 
     def _reports(self):
         lines = self.text().splitlines(keepends=True)
