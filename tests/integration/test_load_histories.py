@@ -1,12 +1,14 @@
 """`up --load` of a real server's dump or AOF gives what that server has after a restart with the same files.
 
 `PYREDIS_TEST_BACKUPS=200` runs that many histories on Redis 7.2, and a quarter as many on 8.8.
+Every third history ends during an AOF rewrite, and so has several incr files.
 """
 
 import contextlib
 import json
 import os
 import re
+import shutil
 
 import pytest
 
@@ -82,16 +84,25 @@ def test_load_gives_what_a_restart_gives(version, seed, tmp_path):
     options = ["--redis-version", version, "--modules", "none"]
     if not is_for_cluster:
         options.append("--standalone")
+    ends_in_rewrite = seed % 3 == 0
     ours, expected = {}, {}
     with start_server(real, "--appendonly", "yes", "--appendfsync", "no") as source:
         with source.connect() as client:
             history.play(client)
+            if ends_in_rewrite:
+                history.continue_during_rewrite(client)
+            # A copy stands for a kill, which would leave the process of the rewrite behind.
+            files = shutil.copytree(source.directory, tmp_path / "files")
+            client.call("CONFIG", "SET", "appendonly", "no")
         source.kill()
+        manifest = (files / "appendonlydir" / "appendonly.aof.manifest").read_text()
+        assert (manifest.count("type i") > 1) == ends_in_rewrite
         outlast_short_ttls()
         for backup, real_options in BACKUPS.items():
-            with start_server(real, *real_options, files=source.directory) as restarted:
+            with start_server(real, *real_options, files=files) as restarted:
                 of_real = content_of([restarted.port], backup)
-            with loaded(source.directory / backup, tmp_path, *options) as ports:
+            names_whole_folder = backup == "appendonlydir" and seed % 4 != 0
+            with loaded(files if names_whole_folder else files / backup, tmp_path, *options) as ports:
                 of_ours = content_of(ports, backup)
             assert len(of_real) > 5
             expected |= {(backup, place): content for place, content in of_real.items()}

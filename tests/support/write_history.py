@@ -120,6 +120,13 @@ class WriteHistory:
             client.call("BGREWRITEAOF")
             _wait_for_rewrite(client)
 
+    def continue_during_rewrite(self, client: RawClient) -> None:
+        """Write during an AOF rewrite that takes a second for each key. Turn the AOF off to end it."""
+        client.pipeline([request for _ in range(_STEPS // 10) for request in self._requests()])
+        client.call("CONFIG", "SET", "rdb-key-save-delay", 1_000_000, "aof-use-rdb-preamble", "yes")
+        assert client.call("BGREWRITEAOF").startswith(b"+Background append only file rewriting started")
+        client.pipeline([request for _ in range(_STEPS // 10) for request in self._requests()])
+
     def _requests(self) -> list[list[str]]:
         choose = self._random
         short_ttl, long_ttl = choose.randint(1, _LONGEST_SHORT_TTL_MS), choose.randint(10**7, 10**9)
