@@ -3,21 +3,53 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import signal
+import time
 from collections.abc import Callable, Iterable
 
 ENDING = ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")
 """The signals that ask a program to stop: Ctrl-C, `kill`, a closed terminal, and Ctrl-Break on Windows."""
 
+SAME_INTERRUPT_S = 0.5
+"""A SIGINT within this many seconds of a Ctrl-C belongs to the same key press.
 
-def handle_ending_signals(received: Callable[[str], object], names: Iterable[str] = ENDING) -> None:
+The terminal signals all foreground processes, and launchers such as npm also pass their signal on.
+"""
+
+
+def handle_ending_signals(
+    received: Callable[[str], object],
+    names: Iterable[str] = ENDING,
+    *,
+    on_interrupt: Callable[[], object] | None = None,
+) -> None:
     """Install handlers that call `received` with the signal's name, for each signal in `names`.
 
-    `received` runs in the current event loop. Signals that the platform lacks are skipped. SIGPIPE is ignored
-    from now on.
+    `received` runs in the current event loop. A Ctrl-C that is delivered several times counts once. It first
+    calls `on_interrupt`, even while the loop is busy. Signals that the platform lacks are skipped. SIGPIPE is
+    ignored from now on.
     """
     loop = asyncio.get_running_loop()
+    last_interrupt_s = -math.inf
+
+    def handle_interrupt(*_: object) -> None:
+        nonlocal last_interrupt_s
+        now_s = time.monotonic()
+        if now_s - last_interrupt_s < SAME_INTERRUPT_S:
+            return
+        last_interrupt_s = now_s
+        if loop.is_closed():
+            raise KeyboardInterrupt
+        if on_interrupt is not None:
+            on_interrupt()
+        loop.call_soon_threadsafe(received, "SIGINT")
+
     for name in names:
+        if name == "SIGINT":
+            # A handler of the loop would run only after a long save, and could not tell when the signal came.
+            signal.signal(signal.SIGINT, handle_interrupt)
+            continue
         number = getattr(signal, name, None)
         # A program started by `nohup` ignores SIGHUP, and has to go on ignoring it.
         if number is None or (signal.getsignal(number) is signal.SIG_IGN and name == "SIGHUP"):

@@ -366,7 +366,7 @@ def test_primaries_are_saved_first_and_a_slow_save_shows_progress(laptop, way):
     laptop.process.signal(signal.SIGINT)
     laptop.process.wait_for("Saving the data. Another Ctrl-C will lose what is not saved yet.")
     laptop.process.wait_for("Saving: 1 of 2 nodes done")
-    laptop.process.signal(signal.SIGINT)
+    laptop.process.signal_again(signal.SIGINT)
     assert laptop.process.wait() == 1
     assert laptop.up()["ready"]
     assert laptop.ask(0, "GET", "greeting") == "hello"

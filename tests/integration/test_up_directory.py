@@ -138,7 +138,8 @@ def test_a_second_signal_saves_once_the_cause_is_removed(tmp_path, port, process
         process.signal(signal.SIGINT)
         process.wait_for("press Ctrl-C again")
         snapshot.rmdir()
-        assert end(process, number) == 0
+        process.signal_again(number)
+        assert process.wait() == 0
     assert b"precious" in snapshot.read_bytes()
 
 

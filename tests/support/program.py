@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from pyredis_cluster.cli.signals import SAME_INTERRUPT_S
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import Shape
 from tests.support.servers import Program
@@ -65,6 +66,12 @@ class Running:
             subprocess.run(argv, check=True, capture_output=True, timeout=LIMIT_S)
         else:
             pytest.skip(f"Windows cannot send {number.name}")
+
+    def signal_again(self, number: int) -> None:
+        """Send another signal, late enough that `up` does not take it for the same Ctrl-C."""
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.process.wait(SAME_INTERRUPT_S)
+        self.signal(signal.Signals(number))
 
 
 def wait_until(holds: Callable[[], bool], limit_s: float = LIMIT_S) -> None:

@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import os
 import shutil
-import signal
 from collections.abc import Callable, Collection, Coroutine, Iterator
 from typing import TYPE_CHECKING, NoReturn
 
@@ -148,7 +147,7 @@ def _handle_signals(nodes: PreparedNodes) -> Callable[[str], None]:
     """Install signal handlers that stop the nodes. Return the handler, which takes a signal's name."""
     temporary_directory = "" if nodes.options.directory is not None else nodes.directory
     handler = _SignalHandler(nodes.fleet, temporary_directory)
-    handle_ending_signals(handler.handle)
+    handle_ending_signals(handler.handle, on_interrupt=handler.exit_if_stopping)
     return handler.handle
 
 
@@ -172,7 +171,6 @@ class _SignalHandler:
     def __init__(self, fleet: Fleet, temporary_directory: str) -> None:
         self._fleet = fleet
         self._temporary_directory = temporary_directory
-        self._loop = asyncio.get_running_loop()
         self._is_last_try = False
 
     def handle(self, name: str) -> None:
@@ -182,21 +180,19 @@ class _SignalHandler:
                 self._is_last_try = True
                 self._fleet.stop(name, force=True)
             return
-        # Make the next Ctrl-C exit immediately. A handler set with `loop.add_signal_handler` would run
-        # only after the nodes have saved all data.
-        signal.signal(signal.SIGINT, lambda *_: self._handle_second_interrupt())
         # These signals may mean that the terminal is gone, and then nobody can ask for another try.
         self._fleet.stop(name, force=name in ("SIGHUP", "SIGBREAK"))
 
-    def _handle_second_interrupt(self) -> None:
-        """Exit immediately, or if a node has failed to save its data, let it try one last time.
+    def exit_if_stopping(self) -> None:
+        """Exit immediately if the nodes are already stopping, unless one waits for its last try to save.
 
-        This handles each Ctrl-C after the first signal, and runs even while the event loop is busy.
+        This runs at each Ctrl-C, before `handle`, and even while the event loop is busy.
         """
+        if not self._fleet.is_stopped:
+            return
         if self._is_last_try or not self._fleet.keeps_running:
             self._exit_at_once()
         self._is_last_try = True
-        self._loop.call_soon_threadsafe(self.handle, "SIGINT")
 
     def _exit_at_once(self) -> NoReturn:
         """Kill the nodes without saving, delete the temporary directory, and exit with code 1."""
