@@ -16,10 +16,16 @@ from pyredis_cluster.cli.cluster_runner import (
     tls_options,
     user_option,
 )
-from pyredis_cluster.cli.help_groups import GroupedCommand, Heading, grouped_option
-from pyredis_cluster.cli.run.tool_options import choose_tool, parse_short_flags, tool_options
-from pyredis_cluster.cli.up.request.arguments import AUTO, FIRST_PORT, WITH_DIRECTIVES, node_options
-from pyredis_cluster.cli.up.request.reading import check_options, print_version_note, read_request
+from pyredis_cluster.cli.help_groups import Heading, grouped_option
+from pyredis_cluster.cli.run.tool_options import choose_tool, tool_options
+from pyredis_cluster.cli.up.request.arguments import AUTO, FIRST_PORT, node_options
+from pyredis_cluster.cli.up.request.reading import (
+    check_options,
+    given_paths,
+    print_option_notes,
+    read_request,
+)
+from pyredis_cluster.cli.up.request.splitting import DirectivesCommand
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.printable import printable
 
@@ -39,29 +45,15 @@ def program() -> None:
     """A Redis server and cluster. Without a subcommand this program takes the options of redis-server."""
 
 
-class _UpCommand(GroupedCommand):
-    """The parser of `up`. It also passes the unparsed arguments to the command's function, as `words`.
-
-    It looks for the flag `-d` itself, because click would also find a `-d` inside the value of a directive,
-    such as `-password`.
-    """
+class _UpCommand(DirectivesCommand):
+    """The parser of `up`. It also passes the unparsed arguments to the command's function, as `words`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         ctx.params["words"] = list(args)
-        unparsed = super().parse_args(ctx, args)
-        ctx.args = []
-        for previous, word in zip(["", *unparsed], unparsed, strict=False):
-            # After a word such as `--requirepass`, `-d` is the value of that directive.
-            if word == "-d" and not previous.startswith("--"):
-                ctx.params["detach"] = True
-            else:
-                ctx.args.append(word)
-        return ctx.args
+        return super().parse_args(ctx, args)
 
 
-@program.command(
-    cls=_UpCommand, context_settings=WITH_DIRECTIVES, options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...]"
-)
+@program.command(cls=_UpCommand, options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...]")
 @node_options(default_port=str(FIRST_PORT))
 @grouped_option(
     "--json",
@@ -78,9 +70,9 @@ class _UpCommand(GroupedCommand):
     " command that injects faults.",
 )
 @grouped_option(
+    "-d",
     "--detach",
     heading=Heading.COMMON,
-    short_flag="-d",
     is_flag=True,
     help="Run in the background, and return once the nodes are ready. Stop them with `down`. If they already"
     " run, start those that have ended.",
@@ -122,7 +114,7 @@ def up(
         raise click.UsageError("--name needs --detach.")
     parent_pid = _parent_pid(detach=detach) if end_with_parent else None
     if not in_background:
-        print_version_note(context)
+        print_option_notes(context)
     if detach and not in_background:
         from pyredis_cluster.cli.up.background import detaching
 
@@ -134,9 +126,8 @@ def up(
                 del options[option]
         summary = json.dumps([options, context.args], sort_keys=True)
         words = ["up", "--in-background", *words]
-        paths = [path for option in ("directory", "config_file") if (path := context.params[option])]
         return detaching.detach(
-            words, summary, name, as_json=is_json, files=context.params["load"], paths=paths
+            words, summary, name, as_json=is_json, files=context.params["load"], paths=given_paths(context)
         )
     from pyredis_cluster.cli.up.run import bring_up_detached, bring_up_here
 
@@ -258,14 +249,19 @@ def logs(
     return 0
 
 
-class _RunCommand(GroupedCommand):
+class _RunCommand(DirectivesCommand):
     """The parser of `run`. It passes the words after `--` to the command's function, as `command`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         separator = args.index("--") if "--" in args else len(args)
-        super().parse_args(ctx, args[:separator])
-        parse_short_flags(ctx)
         command = args[separator + 1 :]
+        try:
+            super().parse_args(ctx, args[:separator])
+        except click.exceptions.Exit:
+            # The help was printed. Exit code 0 would tell a script that its command has passed.
+            if command or not args[0].startswith("-"):
+                raise click.UsageError("The command was not run, because of -h or --help.") from None
+            raise
         if not command:
             raise click.UsageError(f"Give a command after `--`, as in: {ctx.command_path} -- pytest", ctx)
         ctx.params["command"] = command
@@ -274,7 +270,6 @@ class _RunCommand(GroupedCommand):
 
 @program.command(
     cls=_RunCommand,
-    context_settings=WITH_DIRECTIVES,
     options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...] -- COMMAND [ARGUMENT ...]",
 )
 @node_options(default_port=AUTO)
@@ -305,7 +300,7 @@ def run(context: click.Context, /, command: list[str], variables: tuple[str, ...
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--env") from None
     tool = choose_tool(context.params)
-    print_version_note(context)
+    print_option_notes(context)
     with read_request(context, for_tests=True) as request:
         return run_suite(request, command, templates, tool)
 

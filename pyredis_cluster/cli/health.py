@@ -111,6 +111,7 @@ def _find_connection_settings(process_id: int, arguments: Sequence[str]) -> _Con
     from pyredis_cluster.cli.up.options import UpOptions
     from pyredis_cluster.cli.up.request.directives import parse_directives
     from pyredis_cluster.cli.up.request.merging import apply_bind_from_file, merge_last_start
+    from pyredis_cluster.cli.up.request.reading import split_addresses
     from pyredis_cluster.cli.up.shape import Shape, UpError
     from pyredis_cluster.config.bind import client_host
     from pyredis_cluster.config.command_line import parse_command_line
@@ -128,7 +129,7 @@ def _find_connection_settings(process_id: int, arguments: Sequence[str]) -> _Con
         last_start = read_last_start(params["directory"])
         options = UpOptions(
             last_start.shape if last_start is not None else Shape(1, 0, 0, 1),
-            bind=params["bind"],
+            bind=split_addresses(params["bind"]),
             directory=params["directory"],
             config_file=params["config_file"],
             directives=parse_directives(context.args),

@@ -29,22 +29,11 @@ _ORDER: Final = (Heading.COMMON, *Group, *(heading for heading in Heading if hea
 
 
 class _GroupedOption(click.Option):
-    """An option that `--help` lists under `heading`.
+    """An option that `--help` lists under `heading`."""
 
-    `short_flag`, such as `-d`, only appears in the help. The command has to parse that flag itself.
-    """
-
-    def __init__(self, *args: Any, heading: Heading | Group, short_flag: str = "", **settings: Any) -> None:
+    def __init__(self, *args: Any, heading: Heading | Group, **settings: Any) -> None:
         super().__init__(*args, **settings)
         self.heading = heading
-        self._short_flag = short_flag
-
-    def get_help_record(self, ctx: click.Context) -> HelpRow | None:
-        row = super().get_help_record(ctx)
-        if row is None or not self._short_flag:
-            return row
-        names, text = row
-        return f"{self._short_flag}, {names}", text
 
 
 def grouped_option(

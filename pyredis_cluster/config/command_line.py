@@ -77,6 +77,13 @@ def parse_command_line(arguments: Sequence[str], *, program: str = "") -> Comman
     return CommandLine(config_file, reader.from_stdin, b"".join(reader.text), sentinel)
 
 
+def awaits_value(arguments: Sequence[str]) -> bool:
+    """Whether `arguments` end with a `--directive` that is incomplete without another argument."""
+    reader = _Reader(arguments, at=0)
+    reader.read()
+    return reader.name_waits and not reader.from_stdin
+
+
 class _Reader:
     """Turns command-line arguments, from index `at` on, into configuration lines."""
 
@@ -87,7 +94,7 @@ class _Reader:
         self._at = at
         # Whether the last directive still needs a value. Then the next argument is its value, even if that
         # begins with `--`.
-        self._name_waits = False
+        self.name_waits = False
 
     def read(self) -> None:
         """Convert the arguments to configuration lines in `text`. Set `from_stdin` if one of them is `-`."""
@@ -95,11 +102,11 @@ class _Reader:
             argument = self._arguments[at]
             if self._is_stdin(at):
                 self.from_stdin = True
-            elif argument.startswith("--") and not self._name_waits:
+            elif argument.startswith("--") and not self.name_waits:
                 self._begin_line(at, argument)
             else:
                 self.text.append(quote_word(_encoded(argument)) + b" ")
-                self._name_waits = False
+                self.name_waits = False
 
     def _is_stdin(self, at: int) -> bool:
         return self._arguments[at] == "-" and at in (0, len(self._arguments) - 1)
@@ -112,7 +119,7 @@ class _Reader:
         if len(_words(_encoded(argument))) != 1:
             return
         implied = self._implied_value(at, argument)
-        self._name_waits = implied is None
+        self.name_waits = implied is None
         self.text.append(implied or b"")
 
     def _implied_value(self, at: int, argument: str) -> bytes | None:

@@ -9,8 +9,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from pyredis_cluster.cli.help_groups import grouped_option
-from pyredis_cluster.config.directives import find
-from pyredis_cluster.config.kinds import YesNo
 from pyredis_cluster.finders import options
 from pyredis_cluster.finders.options import FrontEnd, Group, OptionValues, options_in
 
@@ -26,39 +24,15 @@ def tool_options(function: Callable[..., int]) -> Callable[..., int]:
     for option in reversed(options_in(FrontEnd.RUN)):
         settings: dict[str, Any] = {"metavar": option.metavar, "multiple": option.is_repeatable}
         if option.is_flag:
-            settings = {"is_flag": True, "short_flag": option.short_flag}
+            settings = {"is_flag": True}
+        names = [option.name_in(FrontEnd.RUN)]
+        if option.short_flag:
+            names.append(option.short_flag)
         add_option = grouped_option(
-            option.name_in(FrontEnd.RUN), heading=option.group, help=option.help_in(FrontEnd.RUN), **settings
+            *names, heading=option.group, help=option.help_in(FrontEnd.RUN), **settings
         )
         function = add_option(function)
     return function
-
-
-def parse_short_flags(context: click.Context) -> None:
-    """Parse short flags such as `-v`: remove them from `context.args`, and set them in `context.params`.
-
-    click cannot do this itself, because it would also find the flag in a directive's value, as in
-    `--requirepass -vault`.
-    """
-    flags = {option.short_flag: option for option in options_in(FrontEnd.RUN) if option.short_flag}
-    remaining: list[str] = []
-    previous = ""
-    for word in context.args:
-        if word in flags and not _is_directive_that_needs_value(previous):
-            context.params[flags[word].key_in(FrontEnd.RUN)] = True
-        else:
-            remaining.append(word)
-        previous = word
-    context.args = remaining
-
-
-def _is_directive_that_needs_value(word: str) -> bool:
-    """Whether `word` is a `--DIRECTIVE` whose value must be the next word on the command line."""
-    if not word.startswith("--"):
-        return False
-    directive = find(word.removeprefix("--").encode("utf-8", "replace"))
-    # A yes/no directive without a value means yes.
-    return directive is not None and not isinstance(directive.kind, YesNo)
 
 
 def choose_tool(arguments: dict[str, Any]) -> Tool:

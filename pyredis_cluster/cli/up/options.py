@@ -7,6 +7,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.cli.up.directive_paths import included_files, replace_paths
 from pyredis_cluster.cli.up.shape import Monitoring, Shape
 from pyredis_cluster.config.bind import ALL_ADDRESSES, client_host
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
@@ -52,6 +53,12 @@ class UpOptions:
     load: tuple[str, ...] = ()
     """The files with the initial data, from --load."""
     load_choices: LoadChoices = field(default_factory=LoadChoices)
+
+    @property
+    def config_files(self) -> list[str]:
+        """The paths of --config and --include. The latter can be patterns."""
+        included = included_files(self.directives)
+        return [self.config_file, *included] if self.config_file else included
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -124,6 +131,7 @@ def relocate_options(options: UpOptions, locate: Locate) -> UpOptions:
         options,
         directory=options.directory and locate(options.directory),
         config_file=options.config_file and locate(options.config_file),
+        directives=replace_paths(options.directives, locate),
         certificates=locate(options.certificates),
     )
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
-from pyredis_cluster.config.directives import find
+from pyredis_cluster.config.directives import FILE_ONLY, find
 from pyredis_cluster.config.loader import ConfigFileError, SourceLine
 from pyredis_cluster.protocol.words import split_words
 
@@ -30,7 +32,7 @@ SET_BY_UP = frozenset(
         "logfile",
     ]
 )
-"""Directives that users cannot set, because each node needs its own value or `up` sets them itself."""
+"""Directives that `up` sets itself, mostly because each node needs its own value."""
 
 DATA_FILES = ("dbfilename", "appendfilename", "appenddirname", "cluster-config-file")
 """Directives that name a node's data files. If these names change, a node does not find its old data."""
@@ -47,18 +49,28 @@ class RefusedLineError(UpError):
 
 
 def has_secrets(options: UpOptions) -> bool:
-    """Whether the options contain a password, such as --requirepass, --masterauth or --sentinel-password."""
+    """Whether the options contain a password, such as --requirepass, --user or --sentinel-password."""
     if options.monitoring.sentinel_password:
         return True
     names = map(directive_name, options.directives.split(b"\n"))
-    return any(name.endswith(("pass", "auth")) for name in names)
+    return any(name == "user" or name.endswith(("pass", "auth")) for name in names)
 
 
 def directive_name(line: bytes) -> str:
     """Return the name of the directive in a configuration line. An alias gives the canonical name."""
     name = (split_words(line) or [b""])[0]
     directive = find(name)
-    return directive.name if directive is not None else name.decode("utf-8", "replace")
+    return directive.name if directive is not None else name.decode("utf-8", "replace").lower()
+
+
+def select_lines(lines: bytes, names: Collection[str]) -> bytes:
+    """Return the configuration lines of the directives with these canonical `names`."""
+    return b"\n".join(line for line in lines.split(b"\n") if directive_name(line) in names)
+
+
+def is_reset(line: bytes) -> bool:
+    """Whether this line only cancels the lines that --dir remembers for its directive, like `include ""`."""
+    return directive_name(line) in FILE_ONLY and split_words(line)[1:] == [b""]
 
 
 def explain_config_error(error: ConfigFileError) -> str:

@@ -7,17 +7,13 @@ are not in there.
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
+
+from pyredis_cluster.cli.up.directive_paths import INPUT_FILES
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
-
-INPUT_FILES = (
-    "aclfile",
-    *("tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file"),
-    *("tls-ca-cert-file", "tls-ca-cert-dir", "tls-dh-params-file"),
-)
-"""The directives that name a file which a node reads."""
 
 
 def current_directory() -> str:
@@ -31,14 +27,14 @@ def current_directory() -> str:
         return os.sep
 
 
-def locate_files(config: Config, config_file: str | None) -> None:
+def locate_files(config: Config, config_files: Sequence[str]) -> None:
     """Replace the paths of the `INPUT_FILES` in `config` by absolute paths.
 
     Each file is looked for in the `dir` of the configuration, then in the current directory, and then next to
-    `config_file`. The first path that exists is used.
+    the `config_files`. The first path that exists is used.
     """
     places = [config.text("dir"), current_directory()]
-    if config_file:
+    for config_file in config_files:
         places.append(os.path.dirname(os.path.abspath(config_file)))
     for name in filter(config.text, INPUT_FILES):
         paths = [os.path.abspath(os.path.join(place, config.text(name))) for place in places]

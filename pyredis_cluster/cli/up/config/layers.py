@@ -3,7 +3,7 @@
 1. The defaults of `up`.
 2. The user's `--config` file.
 3. The node's own redis.conf.
-4. The directives on the command line.
+4. The directives on the command line, with the files of `--include`.
 5. The directives that `up` sets itself.
 """
 
@@ -21,10 +21,12 @@ from pyredis_cluster.cli.up.config.directives import (
     RefusedLineError,
     describe_line,
     directive_name,
+    select_lines,
 )
 from pyredis_cluster.cli.up.config.files import current_directory, locate_files, share_files
 from pyredis_cluster.cli.up.config.login import REPLICAS, choose_login, include_acl_file
-from pyredis_cluster.cli.up.config.own_file import has_only_changes
+from pyredis_cluster.cli.up.config.own_file import has_only_changes, read_role_lines
+from pyredis_cluster.cli.up.directive_paths import included_files
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.bind import ALL_ADDRESSES
@@ -67,7 +69,7 @@ def shared_config(options: UpOptions) -> Config:
     """Return the configuration that all nodes have in common. Raises UpError for the first wrong line."""
     mode = b"cluster-enabled yes" if options.shape.is_cluster else b""
     config = _load_layers(options, None, b"\n".join([options.directives, _NO_PRIMARY, mode]))
-    locate_files(config, options.config_file)
+    locate_files(config, options.config_files)
     return config
 
 
@@ -92,10 +94,8 @@ def load_chosen_profile(options: UpOptions) -> Profile | None:
 
 
 def _version_lines(options: UpOptions) -> bytes:
-    """Return the `redis-version` and `valkey-version` lines among the command line's directives."""
-    return b"\n".join(
-        line for line in options.directives.split(b"\n") if directive_name(line) in VERSION_DIRECTIVES
-    )
+    """Return the command line's directives that can choose the version or its modules."""
+    return select_lines(options.directives, {*VERSION_DIRECTIVES, "modules", "loadmodule", "include"})
 
 
 def _format_settings(settings: dict[str, str]) -> bytes:
@@ -106,8 +106,8 @@ def _format_settings(settings: dict[str, str]) -> bytes:
 
 
 def ignored_directives(options: UpOptions) -> list[str]:
-    """Return the sorted names of the directives in the --config file that `up` overrides. Raises UpError."""
-    if not options.config_file:
+    """Return the sorted names of the directives in the user's files that `up` overrides. Raises UpError."""
+    if not options.config_files:
         return []
     profile = load_chosen_profile(options)
     config = _load_layers(
@@ -175,6 +175,9 @@ def _load_for_node(options: UpOptions, node: NodePlan, own_file: str | None) -> 
     ]
     if own_file is None:
         overrides.append(_NO_PRIMARY)
+    elif included_files(options.directives):
+        # A `replicaof` in an included file must not replace the role that the node's own file stores.
+        overrides += [_NO_PRIMARY, *read_role_lines(own_file)]
     config = _load_layers(options, own_file, b"\n".join(overrides))
     for directive in _DERIVED_PORT_DIRECTIVES:
         config.put(directive, 0)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
+from pyredis_cluster.config.plain_text import as_utf8
 from pyredis_cluster.config.rewrite import rewritten
 from pyredis_cluster.protocol.words import split_words
 
@@ -40,3 +41,10 @@ def has_only_changes(path: str) -> bool:
     """
     with open(path, "rb") as file:
         return _HEADING in file.read()
+
+
+def read_role_lines(path: str) -> list[bytes]:
+    """Return the lines of this redis.conf that name the node's primary. Raises OSError."""
+    with open(path, "rb") as file:
+        lines = as_utf8(file.read()).splitlines()
+    return [line for line in lines if line.lower().split()[:1] in ([b"replicaof"], [b"slaveof"])]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import glob
 import json
 import os
 from collections.abc import Collection, Mapping
@@ -10,12 +11,15 @@ from dataclasses import asdict, dataclass, field
 from operator import itemgetter
 from typing import Any
 
+from pyredis_cluster.cli.up.directive_paths import paths_in, replace_paths
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import Monitoring, Shape, UpError, option_name
 
 LAST_START_FILE = "cluster.json"
 _RELATIVE_CONFIG_FILE = "relative_config_file"
 """The path of --config, seen from --dir. It is not among the `options`, where older versions refuse it."""
+_RELATIVE_PATHS = "relative_paths"
+"""For each absolute path in a directive such as --include: the same path, seen from --dir."""
 _ENCODING = "latin-1"
 """The encoding of directives in JSON: they are bytes, and latin-1 has a character for every byte."""
 
@@ -88,7 +92,27 @@ def _parse_last_start(stored: Any, directory: str) -> LastStart:
         path = os.path.abspath(os.path.join(directory, relative_path))
         if os.path.exists(path):
             options["config_file"] = path
+    if relative_paths := stored.get(_RELATIVE_PATHS):
+        options["directives"] = _follow_project(options["directives"], relative_paths, directory)
     return LastStart(shape, **options)
+
+
+def _follow_project(directives: bytes, relative_paths: Mapping[str, str], directory: str) -> bytes:
+    """Return `directives` with the project's own files, in case it was moved or copied with `directory`."""
+    new_paths = {}
+    for old_path, relative_path in relative_paths.items():
+        path = os.path.abspath(os.path.join(directory, relative_path))
+        if os.path.exists(path) or glob.glob(path):
+            new_paths[old_path] = path
+    return replace_paths(directives, lambda path: new_paths.get(path, path))
+
+
+def _relative_paths(directives: bytes, directory: str) -> dict[str, str]:
+    relative_paths = {}
+    for path in filter(os.path.isabs, paths_in(directives)):
+        with contextlib.suppress(ValueError):  # On Windows, the file may be on another drive.
+            relative_paths[path] = os.path.relpath(path, directory)
+    return relative_paths
 
 
 def save_last_start(directory: str | None, start: LastStart) -> None:
@@ -103,6 +127,8 @@ def save_last_start(directory: str | None, start: LastStart) -> None:
     if start.config_file:
         with contextlib.suppress(ValueError):  # On Windows, the file may be on another drive.
             stored[_RELATIVE_CONFIG_FILE] = os.path.relpath(start.config_file, directory)
+    if relative_paths := _relative_paths(start.directives, directory):
+        stored[_RELATIVE_PATHS] = relative_paths
     # The directives may contain passwords.
     write_privately(path, json.dumps(stored) + "\n")
 

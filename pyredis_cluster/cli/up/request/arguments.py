@@ -15,8 +15,6 @@ from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES
 
 AUTO: Final = "auto"
 FIRST_PORT: Final = 7000
-WITH_DIRECTIVES: Final = {"ignore_unknown_options": True, "allow_extra_args": True}
-"""The `context_settings` with which a click command accepts any `--DIRECTIVE VALUE`."""
 
 REPLICAS_OF_A_CLUSTER = 1
 """The default number of replicas for each primary of a cluster."""
@@ -33,6 +31,8 @@ class _Port(click.ParamType):  # type: ignore[type-arg]
         """Return the port number; 0 for `auto`."""
         if value == AUTO:
             return 0
+        if value == "0":
+            self.fail("give `auto` for free ports, or --tls --port PORT for TLS only.", param, ctx)
         return int(click.IntRange(1, HIGHEST_PORT)(value, param, ctx))
 
 
@@ -160,7 +160,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             "--cluster-port",
             heading=Heading.NETWORK,
             metavar="PORT",
-            type=click.IntRange(1, HIGHEST_PORT),
+            type=click.IntRange(0, HIGHEST_PORT),
             help="Cluster bus port of the first node. The other nodes use consecutive ports.  [default: each"
             " node's client port plus 10000]",
         ),
@@ -169,7 +169,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             heading=Heading.NETWORK,
             multiple=True,
             metavar="ADDRESS",
-            help="Address to listen on. Can be repeated.  [default: 127.0.0.1 and ::1]",
+            help="One or more addresses to listen on. Can be repeated.  [default: 127.0.0.1 and ::1]",
         ),
         grouped_option(
             "--announce",

@@ -5,15 +5,24 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from pyredis_cluster.cli.up.config.directives import SET_BY_UP, directive_name, explain_config_error
-from pyredis_cluster.cli.up.config.files import INPUT_FILES
+from pyredis_cluster.cli.up.config.directives import SET_BY_UP, directive_name, explain_config_error, is_reset
+from pyredis_cluster.cli.up.directive_paths import included_files, replace_paths
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.command_line import parse_command_line
-from pyredis_cluster.config.directives import find, names_of, similar_name
+from pyredis_cluster.config.directives import FILE_ONLY, IGNORED, find, names_of, similar_name
 from pyredis_cluster.config.loader import ConfigFileError, load_text
 from pyredis_cluster.config.plain_text import odd_option
-from pyredis_cluster.protocol.words import quote_word, split_words
+from pyredis_cluster.protocol.words import UnbalancedQuotes
 from pyredis_cluster.version import DEFAULT
+
+_ADVICE = {
+    "version": "--redis-version chooses the version to emulate, and `pyredis-cluster --version` shows ours.",
+    "password": "Did you mean --requirepass?",
+    "pass": "Did you mean --requirepass?",
+    "host": "Did you mean --bind?",
+    "sentinel": "Did you mean --sentinels?",
+}
+"""Advice for options of other programs, where the most similar name would mislead."""
 
 
 def parse_directives(words: Sequence[str], option_names: Sequence[str] = ()) -> bytes:
@@ -21,37 +30,88 @@ def parse_directives(words: Sequence[str], option_names: Sequence[str] = ()) -> 
 
     For a misspelled name, the error suggests a directive, or one of the command's own `option_names`.
     """
+    lines = read_lines(words)
+    if not lines:
+        return b""
+    _check_names(lines, option_names)
+    _check_values(lines)
+    return _make_paths_absolute(lines)
+
+
+def read_lines(words: Sequence[str]) -> bytes:
+    """Return the unchecked lines that a server makes of `words`. Raise UpError for its other arguments."""
     if not words:
         return b""
-    if not words[0].startswith("--"):
-        raise UpError(odd_option(words[0]) or f"Got unexpected extra argument ({words[0]})")
-    lines = parse_command_line(list(words)).overrides or b""
+    first = words[0]
+    if not first.startswith("--"):
+        advice = ". Give a configuration file to --config." if first.endswith(".conf") else ""
+        raise UpError(odd_option(first) or f"Got unexpected extra argument ({first}){advice}")
+    command_line = parse_command_line(words)
+    if command_line.overrides is None:
+        name = "version" if command_line.show_version else first.removeprefix("--")
+        raise UpError(_unknown_name_message(name, ()))
+    if command_line.from_stdin:
+        raise UpError("-: the nodes read no configuration from standard input. Give a file to --config.")
+    return command_line.overrides
+
+
+def _check_names(lines: bytes, option_names: Sequence[str]) -> None:
+    """Raise UpError for a directive that no version has."""
+    try:
+        names = [directive_name(line) for line in lines.split(b"\n")]
+    except UnbalancedQuotes:
+        raise UpError("Unbalanced quotes in an option.") from None
+    for name in names:
+        is_module_setting = "." in name and "loadmodule" in names
+        is_known = name in FILE_ONLY or name in IGNORED or find(name.encode()) is not None
+        if name == "sentinel" or not (is_known or is_module_setting):
+            raise UpError(_unknown_name_message(name, option_names))
+
+
+def _unknown_name_message(name: str, option_names: Sequence[str]) -> str:
+    message = f"No such option or directive: --{name}."
+    if name in _ADVICE:
+        return f"{message} {_ADVICE[name]}"
+    if similar := similar_name(name, option_names):
+        return f"{message} Did you mean --{similar}?"
+    return message
+
+
+def _check_values(lines: bytes) -> None:
+    """Raise UpError for invalid values that show without reading files. `shared_config` finds the rest."""
+    shared_lines = []
     for line in lines.split(b"\n"):
-        name = (split_words(line) or [b""])[0]
-        text = name.decode("utf-8", "replace")
-        directive = find(name)
-        if directive is None:
-            similar = similar_name(text, option_names)
-            suggestion = f" Did you mean --{similar}?" if similar else ""
-            raise UpError(f"No such option or directive: --{text}.{suggestion}")
-        if directive.name in SET_BY_UP:
-            raise UpError(f"--{text}: each node needs its own value, so `up` sets it.")
+        if directive_name(line) in SET_BY_UP:
+            _try_loading(line)
+        elif not is_reset(line):
+            shared_lines.append(line)
+    # An included file may choose the version and the modules, which decide what is valid.
+    if not included_files(lines):
+        _try_loading(b"\n".join(shared_lines))
+
+
+def _try_loading(lines: bytes) -> None:
     try:
         load_text(lines, source="the command line")
     except ConfigFileError as error:
         # Ignore errors about directives that the default Redis version lacks, because --config or --dir may
-        # select another version. `shared_config` checks these directives later.
-        if error.line is None or error.line.text.split()[0].decode().lower() in names_of(DEFAULT):
-            raise UpError(explain_config_error(error)) from None
-    return b"\n".join(map(_make_path_absolute, lines.split(b"\n")))
+        # select another version.
+        if error.line is not None:
+            name = error.line.text.split()[0].decode("utf-8", "replace").lower()
+            is_in_default_version = name in names_of(DEFAULT) or name in FILE_ONLY
+            if not is_in_default_version and directive_name(error.line.text) not in SET_BY_UP:
+                return
+        raise UpError(explain_config_error(error)) from None
 
 
-def _make_path_absolute(line: bytes) -> bytes:
-    """If this configuration line names an existing input file, return it with the absolute path.
+def _make_paths_absolute(lines: bytes) -> bytes:
+    """Return `lines` with absolute paths, since the next start from --dir may have another working directory.
 
-    The line is stored in --dir for the next start, which may have another working directory.
+    A missing ACL or TLS file keeps its path, because it is also looked for in other directories.
     """
-    name, *values = split_words(line)
-    if directive_name(line) in INPUT_FILES and len(values) == 1 and os.path.exists(values[0]):
-        return b"%b %b " % (name, quote_word(os.path.abspath(values[0])))
-    return line
+    included = included_files(lines)
+
+    def make_absolute(path: str) -> str:
+        return os.path.abspath(path) if path in included or os.path.exists(path) else path
+
+    return replace_paths(lines, make_absolute)

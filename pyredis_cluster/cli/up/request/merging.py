@@ -12,11 +12,15 @@ from pyredis_cluster.cli.up.config.directives import (
     VERSION_DIRECTIVES,
     RefusedLineError,
     directive_name,
+    is_reset,
+    select_lines,
 )
 from pyredis_cluster.cli.up.config.layers import shared_config
+from pyredis_cluster.cli.up.directive_paths import included_files
 from pyredis_cluster.cli.up.directory.last_start import LastStart
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.protocol.words import split_words
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -50,7 +54,20 @@ def merge_last_start(last: LastStart, options: UpOptions, given: Collection[str]
     old_lines = [
         line for line in last.directives.split(b"\n") if line and directive_name(line) not in replaced_names
     ]
-    return replace(options, **from_last_start, directives=b"\n".join(old_lines + new_lines))
+    for path in included_files(b"\n".join(old_lines)):
+        is_pattern = any(character in path for character in "*?[")
+        if not is_pattern and not os.path.exists(path):
+            raise UpError(
+                f"The last start used --include {path}, which is not there: give the new path, or "
+                '--include "" for none.'
+            )
+    return drop_resets(replace(options, **from_last_start, directives=b"\n".join(old_lines + new_lines)))
+
+
+def drop_resets(options: UpOptions) -> UpOptions:
+    """Return the options without directives such as `--include ""`, which only cancel remembered ones."""
+    lines = [line for line in options.directives.split(b"\n") if not is_reset(line)]
+    return replace(options, directives=b"\n".join(lines))
 
 
 def drop_refused_directives(last: LastStart, options: UpOptions, given: bytes) -> tuple[UpOptions, list[str]]:
@@ -85,16 +102,16 @@ def kept_directives(last: LastStart | None, options: UpOptions) -> list[str]:
 
 
 def apply_bind_from_file(options: UpOptions) -> UpOptions:
-    """Return the options with the `bind` addresses of the --config file, if --bind was not given.
+    """Return the options with the `bind` addresses of --config or --include, if --bind was not given.
 
-    Also raises UpError if --databases is given for a cluster, or if the configuration is invalid.
+    Also raises UpError if --databases is not 1 for a cluster, or if the configuration is invalid.
     """
-    names = [directive_name(line) for line in options.directives.split(b"\n")]
-    if options.shape.is_cluster and "databases" in names:
+    databases = split_words(select_lines(options.directives, ["databases"]))
+    if options.shape.is_cluster and databases and databases[-1] != b"1":
         raise UpError(
             "--databases: the nodes of a cluster have one database. Valkey 9 has --cluster-databases."
         )
-    if options.config_file and not options.bind:
+    if options.config_files and not options.bind:
         bind = shared_config(options).words("bind")
         options = replace(options, bind=() if bind == options.addresses else bind)
     return options

@@ -15,17 +15,21 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
 
+def ignored_line_notes(options: UpOptions) -> list[str]:
+    """Return a note if `up` overrides directives in the files of --config or --include. Raises UpError."""
+    ignored = ignored_directives(options)
+    if not ignored:
+        return []
+    files = " or ".join(options.config_files)
+    return [f"Not taken from {files}, as each node has its own value: {', '.join(ignored)}."]
+
+
 def option_notes(options: UpOptions, config: Config, last: LastStart | None) -> list[str]:
     """Return notes on the effect of the options, such as whether data is kept.
 
     `config` is the configuration that all nodes share. Raises UpError.
     """
-    notes = []
-    ignored = ignored_directives(options)
-    if ignored:
-        notes.append(
-            f"Not taken from {options.config_file}, as each node has its own value: {', '.join(ignored)}."
-        )
+    notes = ignored_line_notes(options)
     if options.tls and config.text("tls-ca-cert-file") != certificates_in(options.certificates).ca:
         notes.append(f"Clients need certificates of {config.text('tls-ca-cert-file')}, not those above.")
     reused = kept_directives(last, options)

@@ -5,17 +5,23 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
 import click
 from click.core import ParameterSource
 
+from pyredis_cluster.cli.up.directive_paths import paths_in
 from pyredis_cluster.cli.up.directory.last_start import read_last_start, require_same_shape
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, UpOptions, UpRequest
 from pyredis_cluster.cli.up.request.arguments import REPLICAS_OF_A_CLUSTER, REPLICAS_OF_A_GROUP
-from pyredis_cluster.cli.up.request.directives import parse_directives
+from pyredis_cluster.cli.up.request.directives import parse_directives, read_lines
+from pyredis_cluster.cli.up.request.overridden import (
+    drop_overridden,
+    ignored_option_notes,
+    require_fitting_shape,
+)
 from pyredis_cluster.cli.up.shape import MASTER_NAME, Monitoring, Shape, UpError, option_name
 from pyredis_cluster.config.image_tags import Emulated, emulated_for
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
@@ -46,12 +52,13 @@ def read_request(context: click.Context, *, for_tests: bool = False) -> Iterator
         except UpError as error:
             raise click.ClickException(str(error)) from None
         _check_sentinel_options(values, shape)
+        _check_directives_fit(directives, values, shape)
         options = UpOptions(
             shape,
-            values["bind"],
+            split_addresses(values["bind"]),
             values["directory"],
             values["config_file"],
-            directives,
+            drop_overridden(directives),
             *_parse_announce(values["announce"]),
             values["tls"],
             allows_faults=for_tests or has_page,
@@ -73,6 +80,28 @@ def check_options(context: click.Context) -> None:
     _read_monitoring(context.params)
     _parse_announce(context.params["announce"])
     _read_load_choices(context.params)
+
+
+def given_paths(context: click.Context) -> list[str]:
+    """Return the paths of --dir, --config and directives such as --include, as they were typed."""
+    paths = [context.params["directory"], context.params["config_file"]]
+    paths += paths_in(read_lines(_directive_words(context)))
+    return [path for path in paths if path]
+
+
+def split_addresses(values: Sequence[str]) -> tuple[str, ...]:
+    """Return the addresses in the `values` of --bind. As in Redis, one value can hold several."""
+    return tuple(" ".join(values).split())
+
+
+def _check_directives_fit(directives: bytes, values: dict[str, Any], shape: Shape) -> None:
+    """Raise click.UsageError if a directive contradicts the final `shape`."""
+    last_start = read_last_start(values["directory"])
+    tls = values["tls"] if last_start is None else last_start.tls
+    try:
+        require_fitting_shape(directives, shape, tls=tls)
+    except UpError as error:
+        raise click.UsageError(str(error)) from None
 
 
 def _read_load_choices(values: dict[str, Any]) -> LoadChoices:
@@ -124,7 +153,7 @@ def _read_shape(values: dict[str, Any], given: set[str]) -> Shape:
         standalone,
         values["endpoint"],
         sentinel_port=values["sentinel_port"],
-        cluster_port=values["cluster_port"],
+        cluster_port=values["cluster_port"] or None,
     )
 
 
@@ -201,27 +230,34 @@ def _read_version(values: dict[str, Any]) -> Emulated | None:
     return emulated_for("redis-version", redis_version) if redis_version else None
 
 
-def print_version_note(context: click.Context) -> None:
-    """Print which version is emulated if it differs from the one given. Raises click.UsageError."""
-    if (emulated := _read_version(context.params)) is not None and emulated.note:
-        click.echo(emulated.note, err=True)
-
-
-def _read_directives(context: click.Context) -> bytes:
-    """Return the configuration lines for the version and for each `--DIRECTIVE VALUE`.
+def print_option_notes(context: click.Context) -> None:
+    """Print which options are ignored, and the emulated version if it is not the given one.
 
     Raises click.UsageError.
     """
+    if (emulated := _read_version(context.params)) is not None and emulated.note:
+        click.echo(emulated.note, err=True)
+    for note in ignored_option_notes(_read_directives(context)):
+        click.echo(note, err=True)
+
+
+def _directive_words(context: click.Context) -> list[str]:
+    """Return each `--DIRECTIVE VALUE`, also those for the version and modules. Raises click.UsageError."""
     words = list(context.args)
     if (emulated := _read_version(context.params)) is not None:
         directive, number = emulated.directive
         words += [f"--{directive}", number]
     if context.params["modules"]:
         words += ["--modules", context.params["modules"]]
+    return words
+
+
+def _read_directives(context: click.Context) -> bytes:
+    """Return the directives on the command line as configuration lines. Raises click.UsageError."""
     flags = [flag for parameter in context.command.params for flag in parameter.opts]
     option_names = [flag.removeprefix("--") for flag in flags if flag.startswith("--")]
     try:
-        return parse_directives(words, option_names)
+        return parse_directives(_directive_words(context), option_names)
     except UpError as error:
         raise click.UsageError(str(error)) from None
 

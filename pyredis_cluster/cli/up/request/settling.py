@@ -27,6 +27,7 @@ from pyredis_cluster.cli.up.request.checks import require_same_data, require_wor
 from pyredis_cluster.cli.up.request.merging import (
     apply_bind_from_file,
     drop_refused_directives,
+    drop_resets,
     merge_last_start,
     options_to_remember,
 )
@@ -65,7 +66,9 @@ def settle_options(request: UpRequest) -> Iterator[FinalOptions]:
         restore_sentinels(given_directory)
     chosen, not_loaded_notes = _drop_load_if_data_exists(request.options)
     last = read_last_start(chosen.directory)
-    if last is not None:
+    if last is None:
+        chosen = drop_resets(chosen)
+    else:
         merged = merge_last_start(last, chosen, request.given)
         chosen, notes = drop_refused_directives(last, merged, request.options.directives)
         for note in notes:

@@ -9,6 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from pyredis_cluster.cli.commands import up
+from pyredis_cluster.cli.up.config.directives import SET_BY_UP
 from pyredis_cluster.cli.up.config.layers import node_config, sentinel_lines
 from pyredis_cluster.cli.up.config.login import CLIENTS, choose_login, default_user_password
 from pyredis_cluster.cli.up.config.sentinels import write_group_files
@@ -98,10 +99,6 @@ def test_config_file_error_names_the_file_and_line(tmp_path: Path) -> None:
         (["word"], "Got unexpected extra argument (word)"),
         (["--maxmemroy", "1"], "No such option or directive: --maxmemroy. Did you mean --maxmemory?"),
         (["--replica", "1"], "No such option or directive: --replica. Did you mean --replicas?"),
-        (
-            ["--cluster-enabled", "no"],
-            "--cluster-enabled: each node needs its own value, so `up` sets it.",
-        ),
         (["--maxmemory", "lots"], '--maxmemory "lots": argument must be a memory value'),
     ],
 )
@@ -305,7 +302,7 @@ def test_every_accepted_boolean_choice_or_number_directive_reaches_the_node_conf
     given = {}
     for name, directive in DIRECTIVES.items():
         value = other_value(directive)
-        if value is None or not directive.acts or name in ("databases", "valkey-version"):
+        if value is None or not directive.acts or name in ("databases", "valkey-version", *SET_BY_UP):
             continue
         try:
             parse_directives([f"--{name}", value])
