@@ -227,3 +227,13 @@ def test_it(turn):
     with started(OURS, "run", *options, "--", sys.executable, "-m", "pytest", directory=tmp_path) as process:
         assert process.wait() == 0, process.text()
         assert "3 passed" in process.text()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
+@pytest.mark.parametrize(("own_code", "expected"), [(0, 1), (5, 5)])
+def test_run_fails_if_the_data_is_not_saved(tmp_path, way, own_code, expected):
+    script = f"import os; os.mkdir('kept/' + os.environ['REDIS_PORT'] + '/dump.rdb'); exit({own_code})"
+    code, text = run(OURS, "run", "--standalone", "--dir", "kept", *way, *python(script), directory=tmp_path)
+    assert code == expected
+    assert "unsaved data is lost" in text

@@ -16,6 +16,7 @@ from pyredis_cluster.cli.up.hosting import PreparedNodes, host_nodes
 from pyredis_cluster.cli.up.options import UpRequest
 from pyredis_cluster.cli.up.report import client_endpoints, complain, not_ready_message
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
+from pyredis_cluster.cli.up.request.notes import ignored_line_notes
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.events.timeline import Event
 
@@ -103,7 +104,7 @@ def run_suite(
 
     `tool` runs the command once by default; the bug finders pass functions that run it many times. `words` is
     the command line, and `templates` defines the environment variables from `--env`. If the exit code is -N,
-    this process kills itself with signal N.
+    this process kills itself with signal N. If it is 0, but the data of --dir was not saved, return 1.
     """
     command = Command(words)
 
@@ -117,10 +118,14 @@ def run_suite(
                 raise UpError(
                     f"{not_ready_message(nodes.options, nodes.fleet.problems)}\nRepair it under `up`."
                 )
-            for note in nodes.load_notes:
+            for note in ignored_line_notes(nodes.options) + nodes.load_notes:
                 complain(note)
-            return await tool(Suite(command, nodes, templates))
+            exit_code = await tool(Suite(command, nodes, templates))
         finally:
-            await nodes.end()
+            nodes.stop()
+            nodes_exit_code = await nodes.fleet.wait_until_stopped()
+        if exit_code == 0 and nodes.options.directory is not None:
+            return nodes_exit_code
+        return exit_code
 
     return exit_like_command(host_nodes(request, start_nodes_and_run_tool))
