@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Awaitable, Callable, Sequence
+import itertools
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from functools import partial
 from typing import Final, Generic, TypeVar
 
@@ -12,12 +13,15 @@ from pyredis_cluster.deployment.settling.conditions import Condition, Obstacle, 
 from pyredis_cluster.deployment.settling.hurrying import forget_peers, hurry
 from pyredis_cluster.deployment.settling.reachability import select_reachable
 from pyredis_cluster.deployment.settling.status import NodeStatus, PeerName, read_status
-from pyredis_cluster.deployment.waiting import Backoff, Deadline, WaitTimeoutError
+from pyredis_cluster.deployment.waiting import Backoff, Deadline, WaitTimeoutError, now_s
 from pyredis_cluster.server.errors import StateError
 
 _MemberT = TypeVar("_MemberT", bound=Member)
 
-_BRIEF_LIMIT_S: Final = 3.0
+_BRIEF_WAIT_S: Final = 3.0
+_BRIEF_WAIT_CHECKS: Final = 60
+_BRIEF_LIMIT_S: Final = 30.0
+"""A brief wait needs both its time and its checks, up to this limit. On a busy machine, checks are rare."""
 _FIRST_HURRY_INTERVAL_S: Final = 0.005
 _MAX_HURRY_INTERVAL_S: Final = 0.1
 
@@ -82,9 +86,16 @@ class Settler(Generic[_MemberT]):
         A test may have caused the obstacle on purpose, for example with CLUSTER FORGET, and the operation may
         work all the same.
         """
+        end_s = now_s() + _BRIEF_WAIT_S
+        check_numbers = itertools.count()
+
+        def find_until_end(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
+            if next(check_numbers) < _BRIEF_WAIT_CHECKS or now_s() < end_s:
+                yield from condition(statuses)
+
         if await self.find_reachable():
             with contextlib.suppress(WaitTimeoutError):
-                await self.wait_for(condition, Deadline(min(limit_s, _BRIEF_LIMIT_S)), "")
+                await self.wait_for(find_until_end, Deadline(min(limit_s, _BRIEF_LIMIT_S)), "")
 
     async def wait_for_agreement(self, limit_s: float = _BRIEF_LIMIT_S) -> None:
         """Wait briefly until the nodes are connected, and know each other's roles and slots."""
