@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import glob
 import os
 from collections.abc import Callable, Sequence
 from dataclasses import asdict
@@ -41,7 +42,7 @@ class Presence:
         self._fleet = nodes.fleet
         self._handle_signal = handle_signal
         self._page_url = ""
-        self._initial_config = self._read_config_file()
+        self._initial_config = self._read_config_files()
         self._has_told_down = False
         self._replies: set[asyncio.Future[None]] = set()
         self._change_lock = asyncio.Lock()
@@ -145,7 +146,7 @@ class Presence:
         running = [report for report in reports if report is not None]
         if all(report.role == SENTINEL for report in running):
             running = self._fleet.reports  # The addresses and the login are needed in any case.
-        has_changed_config = self._read_config_file() != self._initial_config
+        has_changed_config = self._read_config_files() != self._initial_config
         return View(self._describe_cluster(running, problems), nodes, problems, has_changed_config)
 
     async def _look_at_node(self, member: Any, report: NodeReport | None) -> NodeView:
@@ -168,10 +169,11 @@ class Presence:
             self._nodes.format_json(reports, problems, self._page_url),
         )
 
-    def _read_config_file(self) -> bytes | None:
-        """Return the content of the --config file. None if it is missing, unreadable or a pipe."""
-        path = self._nodes.present_options.config_file
-        with contextlib.suppress(OSError):
-            if path and os.path.isfile(path):
-                return Path(path).read_bytes()
-        return None
+    def _read_config_files(self) -> list[bytes]:
+        """Return the contents of the files of --config and --include. Pipes are not read."""
+        contents = []
+        for pattern in self._nodes.present_options.config_files:
+            for path in filter(os.path.isfile, sorted(glob.glob(pattern)) or [pattern]):
+                with contextlib.suppress(OSError):
+                    contents.append(Path(path).read_bytes())
+        return contents

@@ -39,7 +39,7 @@ class View:
     nodes: list[NodeView]
     problems: list[str]
     has_changed_config: bool = False
-    """Whether the file of --config has changed since the start."""
+    """Whether a file of --config or --include has changed since the start."""
 
     @classmethod
     def parse(cls, fields: dict[str, Any]) -> View:
