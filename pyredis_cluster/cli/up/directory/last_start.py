@@ -7,7 +7,7 @@ import glob
 import json
 import os
 from collections.abc import Collection, Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from operator import itemgetter
 from typing import Any
 
@@ -16,10 +16,8 @@ from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import Monitoring, Shape, UpError, option_name
 
 LAST_START_FILE = "cluster.json"
-_RELATIVE_CONFIG_FILE = "relative_config_file"
-"""The path of --config, seen from --dir. It is not among the `options`, where older versions refuse it."""
 _RELATIVE_PATHS = "relative_paths"
-"""For each absolute path in a directive such as --include: the same path, seen from --dir."""
+"""The paths of input files, seen from --dir. Older versions would refuse them among the `options`."""
 _ENCODING = "latin-1"
 """The encoding of directives in JSON: they are bytes, and latin-1 has a character for every byte."""
 
@@ -56,7 +54,8 @@ def read_last_start(directory: str | None) -> LastStart | None:
     try:
         # Read as bytes, because `json` then detects the encoding.
         with open(path, "rb") as file:
-            return _parse_last_start(json.load(file), directory)
+            stored = json.load(file)
+        return _follow_project(_parse_last_start(stored), stored.get(_RELATIVE_PATHS, {}), directory)
     except (FileNotFoundError, NotADirectoryError):
         return None
     except OSError as error:
@@ -65,7 +64,7 @@ def read_last_start(directory: str | None) -> LastStart | None:
         raise UpError(f"{path} does not say what nodes there are; it was not written by `up`.") from None
 
 
-def _parse_last_start(stored: Any, directory: str) -> LastStart:
+def _parse_last_start(stored: Any) -> LastStart:
     """Build a `LastStart` from the parsed cluster.json of any release."""
     primaries, replicas, sentinels, port = map(
         int, itemgetter("primaries", "replicas", "sentinels", "port")(stored)
@@ -87,29 +86,27 @@ def _parse_last_start(stored: Any, directory: str) -> LastStart:
         options["bind"] = tuple(options["bind"])
         options["directives"] = options["directives"].encode(_ENCODING)
         options["monitoring"] = Monitoring(**options.get("monitoring", {}))
-    if relative_path := stored.get(_RELATIVE_CONFIG_FILE):
-        # A project that was moved or copied has its own configuration file.
-        path = os.path.abspath(os.path.join(directory, relative_path))
-        if os.path.exists(path):
-            options["config_file"] = path
-    if relative_paths := stored.get(_RELATIVE_PATHS):
-        options["directives"] = _follow_project(options["directives"], relative_paths, directory)
     return LastStart(shape, **options)
 
 
-def _follow_project(directives: bytes, relative_paths: Mapping[str, str], directory: str) -> bytes:
-    """Return `directives` with the project's own files, in case it was moved or copied with `directory`."""
-    new_paths = {}
-    for old_path, relative_path in relative_paths.items():
-        path = os.path.abspath(os.path.join(directory, relative_path))
-        if os.path.exists(path) or glob.glob(path):
-            new_paths[old_path] = path
-    return replace_paths(directives, lambda path: new_paths.get(path, path))
+def _follow_project(start: LastStart, relative_paths: Mapping[str, str], directory: str) -> LastStart:
+    """Return `start` with the project's own files, in case it was moved or copied with `directory`."""
+
+    def locate(old_path: str) -> str:
+        if old_path not in relative_paths:
+            return old_path
+        path = os.path.abspath(os.path.join(directory, relative_paths[old_path]))
+        return path if os.path.exists(path) or glob.glob(path) else old_path
+
+    if not relative_paths:
+        return start
+    config_file = start.config_file and locate(start.config_file)
+    return replace(start, config_file=config_file, directives=replace_paths(start.directives, locate))
 
 
-def _relative_paths(directives: bytes, directory: str) -> dict[str, str]:
+def _relative_paths(start: LastStart, directory: str) -> dict[str, str]:
     relative_paths = {}
-    for path in filter(os.path.isabs, paths_in(directives)):
+    for path in filter(os.path.isabs, [start.config_file or "", *paths_in(start.directives)]):
         with contextlib.suppress(ValueError):  # On Windows, the file may be on another drive.
             relative_paths[path] = os.path.relpath(path, directory)
     return relative_paths
@@ -124,10 +121,7 @@ def save_last_start(directory: str | None, start: LastStart) -> None:
     options["directives"] = start.directives.decode(_ENCODING)
     path = os.path.join(directory, LAST_START_FILE)
     stored = shape | {"options": options}
-    if start.config_file:
-        with contextlib.suppress(ValueError):  # On Windows, the file may be on another drive.
-            stored[_RELATIVE_CONFIG_FILE] = os.path.relpath(start.config_file, directory)
-    if relative_paths := _relative_paths(start.directives, directory):
+    if relative_paths := _relative_paths(start, directory):
         stored[_RELATIVE_PATHS] = relative_paths
     # The directives may contain passwords.
     write_privately(path, json.dumps(stored) + "\n")
