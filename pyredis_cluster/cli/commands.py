@@ -222,7 +222,8 @@ def node(action: str, ports: tuple[int, ...], name: str) -> int:
     crash does. `start` starts it from its files, and `restart` stops it first. `pause` suspends it with its
     connections open, until `resume`.
 
-    To see a failover, kill a primary, as in `node kill 7000`, and run `status --watch`.
+    To see a failover, kill a primary, as in `node kill 7000`, and run `status --watch`. In a cluster, it
+    begins after 15 seconds, unless you give `up` a shorter --cluster-node-timeout.
     """
     from pyredis_cluster.cli.up.background.node_control import control_nodes
 

@@ -2,11 +2,12 @@
 
 import os
 import signal
+import socket
 
 import pytest
 
 from tests.deployment.drivers import RefusedError, ask
-from tests.support.program import LIMIT_S, started
+from tests.support.program import LIMIT_S, started, wait_until
 from tests.support.project import listens, new_project
 from tests.support.servers import our_program
 from tests.support.wire import RawClient
@@ -62,6 +63,33 @@ def test_a_node_that_cannot_save_its_data_is_not_stopped(project, way):
     assert listens(project.port)
     obstacle.rmdir()
     project.run("down --all")
+
+
+@both_ways
+def test_a_node_can_be_started_after_starts_that_have_failed(project, way):
+    port, config = project.port, project.folder / "redis.conf"
+    config.write_text("")
+    project.run(f"up -d --standalone --port {port} --config redis.conf {way}")
+    config.write_text("maxmemry 1")
+    assert "maxmemry" in project.run(f"node restart {port}", code=1).stderr
+    config.write_text("")
+    with socket.create_server(("127.0.0.1", port)):
+        assert "cannot be started" in project.run(f"node start {port}", code=1).stderr
+    assert project.run(f"node start {port}").stdout == f"Started 127.0.0.1:{port}.\n"
+
+
+def test_a_former_primary_does_not_replace_newer_data_behind_an_endpoint(project):
+    port = project.port
+    up = (
+        f"up -d --standalone --replicas 1 --endpoint --down-after-ms 100 --port {port} --dir data --processes"
+    )
+    project.run(up)
+    project.run(f"node stop {port + 1}")
+    wait_until(lambda: listens(port))
+    ask(port, "SET", "key", "new")
+    project.run(f"node stop {port + 2}")
+    project.run(up)
+    assert ask(port, "GET", "key") == b"new"
 
 
 def test_an_up_in_the_foreground_is_listed_controlled_and_stopped_with_the_others(project):

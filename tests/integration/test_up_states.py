@@ -158,6 +158,14 @@ def test_a_copy_at_the_old_path_of_a_moved_project_is_another_project(project):
         each.run("down")
 
 
+@needs_moving
+def test_a_deployment_whose_data_folder_was_deleted_is_not_ready(project):
+    up = f"up -d --standalone --port {project.port} --dir data"
+    project.run(up)
+    shutil.rmtree(project.folder / "data")
+    assert "was deleted" in project.run(up, code=3).stdout
+
+
 def test_logs_of_a_copied_data_folder_can_be_limited_to_their_last_lines(project):
     project.run(f"up -d --standalone --port {project.port} --dir data")
     project.run("down")

@@ -122,7 +122,10 @@ class Presence:
         deployment = self._fleet.deployment
         sentences = []
         limit_s = _RECOVERY_LIMIT_S
-        for node in [node for node in deployment.nodes if node.has_ended]:
+        # The endpoint's primary comes first, so that a server with older data does not replace it.
+        holder = deployment.endpoint and deployment.endpoint.holder
+        ended = [node for node in deployment.nodes if node.has_ended]
+        for node in sorted(ended, key=lambda node: node is not holder):
             try:
                 sentences.append(await act_on_node(self._fleet, "start", node.port))
                 limit_s = _READY_LIMIT_S
@@ -143,6 +146,8 @@ class Presence:
         nodes = [await self._look_at_node(*pair) for pair in zip(members, reports, strict=True)]
         problems = [node.problem for node in nodes if node.problem]
         problems = problems or (await check_completeness(members)).problems
+        if self._fleet.is_kept and not os.path.isdir(directory := self._fleet.locate(self._nodes.directory)):
+            problems.append(f"{directory} was deleted, so the nodes cannot save their data.")
         running = [report for report in reports if report is not None]
         if all(report.role == SENTINEL for report in running):
             running = self._fleet.reports  # The addresses and the login are needed in any case.

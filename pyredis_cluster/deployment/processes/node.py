@@ -106,14 +106,24 @@ class ProcessNode:
             self.kill()
             return await self._wait_for_exit()
         if not self.is_up and function in (LocalNode.start, LocalNode.restart, LocalNode.forget):
-            self._launch_process()
-        elif self.is_up and sys.platform != "win32":
+            return await self._call_in_new_process(function)
+        if self.is_up and sys.platform != "win32":
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self.pid, signal.SIGCONT)
         result = await self._channel.call(function, *arguments)
         if function is stop:
             return await self._wait_for_exit()
         return result
+
+    async def _call_in_new_process(self, function: Callable[..., Any]) -> Any:
+        """Launch a process and call `function`. If that fails, the node stays down."""
+        self._launch_process()
+        try:
+            return await self._channel.call(function)
+        except Exception:
+            self.kill()
+            await self._wait_for_exit()
+            raise
 
     async def query(self, function: Callable[[LocalNode], _T]) -> _T | None:
         """Call a function that may be skipped. Return None if the node is down or does not answer."""

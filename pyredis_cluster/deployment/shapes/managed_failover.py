@@ -84,7 +84,8 @@ class ManagedFailover(Generic[MemberT]):
         Returns None if it is too early, or if there is no such server.
         """
         now_s = self._endpoint.now_s()
-        if self._unavailable_since_s is None:
+        # While all servers are down, no time counts: the first to return may have older data than the next.
+        if self._unavailable_since_s is None or not responsive:
             self._unavailable_since_s = now_s
         if not responsive or now_s - self._unavailable_since_s < self._endpoint.down_after_s:
             return None

@@ -195,6 +195,8 @@ def down(selector: ClusterSelector) -> int:
         if state_dir.has_left_data_unsaved():
             complain(f"The last one did not end cleanly. {_MAY_BE_LOST}")
         return 0
+    if (location := state_dir.find_location()) and not state_dir.belongs_to_current_directory():
+        complain(f"Stopping the cluster of {location.project}.")
     print(_stop(state_dir, down_command(selector.name, selector.directory)) or "The cluster has ended.")
     return 0
 

@@ -29,6 +29,7 @@ import click
 
 from pyredis_cluster.cli.up.background.mailbox import Mailbox
 from pyredis_cluster.cli.up.background.records import DetachedCluster, Location, is_same_path
+from pyredis_cluster.cli.up.config.files import current_directory
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
@@ -287,7 +288,7 @@ class StateDirectory:
     def belongs_to_current_directory(self) -> bool:
         """Return whether the cluster was started in this folder, wherever that was at the time."""
         location = self.find_location()
-        return location is not None and is_same_path(location.project, os.getcwd())
+        return location is not None and is_same_path(location.project, current_directory())
 
     def refuse_current_directory(self) -> None:
         """Note that the current directory means another cluster by this name, until this one ends."""

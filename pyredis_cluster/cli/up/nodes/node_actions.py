@@ -36,15 +36,25 @@ async def act_on_node(fleet: Fleet, action: str, port: int) -> str:
         )
     if action in ("stop", "kill") and not node.is_up:
         return f"{address} is already down."
+    warning = await _warn_of_resync(fleet, port) if action == "start" else ""
     fleet.awaited_nodes.add(node)
     try:
         await _perform(fleet, action, node)
     except (CommandError, StateError) as error:
-        raise UpError(f"Cannot {action} {address}: {str(error).removeprefix('ERR ')}") from None
+        reason = str(error).removeprefix("ERR ").removeprefix("a node cannot be started: ")
+        raise UpError(reason if address in reason else f"Cannot {action} {address}: {reason}") from None
     finally:
         if node.is_up:
             fleet.awaited_nodes.discard(node)
-    return f"{_PAST_TENSES[action]} {address}."
+    return f"{_PAST_TENSES[action]} {address}.{warning}"
+
+
+async def _warn_of_resync(fleet: Fleet, port: int) -> str:
+    """Return a warning, after a space, if replicas still follow the primary that is about to start."""
+    reports = [await node.query(UpNode.report) for node in fleet.deployment.running]
+    if not any(report is not None and report.primary_port == port for report in reports):
+        return ""
+    return " No replica has replaced it, so writes that it had not saved are lost on its replicas, too."
 
 
 async def _perform(fleet: Fleet, action: str, node: Any) -> None:
