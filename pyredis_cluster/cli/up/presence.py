@@ -146,13 +146,18 @@ class Presence:
         nodes = [await self._look_at_node(*pair) for pair in zip(members, reports, strict=True)]
         problems = [node.problem for node in nodes if node.problem]
         problems = problems or (await check_completeness(members)).problems
-        if self._fleet.is_kept and not os.path.isdir(directory := self._fleet.locate(self._nodes.directory)):
-            problems.append(f"{directory} was deleted, so the nodes cannot save their data.")
+        problems += self._check_directory()
         running = [report for report in reports if report is not None]
         if all(report.role == SENTINEL for report in running):
             running = self._fleet.reports  # The addresses and the login are needed in any case.
         has_changed_config = self._read_config_files() != self._initial_config
         return View(self._describe_cluster(running, problems), nodes, problems, has_changed_config)
+
+    def _check_directory(self) -> list[str]:
+        directory = self._fleet.locate(self._nodes.directory)
+        if self._fleet.is_kept and not os.path.isdir(directory):
+            return [f"{directory} was deleted, so the nodes cannot save their data."]
+        return []
 
     async def _look_at_node(self, member: Any, report: NodeReport | None) -> NodeView:
         if report is not None:
