@@ -345,6 +345,10 @@ class Server:
                 self.slot_migrations.data_loaded()
             self.cluster.data_loaded()
 
+    def end_without_nodes_conf(self) -> None:
+        """End immediately, because the cluster configuration file cannot be written."""
+        self.stopping.fail()
+
     @property
     def starts_as_replica(self) -> bool:
         """Whether the server is a replica at its start, according to nodes.conf or the configuration."""
@@ -379,7 +383,7 @@ class Server:
             self.wire(BUS),
             self.freezer,
             self.disk,
-            self.stopping.fail,
+            self.end_without_nodes_conf,
         )
         self.stopping.on_stop.append(self.cluster.save_rest)
         if has(self.config.version, "8.4.0,valkey-9.0.0"):

@@ -543,6 +543,17 @@ def test_a_key_that_the_new_owner_lacks_is_reported_with_a_copy(laptop):
     assert laptop.ask(0, "MGET", "{b}kept", "{b}changed") == [None, "1"]
 
 
+def test_a_node_that_cannot_write_its_nodes_conf_saves_before_it_exits(laptop):
+    laptop.up("--replicas", 0)
+    laptop.ask(0, "SET", "{b}unsaved", 1)
+    (laptop.folder(0) / "nodes.conf").unlink()
+    (laptop.folder(0) / "nodes.conf").mkdir()
+    with pytest.raises(redis.ConnectionError):
+        laptop.ask(0, "CLUSTER", "BUMPEPOCH")
+    laptop.stop()
+    assert b"{b}unsaved" in (laptop.folder(0) / "dump.rdb").read_bytes()
+
+
 def test_saved_keys_survive_a_failover_and_a_kill(laptop):
     laptop.up("--standalone", "--replicas", 1)
     laptop.ask(0, "SET", "saved", 1)

@@ -77,6 +77,17 @@ class UpServer(Server):
         self._is_aof_paused = True
         return super().shutdown(save=True, now=now, force=False)
 
+    def end_without_nodes_conf(self) -> None:
+        """Unlike Redis, try to save the data first. The stop of `up` saves only the nodes that still run."""
+        needs_snapshot = (
+            self.has_changes and bool(self.config.save_points) and not self.append_only.has_all_data
+        )
+        if needs_snapshot and not self.stopped.is_set():
+            if self.persistence.is_saving:
+                self.background.cancel()
+            self.persistence.save()
+        super().end_without_nodes_conf()
+
     def write_config_file(self, content: bytes) -> None:
         """Write the node's redis.conf for CONFIG REWRITE, without the settings that it inherits anyway."""
         if self.inherited is not None:
