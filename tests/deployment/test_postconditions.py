@@ -6,6 +6,8 @@ import re
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
+from pyredis_cluster.cluster.demotion import handle_demotion
+from pyredis_cluster.cluster.roles import become_replica
 from pyredis_cluster.cluster.wire import MessageType
 from pyredis_cluster.commands.registry import COMMANDS
 from pyredis_cluster.deployment.waiting import until
@@ -113,6 +115,21 @@ async def test_a_new_node_joins_although_its_first_handshakes_are_lost():
         for node in founders:
             node.cluster.ignore_messages(-1)
         assert (await adding).node_id in founders[0].core.state.nodes
+
+
+async def test_a_replica_that_has_missed_the_replacement_of_its_primary_follows_the_new_one():
+    async with Cluster(endpoint=True) as cluster:
+        replica = cluster.replicas[0]
+        cluster.partition([replica], [node for node in cluster.nodes if node is not replica])
+        successor = await cluster.replace_node(cluster.nodes[0], grace_s=1)
+        await replica.restart()
+        # The last message of the old primary names a successor that the replica does not know yet.
+        state = replica.core.state
+        handle_demotion(state, state.myself.primary, None, 0)
+        become_replica(state, state.myself.primary, None)
+        cluster.heal()
+        await cluster.wait_ready(limit_s=10)
+        assert replica.primary_id == successor.node_id
 
 
 async def test_a_failover_needs_force_as_soon_as_the_primary_is_down():

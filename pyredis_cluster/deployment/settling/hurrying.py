@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.deployment.settling.status import PeerName
+    from pyredis_cluster.server.cluster.driver import ClusterDriver
 
 
 def hurry(node: LocalNode, peers: Collection[PeerName], *, has_agreed_primary: bool) -> None:
@@ -42,6 +43,21 @@ def forget_peers(node: LocalNode, peers: Collection[PeerName]) -> None:
         server.work(server.sentinel.flush)
     elif server.cluster is not None:
         state = server.cluster.core.state
+        if state.myself.primary is not None and state.myself.primary.node_id in peers:
+            server.work(_follow_successor, (server.cluster,))
         for peer in list(state.nodes.values()):
             if peer.node_id in peers and peer not in (state.myself, state.myself.primary):
                 server.work(server.cluster.forget, (peer.node_id,))
+
+
+def _follow_successor(driver: ClusterDriver) -> None:
+    """Make a replica whose primary was removed follow the new primary of its shard, if it knows one.
+
+    It does not do so by itself if it has heard of the old primary's demotion before it knew the new one.
+    """
+    state = driver.core.state
+    for peer in list(state.nodes.values()):
+        is_in_shard = peer.shard_id == state.myself.shard_id and peer is not state.myself.primary
+        if is_in_shard and peer.is_primary and peer.slot_count:
+            driver.replicate(peer.node_id)
+            return
