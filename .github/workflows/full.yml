@@ -21,7 +21,7 @@ jobs:
           - windows page
           - redis-suite redis-py known-bugs databases strace
           - clients applications
-          - backups durability
+          - backups sequences durability
     uses: ./.github/workflows/script.yml
     with:
       script: full ${{ matrix.parts }}
