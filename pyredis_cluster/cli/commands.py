@@ -70,8 +70,8 @@ class _UpCommand(DirectivesCommand):
     " command that injects faults.",
 )
 @grouped_option(
-    "-d",
     "--detach",
+    "-d",
     heading=Heading.COMMON,
     is_flag=True,
     help="Run in the background, and return once the nodes are ready. Stop them with `down`. If they already"
