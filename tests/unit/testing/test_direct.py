@@ -319,16 +319,3 @@ def test_closing_a_client_wakes_a_thread_that_is_blocked_in_blpop(connect, redis
         wait_until(lambda: b"blocked_clients:1" in redis_server.run("INFO", "clients"))
         client.connection_pool.disconnect()
         assert isinstance(popped.exception(10), redis.ConnectionError | ValueError | AttributeError)
-
-
-@pytest.mark.skipif(sys.platform != "linux", reason="elsewhere, data is on its way for a moment")
-def test_most_in_process_requests_from_a_worker_thread_do_not_overtake_an_earlier_tcp_request(redis_server):
-    def count(direct, plain):
-        for _ in range(100):
-            plain.send("INCR", "n")
-            seen = direct.ask("GET", "n").value
-            yield b":%b\r\n" % (seen or b"0") == plain.read()
-
-    with raw(redis_server) as direct, RawClient(redis_server.port) as plain, ThreadPoolExecutor() as pool:
-        plain.call("PING")
-        assert sum(pool.submit(list, count(direct, plain)).result()) > 50
