@@ -22,6 +22,10 @@ _DIRECTIVE_OPTIONS = ("--port", "--cluster-port", "--bind", "--dir")
 class DirectivesCommand(GroupedCommand):
     """A command that also accepts `--DIRECTIVE VALUE ...`. It leaves these words in `context.args`."""
 
+    def get_help_option_names(self, ctx: click.Context) -> list[str]:
+        # Click caches the help option of the first context, which may lack the program's settings.
+        return ["-h", "--help"] if ctx.help_option_names else []
+
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         splitter = _Splitter(args, self.get_params(ctx))
         splitter.split()
