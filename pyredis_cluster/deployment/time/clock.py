@@ -45,6 +45,10 @@ class MovableTime(Protocol):
     def jump(self, to_s: float) -> None:
         """Set the time forward to `to_s`. The next `pass_until` runs the timers that are due by then."""
 
+    @property
+    def is_stopped(self) -> bool:
+        """Whether `stand_still` has stopped time."""
+
     def stand_still(self) -> None:
         """Stop time until `go_on`. Raises RuntimeError if time cannot be stopped now."""
 
@@ -66,7 +70,6 @@ class Clock:
         self._time = time
         self._unix_ns: Callable[[], int] = getattr(clock, "data_unix_ns", clock.unix_ns)
         self._servers = servers
-        self._is_frozen = False
 
     def time(self) -> float:
         """The time of the servers in seconds since 1970."""
@@ -79,12 +82,10 @@ class Clock:
         join. Raises RuntimeError in virtual time, and while `advance` runs.
         """
         self._time.stand_still()
-        self._is_frozen = True
 
     def unfreeze(self) -> None:
         """Let the servers' time pass again. Raises RuntimeError in virtual time, and while `advance` runs."""
         self._time.go_on()
-        self._is_frozen = False
 
     async def advance(
         self, seconds: float = 0.0, *, minutes: float = 0.0, hours: float = 0.0, days: float = 0.0
@@ -104,8 +105,9 @@ class Clock:
         if not 0 <= delay_s < math.inf:
             raise ValueError(f"time can be moved on by some seconds, not by {delay_s}")
         time = self._time
+        margin_s = 0 if time.is_stopped else _EXPIRY_MARGIN_S
         with time.moving():
-            end_s = time.time() + delay_s + (0 if self._is_frozen else _EXPIRY_MARGIN_S)
+            end_s = time.time() + delay_s + margin_s
             await time.pass_until(min(end_s, time.time() + self._compute_stepwise_s()))
             jumps = 0
             while end_s - time.time() > _FINAL_STEPWISE_S + _BETWEEN_JUMPS_S:

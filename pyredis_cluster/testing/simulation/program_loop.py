@@ -128,6 +128,11 @@ class ProgramLoop(VirtualLoop):
         self.limit_s += to_s - self.time()
         super().jump(to_s)
 
+    @property
+    def is_stopped(self) -> bool:
+        """False, because virtual time cannot be stopped."""
+        return False
+
     def stand_still(self) -> None:
         """Raise RuntimeError: a test cannot stop virtual time, which passes only while the program waits."""
         raise StateError("virtual time needs no freezing: it only passes while everyone waits")
