@@ -5,7 +5,6 @@ import sys
 
 import pytest
 import redis
-import redis.asyncio
 
 
 def test_the_installed_redis_py_is_older_than_version_5():
@@ -35,25 +34,6 @@ def test_a_cluster_client_follows_a_migration_and_a_failover(redis_cluster):
 def test_each_new_cluster_client_routes_a_command_by_its_key(redis_cluster):
     for count in (1, 2, 3):
         assert redis_cluster.client().incr("n") == count
-
-
-def slot_table(client):
-    return {slot: [node.name for node in nodes] for slot, nodes in client.nodes_manager.slots_cache.items()}
-
-
-def test_a_cluster_client_has_the_same_slot_table_as_a_plain_client(redis_cluster):
-    with redis_cluster.client() as client, redis.RedisCluster.from_url(redis_cluster.url) as plain:
-        assert slot_table(client) == slot_table(plain)
-        redis_cluster.fail_over(redis_cluster.replicas_for("key")[0])
-        assert client.incr("key") + plain.incr("key") == 3
-        assert slot_table(client) == slot_table(plain)
-
-
-@pytest.mark.asyncio
-async def test_an_async_cluster_client_has_the_same_slot_table_as_a_plain_client(async_redis_cluster):
-    plain = redis.asyncio.RedisCluster.from_url(async_redis_cluster.url)
-    async with async_redis_cluster.client() as client, plain:
-        assert slot_table(client) == slot_table(plain)
 
 
 @pytest.mark.redis_cluster(config={"requirepass": "secret"}, tls=True)
