@@ -31,7 +31,7 @@ from pyredis_cluster.printable import printable
 
 if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
-    from pyredis_cluster.cli.up.background.state_directory import ClusterSelector
+    from pyredis_cluster.cli.up.background.selection import ClusterSelector
 
 _NEWER_OPTIONS = (
     *("endpoint", "hosted", "load", "load_db", "load_fresh_ttls", "load_skip_errors"),
@@ -170,7 +170,7 @@ def _read_selector(argument: str | None, name: str | None, directory: str | None
 
     Raises click.UsageError if more than one of them is given, or if --name or --dir is empty.
     """
-    from pyredis_cluster.cli.up.background.state_directory import ClusterSelector
+    from pyredis_cluster.cli.up.background.selection import ClusterSelector
 
     if sum(value is not None for value in (argument, name, directory)) > 1:
         raise click.UsageError("Give only one of NAME, --name and --dir.")

@@ -13,12 +13,8 @@ from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.roster import Roster
 from pyredis_cluster.admin.tls import TlsOptions
-from pyredis_cluster.cli.up.background.state_directory import (
-    ClusterSelector,
-    StateDirectory,
-    is_valid_name,
-    list_running,
-)
+from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_running
+from pyredis_cluster.cli.up.background.state_directory import StateDirectory, is_valid_name
 from pyredis_cluster.cli.up.background.view import View, look_at
 from pyredis_cluster.cli.up.request.arguments import FIRST_PORT
 from pyredis_cluster.cli.up.shape import UpError

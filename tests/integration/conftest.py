@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.support.project import new_project
 from tests.support.servers import REDIS_6_2, REDIS_7_0, VALKEY_8_0, VALKEY_9_1, find_real_servers
 
 _OTHERS = frozenset((REDIS_6_2, VALKEY_8_0, VALKEY_9_1))
@@ -45,6 +46,13 @@ _LONGEST = frozenset(
         "test_whoever_leads_all_agree_again_and_again[two of ours and Redis]",
     )
 )
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    """A user's project folder, with ports for its deployment."""
+    with new_project(tmp_path, monkeypatch) as made:
+        yield made
 
 
 def _words(value: object) -> Iterator[str]:

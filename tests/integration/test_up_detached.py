@@ -17,11 +17,8 @@ import pytest
 import redis
 
 from pyredis_cluster.cli.up.background import own_ports
-from pyredis_cluster.cli.up.background.state_directory import (
-    HOME_VARIABLE,
-    StateDirectory,
-    list_detached_clusters,
-)
+from pyredis_cluster.cli.up.background.selection import list_detached_clusters
+from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE, StateDirectory
 from tests.support.program import LIMIT_S, started, wait_until, with_lasting_ports
 from tests.support.project import KILL, listens
 from tests.support.servers import our_program

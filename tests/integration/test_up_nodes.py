@@ -8,17 +8,11 @@ import pytest
 
 from tests.deployment.drivers import RefusedError, ask
 from tests.support.program import LIMIT_S, started, wait_until
-from tests.support.project import listens, new_project
+from tests.support.project import listens
 from tests.support.servers import our_program
 from tests.support.wire import RawClient
 
 both_ways = pytest.mark.parametrize("way", ["", "--processes"], ids=["one", "processes"])
-
-
-@pytest.fixture
-def project(tmp_path, monkeypatch):
-    with new_project(tmp_path, monkeypatch) as made:
-        yield made
 
 
 @both_ways

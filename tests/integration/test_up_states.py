@@ -7,10 +7,10 @@ import sys
 
 import pytest
 
-from pyredis_cluster.cli.up.background.state_directory import list_detached_clusters
+from pyredis_cluster.cli.up.background.selection import list_detached_clusters
 from tests.deployment.drivers import ask
 from tests.support.program import wait_until
-from tests.support.project import KILL, Project, listens, new_project
+from tests.support.project import KILL, Project, listens
 from tests.support.wire import ConnectionClosedError
 
 SHAPES = {
@@ -30,12 +30,6 @@ STATES = {
     "folder moved": SHAPES,
 }
 needs_moving = pytest.mark.skipif(sys.platform == "win32", reason="Windows renames no folder that is in use")
-
-
-@pytest.fixture
-def project(tmp_path, monkeypatch):
-    with new_project(tmp_path, monkeypatch) as made:
-        yield made
 
 
 def ports_of(report):

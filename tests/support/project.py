@@ -7,7 +7,8 @@ import signal
 import socket
 import subprocess
 
-from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE, list_detached_clusters
+from pyredis_cluster.cli.up.background.selection import list_detached_clusters
+from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import Shape
 from tests.support.program import LIMIT_S

@@ -14,14 +14,8 @@ from typing import Any, Final
 
 from pyredis_cluster.cli.exit_codes import NOT_READY
 from pyredis_cluster.cli.up.background.records import DetachedCluster, is_same_path
-from pyredis_cluster.cli.up.background.state_directory import (
-    HOME_VARIABLE,
-    POLL_S,
-    ClusterSelector,
-    StateDirectory,
-    list_detached_clusters,
-    list_running,
-)
+from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_detached_clusters, list_running
+from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE, POLL_S, StateDirectory
 from pyredis_cluster.cli.up.background.view import look_at
 from pyredis_cluster.cli.up.nodes.launch import start_background_process
 from pyredis_cluster.cli.up.private_file import write_privately

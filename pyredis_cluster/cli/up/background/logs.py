@@ -8,7 +8,8 @@ from collections import deque
 from pathlib import Path
 
 from pyredis_cluster.cli.up.background.detaching import explain_os_errors, not_running_message
-from pyredis_cluster.cli.up.background.state_directory import POLL_S, ClusterSelector, StateDirectory
+from pyredis_cluster.cli.up.background.selection import ClusterSelector
+from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
 from pyredis_cluster.cli.up.options import LOG_FILE
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.shape import UpError

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from pyredis_cluster.cli.up.background.detaching import explain_os_errors, not_running_message
-from pyredis_cluster.cli.up.background.state_directory import ClusterSelector, StateDirectory
+from pyredis_cluster.cli.up.background.selection import ClusterSelector
+from pyredis_cluster.cli.up.background.state_directory import StateDirectory
 from pyredis_cluster.cli.up.background.view import View, look_at, look_at_all
 from pyredis_cluster.cli.up.shape import UpError
 

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 from pyredis_cluster.cli.taken_ports import find_own_program, owner_of
 from pyredis_cluster.cli.up.background.detaching import down_command
 from pyredis_cluster.cli.up.background.records import DetachedCluster
-from pyredis_cluster.cli.up.background.state_directory import list_detached_clusters
+from pyredis_cluster.cli.up.background.selection import list_detached_clusters
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 

@@ -21,7 +21,7 @@ import re
 import shutil
 import time
 from collections.abc import Iterator
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -43,37 +43,6 @@ _DELETE_TIMEOUT_S: Final = 1.0
 _FOREGROUND: Final = "foreground"
 """The subdirectory for the deployments that are not detached."""
 _NAME: Final = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}", re.IGNORECASE)
-
-
-@dataclass(frozen=True, slots=True)
-class ClusterSelector:
-    """Selects a detached cluster by its name or its --dir.
-
-    With neither, it selects the unnamed cluster that was started from the current directory.
-    """
-
-    name: str = ""
-    directory: str = ""
-
-    def __str__(self) -> str:
-        """Return the words that follow "cluster" in a message, such as "named shop"."""
-        if self.directory:
-            return f"with --dir {self.directory}"
-        return f"named {self.name}" if self.name else "that was started from this directory"
-
-    def home(self) -> StateDirectory | None:
-        """Return the state directory of the selected cluster. Raises UpError and OSError.
-
-        Return None if no cluster uses the given --dir, or if the name is taken by another project.
-        """
-        if not self.directory:
-            state_dir = StateDirectory.for_name(self.name)
-            return None if state_dir.has_refused_current_directory() else state_dir
-        matches = [
-            state_dir for state_dir in _all_state_directories() if state_dir.has_directory(self.directory)
-        ]
-        # Prefer a running cluster: the state files of a killed cluster may still name the same --dir.
-        return max(matches, key=StateDirectory.is_occupied, default=None)
 
 
 class StateDirectory:
@@ -328,23 +297,14 @@ def is_valid_name(name: str) -> bool:
     return _NAME.fullmatch(name) is not None
 
 
-def list_running() -> dict[StateDirectory, DetachedCluster]:
-    """Return all running deployments of this user, with their present project folders. Raises OSError."""
-    in_foreground = map(StateDirectory, sorted(_root_directory().glob(f"{_FOREGROUND}/*")))
-    running = {}
-    for state_dir in (*_all_state_directories(), *in_foreground):
-        if (cluster := state_dir.find()) and (location := state_dir.find_location()):
-            running[state_dir] = replace(cluster, started_in=location.project)
-    return running
-
-
-def list_detached_clusters() -> list[DetachedCluster]:
-    """Return all running detached clusters of this user. Raises OSError."""
-    return [cluster for state_dir, cluster in list_running().items() if state_dir.is_detached]
-
-
-def _all_state_directories() -> list[StateDirectory]:
+def list_state_directories() -> list[StateDirectory]:
+    """Return the state directories of this user's detached deployments, whether they run or not."""
     return [StateDirectory(path) for path in sorted(_root_directory().glob("*")) if path.is_dir()]
+
+
+def list_foreground_directories() -> list[StateDirectory]:
+    """Return the state directories for this user's deployments that are not detached."""
+    return [StateDirectory(path) for path in sorted(_root_directory().glob(f"{_FOREGROUND}/*"))]
 
 
 def _root_directory() -> Path:

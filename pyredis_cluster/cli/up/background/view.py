@@ -11,7 +11,8 @@ from typing import Any, Final, Literal
 
 from pyredis_cluster.cli.up.background.mailbox import NoResponseError
 from pyredis_cluster.cli.up.background.records import DetachedCluster
-from pyredis_cluster.cli.up.background.state_directory import StateDirectory, list_running
+from pyredis_cluster.cli.up.background.selection import list_running
+from pyredis_cluster.cli.up.background.state_directory import StateDirectory
 
 _CONNECT_TIMEOUT_S: Final = 1.0
 
