@@ -106,10 +106,9 @@ sys.exit(0 if n == ':1' else time.strftime(f"%Y-%m-%dT%H:%M:%S.123Z b is {n}"))
     assert report["findings"][0]["text"] == "b is :2\n(exit code 1)"
     assert report["failed"] == ["lost_reply:incr:1"]
     code, text = run_with(tmp_path, program, *options)
-    assert (code, text.splitlines()[-1]) == (
-        0,
-        "0 errors and 0 warnings; 1 more in the baseline. 2 of 2 points tried. Finished in time.",
-    )
+    assert code == 0
+    assert "0 errors and 0 warnings; 1 more in the baseline." in text
+    assert text.endswith("Connection faults: 1 of 1 request shape checked\n")
     assert run_with(tmp_path, "ask('RPUSH jobs 1')" + program, *options)[0] == 1
 
 
@@ -280,4 +279,5 @@ atexit.unregister(time.sleep)
 """
     options = ("--standalone", "--find-bugs", "--fault-kinds", "lost_request", "--find-bugs-time", "2")
     _, text = run_with(tmp_path, program, *options)
-    assert text.endswith("0 of 1 point tried; left out: 1 beyond the time limit. The time ran out.\n")
+    assert "0 errors and 0 warnings. The time ran out." in text
+    assert text.endswith("raise the time limit with --find-bugs-time=SECONDS.\n")

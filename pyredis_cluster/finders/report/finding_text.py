@@ -9,6 +9,7 @@ from typing import Final
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.report.findings import Replay, SearchFinding
+from pyredis_cluster.finders.report.ignore_comments import COMMENT
 from pyredis_cluster.finders.report.results import MatchedRun
 
 _MAX_LINES: Final = 6
@@ -16,6 +17,7 @@ _MAX_LISTED: Final = 8
 _WIDTH: Final = 200
 _HEADLINE_WIDTH: Final = 100
 _LABEL_WIDTH: Final = 11
+_RULES_THAT_IGNORE_CACHE_KEYS: Final = ("race_condition", "lost_data", "swallowed_error")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,6 +26,11 @@ class TextOptions:
 
     for_run: bool
     is_verbose: bool
+
+    @property
+    def option_prefix(self) -> str:
+        """The beginning of the name of each of the search's options."""
+        return "--" if self.for_run else "--redis-"
 
     def abridge(self, texts: list[str]) -> list[str]:
         """Keep the first few texts, and count the others. A verbose report keeps all."""
@@ -84,8 +91,22 @@ def format_in_full(finding: SearchFinding, style: TextOptions, replay: Replay) -
     rows = _general_rows(finding, style) if finding.rule.is_general else _site_rows(finding, style)
     rows["fix"] = finding.example.advice
     rows["replay"] = replay(finding.example)
+    rows["accept"] = _how_to_accept(finding, style)
     lines = [_add_label(label, text) for label, text in rows.items() if text]
     return "\n".join([format_heading(finding), *lines])
+
+
+def _how_to_accept(finding: SearchFinding, style: TextOptions) -> str:
+    """Return how to accept a finding: with comments if the project has lines for them, or else a baseline."""
+    prefix = style.option_prefix
+    sites = list(dict.fromkeys(matched.comment_site for matched in finding.runs))
+    if all(sites):
+        text = f"Add `{COMMENT.format(finding.rule.name)}` at {', '.join(style.abridge(sites))}."
+    else:
+        text = f"Use {prefix}baseline FILE with {prefix}baseline-update."
+    if finding.rule.name in _RULES_THAT_IGNORE_CACHE_KEYS:
+        text += f"\nIf the keys are only a cache, declare them with {prefix}cache-keys PATTERN."
+    return text
 
 
 def _general_rows(finding: SearchFinding, style: TextOptions) -> dict[str, str]:

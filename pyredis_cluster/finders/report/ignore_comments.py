@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import ast
-import contextlib
 import difflib
 import io
+import os
 import re
 import sys
 import tokenize
 import warnings
 from collections.abc import Iterable, Iterator
-from pathlib import Path
 from typing import Final, NamedTuple
 
 from pyredis_cluster.finders.judge.rules import RULES
@@ -169,12 +168,29 @@ def _find_definitions(source: str) -> dict[int, ast.stmt]:
     return definitions
 
 
-def _read_source(file_name: str) -> str:
-    """Return the text of a source file under the project root or `sys.path`, or "" if it cannot be read."""
-    for folder in (PROJECT.root, *sys.path):
-        with (
-            contextlib.suppress(OSError, ValueError, SyntaxError),
-            tokenize.open(Path(folder, file_name)) as file,
-        ):
-            return file.read()
+def first_project_line(lines: Iterable[str]) -> str:
+    """Return the first of some lines, such as `shop.py:31`, that is in the user's own code, or else ""."""
+    for line in lines:
+        file_name, _, _ = line.rpartition(":")
+        path = _find_source(file_name)
+        if path and PROJECT.is_project_file(path):
+            return line
     return ""
+
+
+def _find_source(file_name: str) -> str:
+    """Return the path of a source file under the project root or `sys.path`, or "" if there is none."""
+    for folder in (PROJECT.root, *sys.path):
+        path = os.path.join(folder, file_name)
+        if os.path.isfile(path):
+            return path
+    return ""
+
+
+def _read_source(file_name: str) -> str:
+    """Return the text of a source file, or "" if it cannot be found or read."""
+    try:
+        with tokenize.open(_find_source(file_name)) as file:
+            return file.read()
+    except (OSError, ValueError, SyntaxError):
+        return ""

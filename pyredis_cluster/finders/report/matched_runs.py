@@ -15,7 +15,7 @@ from pyredis_cluster.finders.project import SourceLocation
 from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Listener, SentRequest
 from pyredis_cluster.finders.report import known
-from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
+from pyredis_cluster.finders.report.ignore_comments import IgnoreComments, first_project_line
 from pyredis_cluster.finders.report.interleavings import format_race
 from pyredis_cluster.finders.report.results import MatchedRun
 from pyredis_cluster.finders.report.texts import RESENT, describe_fault, sanitize_for_report, sent_text
@@ -73,6 +73,7 @@ class MatchedRunBuilder:
             outcome=rule.outcome or _default_outcome(evidence),
             site=location.line,
             call_site=(match.call_site or location).line,
+            comment_site=first_project_line(_comment_lines(step, match)),
             exception=sanitize_for_report(run, _exception_headline(failure)),
             function=location.function.partition("::")[2],
             entries=[known.baseline_entry(step, ranked.rule, ranked.match) for ranked in ranked_matches],
@@ -91,10 +92,7 @@ class MatchedRunBuilder:
 
     def _rank_match(self, step: Step, evidence: Evidence, rule: Rule, match: Match) -> _RankedMatch:
         """Return a match together with whether an ignore comment or the baseline covers it."""
-        locations = (match.location, match.call_site, match.later_site)
-        lines = [location.line for location in locations if location]
-        if not lines:
-            lines = [step.site]
+        lines = _comment_lines(step, match)
         is_ignored = any(self._comments.ignore(name, lines) for name in (rule.name, rule.alias))
         is_listed = known.is_listed(self._baseline, step, evidence, rule, match)
         return _RankedMatch(rule, match, is_ignored, is_listed)
@@ -110,6 +108,12 @@ class MatchedRunBuilder:
         if known.is_newer_than_baseline(self._baseline, rule, evidence):
             return Level.WARNING, False
         return level, level is Level.ERROR or self._fails_on_warnings
+
+
+def _comment_lines(step: Step, match: Match) -> list[str]:
+    """Return the lines at which an ignore comment covers a match."""
+    locations = (match.location, match.call_site, match.later_site)
+    return [location.line for location in locations if location] or [step.site]
 
 
 def _grouping_cause(rule: Rule, match: Match, location: SourceLocation) -> str:

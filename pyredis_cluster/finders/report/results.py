@@ -49,6 +49,8 @@ class MatchedRun(ReportedRun):
     """The line that the finding names, such as `shop.py:31`, or else the command and key pattern."""
     call_site: str
     """The project's line that leads to `site`, if that is in an installed package. Otherwise, `site`."""
+    comment_site: str = ""
+    """A line of the project at which an ignore comment would cover this run, or "" if there is none."""
     exception: str
     """The error that the test has seen, in one line."""
     function: str

@@ -6,7 +6,7 @@ from typing import Any
 
 from pyredis_cluster.finders.report.findings import Replay, SearchFinding, SearchFindings
 from pyredis_cluster.finders.report.results import Results
-from pyredis_cluster.finders.report.search_summary import ineffective_declarations
+from pyredis_cluster.finders.report.search_notes import ineffective_declarations
 from pyredis_cluster.finders.report.unchecked import FunctionCoverage, is_out_of_time
 
 

@@ -16,17 +16,17 @@ from pyredis_cluster.finders.report.finding_text import (
     format_one_line,
 )
 from pyredis_cluster.finders.report.findings import Replay, SearchFindings
-from pyredis_cluster.finders.report.ignore_comments import COMMENT
 from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.search_json import search_json
-from pyredis_cluster.finders.report.search_summary import ineffective_declarations, search_notes, summary_line
+from pyredis_cluster.finders.report.search_notes import ineffective_declarations, search_notes
+from pyredis_cluster.finders.report.search_summary import summary_lines
+from pyredis_cluster.finders.report.suggestions import suggestion_lines
 from pyredis_cluster.printable import printable
 
 _OUTDATED: Final = (
     "The baseline is from an older version. Until you update it, some errors are only warnings."
 )
 _ROUTINE_HEADING: Final = "Routine warnings (-v shows each in full, with a fix and a replay command):"
-_RULES_THAT_IGNORE_CACHE_KEYS: Final = ("race_condition", "lost_data", "swallowed_error")
 
 
 class SearchReport:
@@ -68,7 +68,7 @@ class SearchReport:
         if results.errors:
             yield "the search is incomplete", "\n".join(results.errors)
         elif not results.tried:
-            yield "no fault was tried", "\n".join(self._notes())
+            yield "no fault was tried", "\n".join([*self._notes(), *suggestion_lines(results, self._style)])
         elif len(results.unrepeatable) >= results.tests:
             yield "the search is incomplete", "\n".join(self._notes())
 
@@ -105,12 +105,12 @@ class SearchReport:
             self.failures.pop(format_heading(finding), None)
 
     def __str__(self) -> str:
-        summary = summary_line(self._results, self._findings, self._style)
         paragraphs = [
             *self._finding_paragraphs(),
             *self._results.errors,
             "\n".join(self._flaky_and_dismissed_lines()),
-            "\n".join([*self._notes(), *self._hints(), *self._file_messages, summary]),
+            "\n".join([*self._notes(), *self._hints(), *self._file_messages]),
+            "\n".join(summary_lines(self._results, self._findings, self._style)),
         ]
         return printable("\n\n".join(paragraph for paragraph in paragraphs if paragraph))
 
@@ -144,29 +144,12 @@ class SearchReport:
         return search_notes(self._results, self._findings, self._style)
 
     def _hints(self) -> Iterator[str]:
-        """Yield the closing hints of the report.
-
-        They name ignore comments and options that had no effect, say how to accept a finding, and explain why
-        warnings fail the run.
-        """
+        """Yield lines on ignore comments and options without effect, and on why warnings fail the run."""
         yield from self._style.abridge(ineffective_declarations(self._results))
-        shown_findings = self._notable_findings + self._routine_findings
-        if not shown_findings:
-            return
-        prefix = "--" if self._style.for_run else "--redis-"
-        example = shown_findings[0].example
-        if example.function:  # Otherwise no line is known that could have a comment.
-            yield f"To accept a finding, add `{COMMENT.format(example.rule)}` to the reported line."
-        else:
-            yield f"To accept these findings, use {prefix}baseline FILE with {prefix}baseline-update."
-        if not self._style.for_run:
-            yield "To leave a test out, mark it with redis_no_bug_search."
-        if any(finding.rule.name in _RULES_THAT_IGNORE_CACHE_KEYS for finding in shown_findings):
-            yield f"If the keys are only a cache, declare them with {prefix}cache-keys PATTERN."
         if self._has_failing_warning():
             yield (
                 f"Warnings fail this run, because of {self._strict_option}."
-                f" To fail only on errors, pass {prefix}fail-on=error."
+                f" To fail only on errors, pass {self._style.option_prefix}fail-on=error."
             )
 
     def _has_failing_warning(self) -> bool:

@@ -1,4 +1,4 @@
-"""The end of a search's report: notes on its coverage, and the line with its counts."""
+"""The end of a search's report: its counts, what it has checked, and how to check more."""
 
 from __future__ import annotations
 
@@ -7,122 +7,27 @@ from collections.abc import Iterator
 from typing import Final
 
 from pyredis_cluster.diagnosis.wording import counted
-from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.points import DIFFERING
 from pyredis_cluster.finders.report.finding_text import TextOptions
 from pyredis_cluster.finders.report.findings import SearchFindings
 from pyredis_cluster.finders.report.results import Results
-from pyredis_cluster.finders.report.texts import CACHED_RESULTS, NO_REQUESTS, untried_kinds_notes
-from pyredis_cluster.finders.report.unchecked import (
-    FunctionCoverage,
-    full_listing,
-    is_out_of_time,
-    short_listing,
-)
+from pyredis_cluster.finders.report.suggestions import suggestion_lines
+from pyredis_cluster.finders.report.topics import RACES, TOPICS, Topic, TopicCoverage
+from pyredis_cluster.finders.report.unchecked import is_out_of_time
 
-_MAX_LEFT_OUT: Final = 3
-_WIDTH: Final = 400
-_NO_POINT: Final = "No fault was tried, because the options have left no injection point."
-_NONE_PASSED: Final = "No fault was tried, because none of the tests that send requests has passed."
-_REQUEST_DEPENDENT_KINDS: Final = {fault.kind for fault in Fault if fault.need and not fault.need.for_run}
-"""The kinds of faults that need the test to send a certain request, so that no option can enable them."""
+_LABEL_WIDTH: Final = max(len(f"{topic.name}: ") for topic in TOPICS)
 
 
-def search_notes(results: Results, findings: SearchFindings, style: TextOptions) -> Iterator[str]:
-    """Yield the report's notes on the tests, faults and functions that the search has left out.
-
-    Further notes say whether the client retries, and how many test failures were dismissed as the expected
-    result of their fault.
-    """
-    if results.excluded:
-        yield f"Not searched: {counted(results.excluded, 'test')} with the marker redis_no_bug_search."
-    if not results.requests:
-        if not (results.errors or results.excluded):  # Otherwise, the report already gives a reason.
-            yield _NONE_PASSED if results.not_passed else NO_REQUESTS
-        return
-    if results.unrepeatable:
-        yield "Not searched, because they fail when they are repeated without a fault:"
-        for line in style.abridge(results.unrepeatable):
-            yield f"  {line[:_WIDTH]}"
-    elif not (results.tried or results.errors or results.is_interrupted):
-        yield _nothing_tried_note(results, style)
-    if results.breaks:
-        yield _retries_note(results)
-    yield from _impossible_kinds_notes(results, style)
-    yield from full_listing(results) if style.is_verbose else short_listing(results)
-    if findings.dismissed_runs:
-        yield _dismissed_note(findings, style)
-
-
-def _nothing_tried_note(results: Results, style: TextOptions) -> str:
-    """Return a sentence that explains why no fault was tried."""
-    if is_out_of_time(results):
-        return "No fault was tried, because the time ran out."
-    if not results.not_reached:
-        return _NO_POINT
-    if style.for_run and DIFFERING.reason in results.not_reached:
-        return CACHED_RESULTS
-    return "No fault was tried."
-
-
-def _retries_note(results: Results) -> str:
-    """Return a line on how often the client has sent a lost request again."""
-    verb = "retries" if results.retries > results.breaks / 2 else "does not retry"
-    if 0 < results.retries < results.breaks:
-        verb = f"mostly {verb}"
-    return (
-        f"The client {verb}: it sent {results.retries} of {counted(results.breaks, 'lost request')}"
-        " again. The results depend on that, so test with your production settings."
-    )
-
-
-def _impossible_kinds_notes(results: Results, style: TextOptions) -> list[str]:
-    """Return lines on the chosen kinds of faults that applied to no request."""
-    kinds = results.chosen
-    if results.points:
-        # The search had faults to try, so mention only the kinds that another server setup would enable.
-        kinds = [kind for kind in kinds if kind not in _REQUEST_DEPENDENT_KINDS]
-    return untried_kinds_notes(kinds, results.possible, for_run=style.for_run)
-
-
-def _dismissed_note(findings: SearchFindings, style: TextOptions) -> str:
-    """Return a line that counts, by rule, the test failures that were expected results of their fault."""
-    counts = Counter(matched.rule for matched in findings.dismissed_runs)
-    listing = ", ".join(f"{count} {rule}" for rule, count in counts.most_common())
-    if style.is_verbose:
-        return f"Dismissed as expected: {listing}."
-    return f"Dismissed as expected (-v lists them): {listing}."
-
-
-def ineffective_declarations(results: Results) -> list[str]:
-    """Return a message for each ignore comment, harmless package or cache pattern without effect."""
-    messages = sorted(results.wrong_comments)
-    for name in sorted(results.missing_packages):
-        messages.append(f"The harmless package `{name}` was not found. Use the name by which it is imported.")
-    if not results.chosen:  # The replay of one point says nothing about the rest of the suite.
-        return messages
-    for pattern in sorted(results.cache_patterns - results.used_cache_patterns):
-        messages.append(
-            f"The cache pattern `{pattern}` matches no key in this run."
-            " It must match the whole key, including any prefix."
-        )
-    for line, rule in sorted(results.comments - results.used_comments):
-        messages.append(f"{line}: the ignore comment has no effect, because this run found no {rule} there.")
-    return messages
-
-
-def summary_line(results: Results, findings: SearchFindings, style: TextOptions) -> str:
-    """Return the report's last line, with the counts of findings, injection points and checked functions."""
-    sentences = [_findings_text(findings), _points_text(results, style)]
-    if results.functions:
-        sentences.append(str(FunctionCoverage.from_results(results)))
-    if is_out_of_time(results):
-        sentences.append("The time ran out")
-    elif results.is_interrupted:
-        sentences.append("The search was interrupted")
-    elif results.tried and not results.errors:
-        sentences.append("Finished in time")
-    return ". ".join(sentences) + "."
+def summary_lines(results: Results, findings: SearchFindings, style: TextOptions) -> Iterator[str]:
+    """Yield at most six short lines: the counts, one line for each topic, and suggestions."""
+    yield f"{_findings_text(findings)}. {_status_sentence(results, style)}".rstrip()
+    if results.chosen and results.requests:
+        for topic in TOPICS:
+            label = f"{topic.name.capitalize()}:"
+            yield label.ljust(_LABEL_WIDTH) + _topic_text(topic, results, style)
+    elif results.tried:
+        yield f"Only the fault of {style.option_prefix}fault-at was tried."
+    if not results.is_interrupted:
+        yield from suggestion_lines(results, style)
 
 
 def _findings_text(findings: SearchFindings) -> str:
@@ -132,22 +37,42 @@ def _findings_text(findings: SearchFindings) -> str:
     if findings.known:
         text += f"; {len(findings.known)} more in the baseline"
     if findings.ignored:
-        text += f"; {len(findings.ignored)} ignored by comments"
+        text += f"; {len(findings.ignored)} ignored"
     return text
 
 
-def _points_text(results: Results, style: TextOptions) -> str:
-    """Return how many injection points were tried or not reached, and why others were left out."""
-    text = f"{results.tried} of {counted(results.points, 'point')} tried"
-    if not style.for_run:
-        text += f" in {counted(results.tests, 'test')}"
-    if results.not_reached:
-        text += f"; {results.not_reached.total()} not reached"
-    if not results.left_out:
-        return text
-    main_reasons = results.left_out.most_common(None if style.is_verbose else _MAX_LEFT_OUT)
-    reasons = [f"{count} {reason}" for reason, count in main_reasons]
-    other_count = results.left_out.total() - sum(count for _, count in main_reasons)
-    if other_count:
-        reasons.append(f"{other_count} for other reasons")
-    return f"{text}; left out: {', '.join(reasons)}"
+def _status_sentence(results: Results, style: TextOptions) -> str:
+    """Return why the search has not finished. If it has, return where the details are, or "" if shown."""
+    if results.is_interrupted:
+        return "The search was interrupted."
+    if results.errors:
+        return "The search is incomplete."
+    if is_out_of_time(results):
+        return "The time ran out."
+    return "" if style.is_verbose else "Pass -v for details."
+
+
+def _topic_text(topic: Topic, results: Results, style: TextOptions) -> str:
+    """Return a text such as "2 of 3 functions checked; nothing to try in 5 more"."""
+    if topic is RACES and style.for_run:
+        return "not checked; this needs pytest --redis-find-bugs"
+    if topic.kinds.isdisjoint(results.chosen):
+        return f"not selected by {style.option_prefix}fault-kinds"
+    coverage = TopicCoverage.from_results(results, topic)
+    candidates = coverage.checked | coverage.missed
+    if not candidates:
+        if coverage.nothing_to_try:
+            return f"nothing to try in {_count_functions(coverage.nothing_to_try)}"
+        return "nothing was tried"
+    text = f"{len(coverage.checked)} of {_count_functions(candidates)} checked"
+    if coverage.partly_checked:
+        text += f" ({len(coverage.partly_checked)} only partly)"
+    if coverage.nothing_to_try:
+        text += f"; nothing to try in {len(coverage.nothing_to_try)} more"
+    return text
+
+
+def _count_functions(names: set[str]) -> str:
+    """Return one number with its noun, even if request shapes stand in for some of the functions."""
+    has_function = any("::" in name for name in names)
+    return counted(len(names), "function" if has_function else "request shape")

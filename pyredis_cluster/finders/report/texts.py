@@ -99,7 +99,7 @@ def untried_kinds_notes(chosen: Collection[str], possible: Collection[str], *, f
     instead of fixtures. A further note says if this system cannot really drop packets.
     """
     lines = []
-    for need, kinds in _unmet_requirements(chosen, possible).items():
+    for need, kinds in unmet_requirements(chosen, possible).items():
         line = f"Not tried: {', '.join(kinds)}. Requires {need.what}."
         option = need.for_run if for_run else need.for_python
         if option:
@@ -110,7 +110,7 @@ def untried_kinds_notes(chosen: Collection[str], possible: Collection[str], *, f
     return lines
 
 
-def _unmet_requirements(chosen: Collection[str], possible: Collection[str]) -> dict[Requirement, list[str]]:
+def unmet_requirements(chosen: Collection[str], possible: Collection[str]) -> dict[Requirement, list[str]]:
     """Return the chosen kinds of faults that applied to no request, grouped by what they would need."""
     unmet: dict[Requirement, list[str]] = {}
     for fault in Fault:

@@ -35,7 +35,7 @@ def test_pay(retrying):
     ],
 )
 def test_connection_error_that_reaches_the_caller_is_not_reported(search, body):
-    report = search(f"def test_it(plain):\n    {body}")
+    report = search(f"def test_it(plain):\n    {body}", "-vv")
     assert (report["result"].ret, report["tried"], report["findings"]) == (0, 2, [])
     report["result"].stdout.fnmatch_lines(["The client does not retry: it sent 0 of 1 lost request again*"])
 
@@ -83,8 +83,9 @@ def test_a_finding_is_printed_with_its_line_example_and_replay_command_and_fails
             "  at:      test_shop.py:16",
             "  example: when the reply to request 1, `INCRBY paid 1`, is lost: the client sent it again",
             "  replay:  pytest test_shop.py::test_* --redis-fault-at=lost_reply:incrby:1",
-            "The client retries: *",
-            "0 errors and 1 warning. 3 of 4 points tried in 2 tests; left out: 1 because they repeat *",
+            "  accept:  Add `# pyredis-cluster: ignore?client_retry?` at test_shop.py:16.",
+            "0 errors and 1 warning. *",
+            "Connection faults: 1 of 1 function checked",
         ]
     )
 
@@ -420,7 +421,8 @@ def test_internal_error_fails_the_search_and_keeps_earlier_findings(search, monk
         "KeyError: 'bug'",
         "* at the injection point late_reply:incrby:1.",
     ]
-    report["result"].stdout.fnmatch_lines([*lines, "* left out: 1 after the error.*"])
+    report["result"].stdout.fnmatch_lines([*lines, "* The search is incomplete."])
+    assert report["left_out"] == {"after the error": 1}
     assert ("update the baseline again" in str(report["result"].stdout)) == bool(options)
 
 

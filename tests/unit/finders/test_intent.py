@@ -48,7 +48,7 @@ def test_an_ignore_comment_hides_a_finding_only_for_the_statement_it_belongs_to(
         ),
         ("ingore[lost_ttl]", "app.py:5: the comment says 'ingore'. Did you mean ignore?"),
         ("ignore", "app.py:5: the comment must name a rule*"),
-        ("ignore[hang]", "To accept a finding, add `# pyredis-cluster: ignore?lost_ttl?` *"),
+        ("ignore[hang]", "  accept:  Add `# pyredis-cluster: ignore?lost_ttl?` *"),
     ],
 )
 def test_a_misspelt_or_mismatched_ignore_comment_hides_nothing_and_gets_a_hint(search, text, line):
@@ -69,7 +69,7 @@ def test_ignoring_one_race_does_not_hide_another_race_in_the_same_call(search):
 
 def test_the_redis_no_bug_search_marker_excludes_a_test_from_the_search(search):
     suite = f"@pytest.mark.redis_no_bug_search\n{WORK}\ndef test_other(plain): plain.get('a')"
-    report = search(suite, app=commented("ABOVE", ""))
+    report = search(suite, "-vv", app=commented("ABOVE", ""))
     assert (report["result"].ret, report["tests"]) == (0, 1)
     report["result"].stdout.fnmatch_lines(["Not searched: 1 test with the marker redis_no_bug_search."])
 

@@ -57,7 +57,7 @@ def test_the_report_names_a_missing_private_attribute_of_a_module_that_a_test_im
     search, monkeypatch, part, tried, code
 ):
     monkeypatch.setattr(private_names, "PRIVATE_NAMES", [PrivateName(part, "app", "_gone")])
-    options = [f"{RACES},lost_request", "--redis-fail-on=error"]
+    options = [f"{RACES},lost_request", "--redis-fail-on=error", "-vv"]
     report = search("def test_it(plain): app.work(plain)", *options, app=APP)
     assert (report["tried"], report["result"].ret) == (tried, code)
     report["result"].stdout.fnmatch_lines(["*we rely on app._gone, which the installed version lacks*"])

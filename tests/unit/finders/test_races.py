@@ -208,8 +208,8 @@ def test_thread_bound_calls_and_tests_marked_no_concurrent_calls_are_not_checked
     assert (report["findings"], report["points"], sum(report["not_reached"].values())) == ([], 1, 1)
     assert {each["function"] for each in report["unchecked"]} == {"app.py::read", "app.py::write"}
     lines = [
-        "Not checked (-v lists *):",
-        "  * marker *: concurrent_call in app.py::read, app.py::write",
+        "Races: * 0 of 2 functions checked",
+        "Not checked for races in 2 functions: * marker *",
     ]
     report["result"].stdout.fnmatch_lines(lines)
 

@@ -18,7 +18,7 @@ def warning(rule, *, site="app.py:3", cause="", exception="", text=""):
         outcome="error", site=site, call_site=site, exception=exception, function="pay", entries=[rule],
         superseded="", test="test_pay", point="lost_reply:incr:1", condition="when a reply is lost",
         text=text or exception, line="", seen=[], timeline=[], advice="Fix it.", complexity=[],
-        shows_in_test=False,
+        shows_in_test=False, comment_site=site,
     )  # fmt: skip
 
 
@@ -38,7 +38,7 @@ def test_client_retry_and_script_reload_warnings_are_listed_last_with_one_line_e
         "warning script_reload: a restart interrupts the reload of a script, at app.py:3",
         f"{RETRY}, at app.py:3",
     ]
-    assert "ignore[wrong_result]" in ending
+    assert "ignore[wrong_result]` at app.py:3." in other
     assert "0 errors and 3 warnings." in ending
 
 
@@ -49,14 +49,22 @@ def test_the_heading_for_one_line_warnings_is_omitted_if_there_are_none():
 @pytest.mark.parametrize("options", [{"is_verbose": True}, {"strict_option": "--redis-fail-on=warning"}])
 def test_one_line_warnings_are_shown_in_full_with_verbose_or_fail_on_warning(options):
     report = report_of(warning("client_retry"), warning("wrong_result"), **options)
-    _, routine, _ = str(report).split("\n\n")
+    _, routine, *_ = str(report).split("\n\n")
     assert routine.splitlines() == [
         RETRY,
         "  at:      app.py:3",
         "  example: when a reply is lost",
         "  fix:     Fix it.",
         "  replay:  lost_reply:incr:1",
+        "  accept:  Add `# pyredis-cluster: ignore[client_retry]` at app.py:3.",
     ]
+
+
+def test_a_baseline_is_advised_if_comments_in_the_project_cannot_cover_the_whole_finding():
+    in_package = warning("wrong_result", site="huey/api.py:3")
+    in_package.comment_site = ""
+    report = report_of(warning("wrong_result"), in_package)
+    assert "  accept:  Use --redis-baseline FILE with --redis-baseline-update." in str(report)
 
 
 def test_a_grouped_warning_shows_a_test_failure_even_if_the_first_run_in_the_group_passed():

@@ -127,7 +127,7 @@ def test_report_is_printed_despite_an_error_in_the_session_teardown(search):
     suite = f"@pytest.fixture(scope='session', autouse=True)\ndef broken(): yield; 1 / 0\n{WORK}"
     result = search(suite, app=READ)["result"]
     result.stdout.fnmatch_lines(
-        ["The teardown of a fixture fails *", "ZeroDivisionError*", "* 2 of 2 points *"]
+        ["The teardown of a fixture fails *", "ZeroDivisionError*", "* 1 of 1 function checked"]
     )
     assert result.ret == 1
 

@@ -8,11 +8,11 @@ import sys
 import pytest
 
 from pyredis_cluster.cli.run import runner
-from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME
+from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT
 from pyredis_cluster.finders.report import progress_lines
-from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
+from pyredis_cluster.finders.report.ignore_comments import IgnoreComments, first_project_line
 from pyredis_cluster.finders.report.results import Results
 from pyredis_cluster.finders.report.search_report import SearchReport
 
@@ -24,6 +24,7 @@ def count(r): r.incr("a"); r.expire("a", 60)  {COMMENT}
 def show(r): r.get("page:1")  {COMMENT}
 """
 UNUSED = ["The cache pattern `typo:[*]` matches no key*", "app.py:2: the ignore comment has no effect*"]
+SUMMARY = ["*; 1 ignored. *", "Crashes: * 1 of 1 function checked; nothing to try in 1 more"]
 
 
 def is_ignored(folder, source):
@@ -68,65 +69,109 @@ def test_an_ignore_comment_does_not_apply_to_other_functions_or_earlier_lines(tm
     assert not is_ignored(tmp_path, source)
 
 
+def test_only_a_line_of_the_project_is_offered_for_a_comment(tmp_path):
+    (tmp_path / "app.py").touch()
+    others = ["click/core.py:3", "json/decoder.py:3", "missing.py:3", "GET cart:1", "PING"]
+    with PROJECT.use_root(tmp_path):
+        assert first_project_line(others) == ""
+        assert first_project_line([*others, "app.py:3"]) == "app.py:3"
+
+
 @pytest.fixture
 def results():
+    functions = {"a.py::f", "a.py::g", "a.py::h"}
+    kinds = ["concurrent_call", "app_crash", "lost_request", "lost_reply", "black_hole"]
+    checked = {("a.py::f", "concurrent_call"), *((name, "lost_request") for name in functions)}
     return Results(
-        tests=1,
+        tests=2,
         requests=3,
-        points=3,
-        tried=2,
-        functions={"a.py::f", "a.py::g", "a.py::h"},
-        checked={("a.py::f", "restart"), ("a.py::g", "restart"), ("a.py::g with a.py::g", "concurrent_call")},
+        points=9,
+        tried=4,
+        chosen=kinds,
+        possible=kinds[:],
+        functions=functions,
+        checked=checked,
     )
 
 
-def lines_of(results, *, is_verbose=False):
-    return str(
-        SearchReport(results, str, for_run=False, strict_option="", is_verbose=is_verbose)
-    ).splitlines()
+def lines_of(results, *, for_run=False, is_verbose=False):
+    report = str(SearchReport(results, str, for_run=for_run, strict_option="", is_verbose=is_verbose))
+    ending = report.split("\n\n")[-1].splitlines()
+    assert len(ending) <= 6
+    assert max(map(len, ending)) <= 100
+    return report.splitlines()
 
 
-def test_the_summary_does_not_count_a_pair_of_concurrent_calls_as_a_function(results):
-    results.skip(["a.py::f with a.py::view"], "concurrent_call", Obstacle("they hang", "Fix it."))
-    assert lines_of(results)[-3:] == [
-        "  they hang: concurrent_call in a.py::f with a.py::view",
-        "  no fault was tried in a.py::h",
-        "0 errors and 0 warnings. 2 of 3 points tried in 1 test."
-        " 2 of 3 functions checked, 1 of them only partly. Finished in time.",
+def test_a_skipped_race_differs_from_a_skipped_black_hole_and_from_nothing_to_try(results):
+    results.skip(["a.py::g"], "concurrent_call", OUT_OF_TIME)
+    results.skip(results.functions, "black_hole", OUT_OF_SHARE)
+    assert lines_of(results) == [
+        "0 errors and 0 warnings. The time ran out.",
+        "Races:             1 of 2 functions checked; nothing to try in 1 more",
+        "Crashes:           nothing to try in 3 functions",
+        "Connection faults: 3 of 3 functions checked",
+        "To check more, raise the time limit with --redis-find-bugs-time=SECONDS.",
+        "To try the skipped faults, pass --redis-fault-budget=9.",
     ]
-    assert "  a.py::h" in lines_of(results, is_verbose=True)
 
 
-def test_the_summary_line_counts_the_injection_points_that_were_not_reached(results):
-    results.not_reached["they hang"] = 1
-    assert "2 of 3 points tried in 1 test; 1 not reached." in lines_of(results)[-1]
+def test_under_run_races_are_not_checked_and_options_have_no_prefix(results):
+    results.skip(["a.py::g"], "lost_reply", OUT_OF_TIME)
+    _, races, _, connections, advice = lines_of(results, for_run=True)
+    assert races.endswith("not checked; this needs pytest --redis-find-bugs")
+    assert connections.endswith("3 of 3 functions checked (1 only partly)")
+    assert " --find-bugs-time=" in advice
 
 
-def test_an_unchecked_function_is_listed_with_the_reason_or_else_with_no_fault_was_tried(results):
-    assert lines_of(results)[-2] == "  no fault was tried in a.py::h"
-    results.skip(["a.py::h"], "restart", OUT_OF_TIME)
-    assert lines_of(results)[-2] == "  beyond the time limit: restart in a.py::h"
+def test_a_skipped_pair_makes_its_function_partly_checked(results):
+    results.skip(["a.py::f with a.py::view"], "concurrent_call", Obstacle("they hang", "Fix it."))
+    lines = lines_of(results)
+    assert lines[1].endswith("1 of 1 function checked (1 only partly); nothing to try in 2 more")
+    assert lines[-1] == "Not checked for races in 1 pair: they hang. Fix it."
 
 
-def test_the_summary_says_that_time_ran_out_even_if_no_planned_injection_point_was_left_out(results):
-    results.skip(["a.py::h"], "concurrent_call", OUT_OF_TIME)
-    assert lines_of(results)[-1].endswith("2 of 3 functions checked. The time ran out.")
+def test_an_interrupted_search_does_not_claim_that_there_was_nothing_to_try(results):
+    results.interrupt()
+    assert lines_of(results)[:3] == [
+        "0 errors and 0 warnings. The search was interrupted.",
+        "Races:             1 of 3 functions checked",
+        "Crashes:           0 of 3 functions checked",
+    ]
 
 
-def test_similar_not_checked_reasons_are_collapsed_so_that_a_rare_one_stays_visible(results):
-    names = [f"b.py::f{number}" for number in range(50)] + ["a.py::f with a.py::g"]
+def test_the_summary_names_kinds_that_were_not_selected_or_need_other_servers(results):
+    results.chosen = ["lost_request", "kill"]
+    lines = lines_of(results)
+    assert lines[1].endswith("not selected by --redis-fault-kinds")
+    assert lines[-1] == "Not tried: kill. Use redis_cluster or redis_sentinel."
+
+
+def test_a_replay_counts_no_functions(results):
+    results.chosen = []
+    assert lines_of(results)[1:] == ["Only the fault of --redis-fault-at was tried."]
+
+
+def test_unrepeatable_tests_are_counted_and_are_listed_if_the_search_fails(results):
+    results.unrepeatable.append("test_a: KeyError")
+    assert lines_of(results)[0].endswith("repeated: 1 test (-v lists them).")
+    results.errors.append("Most tests fail.")
+    assert "  test_a: KeyError" in lines_of(results)
+
+
+def test_of_many_long_reasons_the_summary_shows_the_main_one_and_verbose_shows_all(results):
     for port in range(6380, 6400):
         obstacle = Obstacle(f"they use the server at 127.0.0.1:{port}", "Use ours.")
-        results.skip(names, "concurrent_call", obstacle)
+        results.skip(["a.py::g"], "concurrent_call", obstacle)
         results.not_reached[obstacle.reason] += 1
-    results.skip(["a.py::h"], "concurrent_call", Obstacle(f"they write {'/deep' * 99}/out.txt", "Mock it."))
+    obstacle = Obstacle(f"they write {'/deep' * 99}/out.txt", "That is bad. " * 9 + "Mock it.")
+    results.skip(["a.py::g", "a.py::h"], "concurrent_call", obstacle)
 
-    lines = lines_of(results)
-    assert lines[1] == "  they use the server at 127.0.0.1:6380: concurrent_call in 50 functions and 1 pair"
-    assert lines[2].endswith("/out.txt: concurrent_call in a.py::h")
-    assert lines[7] == "  and 15 similar reasons"
-    assert max(map(len, lines)) < 160
-    assert {"  b.py::f49", "  Use ours."} <= set(lines_of(results, is_verbose=True))
+    reason, advice = lines_of(results)[4:]
+    assert reason.startswith("Not checked for races: they write /deep")
+    assert reason.endswith("/out.txt.")
+    assert advice == "Mock it."
+    details = {"  a.py::h", "  Use ours.", "4 of 9 points tried in 2 tests; 20 not reached."}
+    assert details <= set(lines_of(results, is_verbose=True))
 
 
 def test_the_run_command_prints_its_progress_only_after_the_interval_has_passed(monkeypatch, capsys):
@@ -148,7 +193,7 @@ def test_the_search_reports_progress_unused_comments_and_patterns_and_unchecked_
     )
     options = ["--redis-fault-kinds=app_crash", "--redis-cache-keys=page:*,typo:*"]
     result = pytester.runpytest_subprocess(workers, "--redis-find-bugs-json=bugs.json", *options)
-    result.stdout.fnmatch_lines([*UNUSED, "*1 ignored by comments. * 1 of 2 functions checked. Finished*"])
+    result.stdout.fnmatch_lines([*UNUSED, *SUMMARY])
     assert "1 of 1 point done after" in result.stdout.str() + result.stderr.str()
     report = json.loads((pytester.path / "bugs.json").read_text())
     assert len(report["without_effect"]) == 2
@@ -168,5 +213,5 @@ def test_the_run_command_reports_unused_comments_and_patterns_and_checked_functi
     options = ["--standalone", "--find-bugs", "--fault-kinds=app_crash", "--cache-keys='page:*' typo:*"]
     command = [sys.executable, "-m", "pytest"]
     result = pytester.run(sys.executable, "-m", "pyredis_cluster", "run", *options, "--", *command)
-    result.stderr.fnmatch_lines([*UNUSED, "*1 ignored by comments. * of 2 functions checked. Finished*"])
+    result.stderr.fnmatch_lines([*UNUSED, *SUMMARY])
     result.stderr.no_fnmatch_line("The cache pattern `page*")

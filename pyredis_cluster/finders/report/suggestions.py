@@ -1,0 +1,76 @@
+"""Chooses the one or two changes with which a search would check the most."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from pyredis_cluster.finders.report.finding_text import TextOptions
+from pyredis_cluster.finders.report.results import Results
+from pyredis_cluster.finders.report.texts import unmet_requirements
+from pyredis_cluster.finders.report.topics import RACES, TOPICS
+from pyredis_cluster.finders.report.unchecked import CoverageGap, count_names, group_gaps, option_advice
+
+_MAX_LINES: Final = 2
+_WIDTH: Final = 100
+
+
+def suggestion_lines(results: Results, style: TextOptions) -> list[str]:
+    """Return the most useful suggestions that fit on two short lines."""
+    lines: list[str] = []
+    for sentences in dict.fromkeys(_suggestions(results, style)):
+        one_line = " ".join(sentences)
+        new_lines = [one_line] if len(one_line) <= _WIDTH else list(sentences)
+        if len(lines) + len(new_lines) > _MAX_LINES:
+            break
+        lines += map(_shorten, new_lines)
+    return lines
+
+
+def _suggestions(results: Results, style: TextOptions) -> Iterator[tuple[str, ...]]:
+    """Yield one or two sentences for each change that would check more, beginning with the most useful."""
+    for gap in sorted(group_gaps(results), key=_rank):
+        if advice := option_advice(gap, results, style):
+            yield (advice,)
+        else:
+            yield _gap_sentence(gap), _short_advice(gap.advice)
+    if not results.tried:  # The report has already listed all requirements.
+        return
+    for need, kinds in unmet_requirements(results.chosen, results.possible).items():
+        setup = need.for_run if style.for_run else need.for_python
+        if setup:
+            yield f"Not tried: {', '.join(kinds)}.", f"Use {setup}."
+            return
+
+
+def _rank(gap: CoverageGap) -> int:
+    """Return a sort key that puts skipped races first, and gaps without any main kind of fault last."""
+    for position, topic in enumerate(TOPICS):
+        if gap.kinds.intersection(topic.main_kinds):
+            return position
+    return len(TOPICS)
+
+
+def _gap_sentence(gap: CoverageGap) -> str:
+    """Return a sentence that says why faults were skipped and, if there is room, in how many functions."""
+    label = "Not checked for races" if gap.kinds == RACES.kinds else "Faults skipped"
+    sentence = f"{label} in {count_names(gap.names)}: {gap.reason}."
+    if len(sentence) <= _WIDTH:
+        return sentence
+    return f"{label}: {gap.reason}."
+
+
+def _short_advice(advice: str) -> str:
+    """Return the advice or, if it is too long for a line, its last sentence."""
+    if len(advice) <= _WIDTH:
+        return advice
+    _, _, last_sentence = advice.rpartition(". ")
+    return last_sentence
+
+
+def _shorten(line: str) -> str:
+    """Shorten a long line, but keep its end, which may be a file name or an address."""
+    if len(line) <= _WIDTH:
+        return line
+    tail = "..." + line[-_WIDTH // 4 :]
+    return line[: _WIDTH - len(tail)] + tail
