@@ -1,10 +1,11 @@
-"""The projects on the pages for Django, FastAPI and Celery pass their tests.
+"""The projects on the pages for Django, FastAPI and Celery pass their tests, and the bug search.
 
 Each code block begins with the name of its file. A later section adds files to the project, or replaces some.
 """
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
@@ -15,6 +16,40 @@ pytest_plugins = "pytester"
 pytestmark = pytest.mark.slow
 
 TASKS = Path(__file__).parent.parent / "docs/tasks"
+SEARCH = (
+    "--redis-find-bugs-json=bugs.json",
+    "--redis-fail-on=error",
+    # The kinds that wait in real time would take minutes.
+    "--redis-fault-kinds=concurrent_call,app_crash,no_fault,lost_request,lost_reply,restart,expiry",
+    "--redis-fault-budget=12",
+)
+
+
+@pytest.fixture(autouse=True)
+def only_named_plugins(monkeypatch):
+    """Loading all installed plugins would take longer than the tests."""
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+
+
+def write_project(pytester, framework, up_to):
+    pytest.importorskip(framework)
+    page = (TASKS / f"{framework}.md").read_text("utf-8")
+    if up_to:
+        page = page[: page.index(up_to)]
+    for name, text in re.findall(r"```\w+\n# (\S+)\n(.*?)```", page, re.DOTALL):
+        (pytester.path / name).write_text(text, "utf-8")
+
+
+def run_project(pytester, framework, *options):
+    plugins = ["-p", "pyredis_cluster.testing.plugin"]
+    if framework == "django":
+        plugins += ["-p", "pytest_django.plugin"]
+    return pytester.runpytest_subprocess(*plugins, *options, timeout=180)
+
+
+def found_rules(pytester):
+    report = json.loads((pytester.path / "bugs.json").read_text())
+    return {finding["rule"] for finding in report["findings"]}
 
 
 @pytest.mark.parametrize(
@@ -28,17 +63,35 @@ TASKS = Path(__file__).parent.parent / "docs/tasks"
     ],
     ids=["django-server", "django-failover", "fastapi-server", "fastapi-cluster", "celery-server"],
 )
-def test_project_of_the_page_passes(pytester, monkeypatch, framework, up_to, passed):
-    pytest.importorskip(framework)
-    page = (TASKS / f"{framework}.md").read_text("utf-8")
-    if up_to:
-        page = page[: page.index(up_to)]
-    for name, text in re.findall(r"```\w+\n# (\S+)\n(.*?)```", page, re.DOTALL):
-        (pytester.path / name).write_text(text, "utf-8")
+def test_project_of_the_page_passes(pytester, framework, up_to, passed):
+    write_project(pytester, framework, up_to)
+    run_project(pytester, framework).assert_outcomes(passed=passed)
 
-    # Loading all installed plugins would take longer than the tests.
-    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    plugins = ["-p", "pyredis_cluster.testing.plugin"]
-    if framework == "django":
-        plugins += ["-p", "pytest_django.plugin"]
-    pytester.runpytest_subprocess(*plugins, timeout=120).assert_outcomes(passed=passed)
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("framework", "up_to"),
+    [("fastapi", "## A failover"), ("fastapi", None), ("celery", None)],
+    ids=["fastapi-server", "fastapi-cluster", "celery-server"],
+)
+def test_project_passes_the_search_and_its_page_names_each_warning(pytester, framework, up_to):
+    write_project(pytester, framework, up_to)
+    assert run_project(pytester, framework, *SEARCH).ret == 0
+    page = (TASKS / f"{framework}.md").read_text("utf-8")
+    for rule in found_rules(pytester):
+        assert f"`{rule}`" in page
+
+
+@pytest.mark.long
+def test_django_project_passes_the_search_with_either_change_that_its_page_advises(pytester):
+    write_project(pytester, "django", "## A failover")
+    options = (*SEARCH, "--redis-fault-budget=50")
+    comment = "# pyredis-cluster: ignore[expiry_race]"
+    assert f"Add `{comment}` at urls.py:8." in run_project(pytester, "django", *options).stdout.str()
+    assert found_rules(pytester) == {"expiry_race"}
+
+    path = pytester.path / "urls.py"
+    view = path.read_text()
+    for old, new in [('incr("visits")})', f'incr("visits")}})  {comment}'), (", 0)", ", 0, timeout=None)")]:
+        path.write_text(view.replace(old, new))
+        assert run_project(pytester, "django", *options).ret == 0
