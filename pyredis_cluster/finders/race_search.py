@@ -125,8 +125,8 @@ class _RaceSearch:
         """
         serial = tuple(tuple(order) for order in self._serial_runs)
         overlap = PairEvidence(paused, tuple(runs), serial)
-        race = find_race(overlap, self._caches)
-        if race is None and may_hide_race(overlap, self._caches):
+        race: Race | None = self._scheduler.run_own_code(lambda: find_race(overlap, self._caches))
+        if race is None and self._scheduler.run_own_code(lambda: may_hide_race(overlap, self._caches)):
             self._may_have_missed_race = True
         if race is None or race.identity in self._races:
             return None

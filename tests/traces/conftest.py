@@ -2,6 +2,7 @@
 
 import contextlib
 import glob
+import gzip
 import importlib.util
 import json
 import os
@@ -57,6 +58,7 @@ class Project:
             *rows,
             *(self.home / "receipts").iterdir(),
             *(self.home / "ledger.txt").read_text().split(),
+            *gzip.decompress((self.home / "archive.gz").read_bytes()).split(),
             *self._broker.run("LRANGE", "jobs", 0, -1),
         ]
 

@@ -58,7 +58,13 @@ def find_surplus(project, test):
 
 @pytest.mark.parametrize(
     ("suite", "loop"),
-    [("suite", ""), ("libraries_suite", ""), ("async_suite", "asyncio"), ("async_suite", "uvloop")],
+    [
+        ("suite", ""),
+        ("libraries_suite", ""),
+        ("commit_hooks_suite", ""),
+        ("async_suite", "asyncio"),
+        ("async_suite", "uvloop"),
+    ],
 )
 def test_strace_shows_that_the_bug_search_has_no_side_effect_beyond_those_of_the_test(
     project, tmp_path, suite, loop

@@ -11,16 +11,13 @@ import stat
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import PurePath
+from types import BuiltinMethodType, MethodType
 from typing import Any, Final
 from unittest.mock import patch
 
-from pyredis_cluster.finders.guard.policy import (
-    MOCK_IT,
-    SideEffectPolicy,
-    calling_package,
-    is_called_by,
-    is_called_by_runner,
-)
+from pyredis_cluster.finders.guard.call_stack import calling_package, is_called_by, is_called_by_runner
+from pyredis_cluster.finders.guard.policy import MOCK_IT, SideEffectPolicy
+from pyredis_cluster.finders.guard.references import find_instances
 from pyredis_cluster.finders.guard.sql import is_temporary_sqlite
 from pyredis_cluster.finders.points import Obstacle
 
@@ -36,7 +33,9 @@ _PROCESS_EVENTS: Final = (
 _PATH_EVENTS: Final = ("os.chmod", "os.chown", "os.truncate", "os.utime")
 """The audit events whose first argument is the path that changes."""
 _LAST_STANDARD_FD: Final = 2
-_FILE_CLASSES: Final = frozenset({io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom, io.FileIO})
+_FILE_CLASSES: Final = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom, io.FileIO)
+_WRAPPER_CLASSES: Final = (io.IOBase, _csv.Writer, BuiltinMethodType, MethodType)
+"""The objects through which a stream refers to its file. A CSV writer holds the file's `write` method."""
 
 
 class FileWatch:
@@ -64,9 +63,8 @@ class FileWatch:
 
         This scans all objects of the process to find the files.
         """
-        files = [file for file in gc.get_objects() if type(file) in _FILE_CLASSES]
         with contextlib.ExitStack() as patches:
-            for file in files:
+            for file in find_instances(*_FILE_CLASSES):
                 patches.enter_context(patch.object(file, "write", _make_visible_to_profiler(file.write)))
             yield
 
@@ -79,21 +77,12 @@ class FileWatch:
         is_os_module = file is os.write.__self__  # type: ignore[attr-defined]
         if is_os_module:
             self._check_descriptor_write()
-        if isinstance(file, _csv.Writer):
-            # A CSV writer does not expose its file, but refers to the file's bound `write` method.
-            for method in gc.get_referents(file):
-                self.check_write(getattr(method, "__self__", None))
-        if isinstance(file, io.IOBase):
-            self._check_stream_write(file)
+        for raw in _find_raw_files(file):
+            self._check_raw_write(raw)
 
-    def _check_stream_write(self, file: io.IOBase) -> None:
-        """Report a write to an open file or pipe as a side effect.
-
-        Standard streams, in-memory streams, logs and temporary files are allowed.
-        """
-        buffer = getattr(file, "buffer", file)
-        raw = getattr(buffer, "raw", buffer)
-        if not isinstance(raw, io.FileIO) or raw.closed or raw.fileno() <= _LAST_STANDARD_FD:
+    def _check_raw_write(self, raw: io.FileIO) -> None:
+        """Report a write to an open file or pipe. Standard streams, logs and temporary files are allowed."""
+        if raw.closed or not raw.writable() or raw.fileno() <= _LAST_STANDARD_FD:
             return
         is_pipe = stat.S_ISFIFO(os.fstat(raw.fileno()).st_mode)
         if not is_pipe:
@@ -185,6 +174,24 @@ class FileWatch:
 
     def _report_process_use(self, *_: object) -> None:
         self._policy.report_effect(PROCESSES)
+
+
+def _find_raw_files(stream: object) -> Iterator[io.FileIO]:
+    """Yield the files behind a stream, through any wrappers, such as for text, buffering or gzip.
+
+    A wrapper may keep its data until it is closed, so the write to the file itself would be seen too late.
+    """
+    visited = set()
+    unvisited = [stream]
+    while unvisited:
+        value: Any = unvisited.pop()
+        if not issubclass(type(value), _WRAPPER_CLASSES) or id(value) in visited:
+            continue
+        visited.add(id(value))
+        if isinstance(value, io.FileIO):
+            yield value
+        for part in gc.get_referents(value):
+            unvisited += part.values() if type(part) is dict else [part]
 
 
 def _is_log(path: Any) -> bool:

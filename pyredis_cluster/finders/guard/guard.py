@@ -13,41 +13,32 @@ that we cannot observe counts as a side effect. Four rules apply:
 
 from __future__ import annotations
 
-import _socket
 import contextlib
-import queue
+import gc
 import sys
 import threading
-from collections.abc import Collection, Iterator
-from concurrent.futures import Future
+from collections.abc import Callable, Collection, Iterator
 from functools import cache
-from types import FrameType
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
+from pyredis_cluster.finders.guard.calls import CallWatch
 from pyredis_cluster.finders.guard.django_sql import DjangoWatch
-from pyredis_cluster.finders.guard.files import WRITING_METHODS, FileWatch
-from pyredis_cluster.finders.guard.handovers import HANDOVERS, HandoverWatch
+from pyredis_cluster.finders.guard.files import FileWatch
+from pyredis_cluster.finders.guard.handovers import HandoverWatch
 from pyredis_cluster.finders.guard.loops import LoopWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
-from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy, SideEffectRefused
-from pyredis_cluster.finders.guard.references import is_plain
-from pyredis_cluster.finders.guard.sql import DRIVER_METHODS, check_driver_call, is_driver, is_driver_class
+from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
 from pyredis_cluster.finders.guard.unseen import UnseenWatch
-from pyredis_cluster.finders.inject.call_scheduler import ScheduledCall
 from pyredis_cluster.finders.points import Obstacle
-from pyredis_cluster.finders.project import PROJECT, Role
-from pyredis_cluster.finders.record.gates import GATE
 
-_WATCHED_NAMES: Final = (
-    WRITING_METHODS
-    | DRIVER_METHODS
-    | {name.rpartition(".")[2] for name in HANDOVERS}
-    | {"send", "sendall", "handle", "start_new_thread"}
-)
-"""The names of the functions that need a closer look. They let the profile function skip others quickly."""
+_T = TypeVar("_T")
+
 _FREQUENT_EVENTS: Final = frozenset({"builtins.id", "object.__getattr__", "sys._getframe"})
 """Harmless audit events, several of which the profile function itself causes for each call."""
+_COLLECTOR_CRASHES_WITH_PROFILER: Final = sys.version_info < (3, 11, 3)
+"""With a profile function, `gc` may read freed objects in a running generator (CPython gh-101975)."""
+_OWN_CODE_EVENT: Final = "pyredis_cluster.run_own_code"
 _WATCHING: Final[list[Guard]] = []
 """The guards that get audit events. Python cannot remove an audit hook, so all of them share one."""
 
@@ -81,10 +72,9 @@ class Guard:
         self._loops = LoopWatch(policy, self._network, self._handovers)
         self.sqlalchemy = SqlAlchemyWatch(policy, allows_writes=allows_sql_writes)
         self._audit_handlers = self._files.handlers | self._network.handlers
-        self._drivers = {name for name in list(sys.modules) if "." not in name and is_driver(name)}
-        self._profile_function = self._on_profile_event
+        self._calls = CallWatch(policy, self._files, self._network, self._handovers, self._unseen)
+        self._profile_function = self._calls.on_profile_event
         self._server_thread_ids: set[int | None] = set()
-        self._is_watching = False
         self._has_made_extra_calls = False
 
     @contextlib.contextmanager
@@ -94,6 +84,7 @@ class Guard:
         The block must cover a whole run of the test, including its fixtures.
         """
         _add_audit_hook()
+        self._handovers.note_existing_workers()
         with (
             self._network.install(),
             self._loops.install(),
@@ -108,7 +99,6 @@ class Guard:
 
         On exit, also report the threads and executor jobs that the test has left running.
         """
-        self._handovers.note_existing_workers()
         with self.install():
             yield
         self._handovers.check_leftovers()
@@ -141,7 +131,7 @@ class Guard:
                 try:
                     yield
                 finally:
-                    if self._is_watching:  # False if the time limit has already stopped the test.
+                    if self._calls.is_on:  # False if the time limit has already stopped the test.
                         self._policy.phase = Phase.REST
         finally:
             self.sqlalchemy.release_locks()
@@ -175,7 +165,7 @@ class Guard:
             thread.ident for thread in threading.enumerate() if thread.name == "pyredis-cluster"
         }
         self._policy.phase = phase
-        self._is_watching = True
+        self._calls.is_on = True
         threading.setprofile(self._profile_function)
         sys.setprofile(self._profile_function)
         _WATCHING.append(self)
@@ -185,17 +175,22 @@ class Guard:
         """Stop receiving events when the block exits, and switch to the phase `then`."""
         previous_profile = sys.getprofile()
         previous_thread_profile = threading.getprofile()
+        pauses_collector = _COLLECTOR_CRASHES_WITH_PROFILER and gc.isenabled()
         try:
+            if pauses_collector:
+                gc.disable()
             yield
         finally:
             self._policy.phase = then
             self._policy.is_tearing_down = False
-            if self._is_watching:
+            if self._calls.is_on:
                 _WATCHING.remove(self)
-                self._is_watching = False
+                self._calls.is_on = False
                 # The profiler of cProfile is not callable, and cannot be set again.
                 sys.setprofile(previous_profile if callable(previous_profile) else None)
                 threading.setprofile(previous_thread_profile)
+            if pauses_collector:
+                gc.enable()
 
     def on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         """Check one of Python's audit events for a side effect, except in our servers' threads.
@@ -204,82 +199,24 @@ class Guard:
         """
         if threading.get_ident() in self._server_thread_ids or event == "sys.setprofile":
             return
-        # The thread may be older than this guard. Python also removes a profile function that has raised.
         if sys.getprofile() is not self._profile_function:
-            sys.setprofile(self._profile_function)
+            sys.setprofile(self._profile_function)  # The thread is older than this guard.
         if handler := self._audit_handlers.get(event):
             handler(*arguments)
         else:
             self._unseen.check_audit_event(event, arguments)
 
-    def _on_profile_event(self, frame: FrameType, event: str, argument: Any) -> None:
-        """Check each function call and return value for side effects. This is the `sys.setprofile` hook.
 
-        Other threads may still call it after the guard has stopped.
-        """
-        if not self._is_watching:
-            _stop_if_abandoned(frame)
-        elif event == "c_call":
-            if argument.__name__ in _WATCHED_NAMES:
-                self._check_compiled_call(argument, frame)
-            self._unseen.check_built_in_call(argument, frame)
-        elif event == "call":
-            self._check_python_call(frame)
-        elif event == "return" and not is_plain(argument):
-            if type(argument) is Future and frame.f_code.co_qualname == "ThreadPoolExecutor.submit":
-                self._handovers.note_future(argument, frame.f_back)
-            self._unseen.check_return_value(argument, frame)
+def run_own_code(function: Callable[[], _T]) -> _T:
+    """Call a function of the search itself without profiling it. Audit events and sockets are still checked.
 
-    def _check_compiled_call(self, function: Any, caller: FrameType) -> None:
-        """Check a call of a C function that may write, send, run SQL or start background work."""
-        name = function.__name__
-        receiver = function.__self__
-        if name in WRITING_METHODS:
-            self._files.check_write(receiver)
-        elif name in DRIVER_METHODS and is_driver_class(type(receiver)):
-            check_driver_call(receiver, self._policy)
-        elif name in ("put", "put_nowait") and isinstance(receiver, queue.SimpleQueue):
-            self._handovers.check(caller, receiver)
-        elif name in ("send", "sendall") and isinstance(receiver, _socket.socket):
-            self._network.check_socket(receiver)
-        elif name == "start_new_thread":
-            self._handovers.check(caller)
-
-    def _check_python_call(self, frame: FrameType) -> None:
-        """Check whether a Python function that starts or resumes uses SQL, background work or compiled code.
-
-        Also abort the function if it belongs to a repeated call that is still running after the race search.
-        """
-        if self._policy.phase is not Phase.EXTRA_CALLS and isinstance(GATE.get(), ScheduledCall):
-            _stop_if_abandoned(frame)
-        code = frame.f_code
-        if code.co_name in _WATCHED_NAMES:
-            self._check_watched_function(frame)
-        if frame.f_globals.get("__name__") in self._handovers.worker_modules:
-            self._handovers.check_worker_call(frame)
-        self._unseen.check_python_call(frame, code)
-
-    def _check_watched_function(self, frame: FrameType) -> None:
-        """Check a call of a Python function that may run SQL, start background work or send a log record."""
-        code = frame.f_code
-        if code.co_name in DRIVER_METHODS and frame.f_globals.get("__package__") in self._drivers:
-            check_driver_call(None, self._policy)
-        elif code.co_qualname in HANDOVERS and PROJECT.role_of(frame) is Role.MACHINERY:
-            self._handovers.check(frame.f_back, frame.f_locals.get("self"))
-        elif code.co_qualname == "Handler.handle" and frame.f_globals.get("__name__") == "logging":
-            self._handovers.check_log_handler(frame.f_locals["self"])
-
-
-def _stop_if_abandoned(frame: FrameType) -> None:
-    """Abort a repeated call that had hung, and that wakes up after the race search has ended.
-
-    The call must not go on, because the test's mocks may be gone by now. So raise SideEffectRefused as soon
-    as `frame` is project code. In a thread that runs no repeated call, only remove the profile function.
+    It runs inside our audit hook, which Python does not profile. `sys.setprofile` cannot serve as a switch,
+    because Python 3.11 raises RuntimeError if two threads call it at once.
     """
-    if not isinstance(GATE.get(), ScheduledCall):
-        sys.setprofile(None)
-    elif PROJECT.file_of(frame).is_project_code:
-        raise SideEffectRefused("the pair is over")
+    _add_audit_hook()
+    results: list[_T] = []
+    sys.audit(_OWN_CODE_EVENT, lambda: results.append(function()))
+    return results[0]
 
 
 @cache
@@ -292,6 +229,9 @@ def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
     """Pass one of Python's audit events to all active guards."""
     # In a thread without a profile function, even these events are passed on, so that the guard sets one.
     if event in _FREQUENT_EVENTS and sys.getprofile() is not None:
+        return
+    if event == _OWN_CODE_EVENT:
+        arguments[0]()
         return
     for guard in _WATCHING:
         guard.on_audit_event(event, arguments)

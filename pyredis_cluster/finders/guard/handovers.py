@@ -9,7 +9,6 @@ so any work for one of these counts as a side effect.
 from __future__ import annotations
 
 import asyncio
-import gc
 import queue
 import sys
 import threading
@@ -18,14 +17,23 @@ from types import FrameType
 from typing import Any, Final
 
 from pyredis_cluster.finders.guard import harmless
-from pyredis_cluster.finders.guard.policy import SideEffectPolicy, is_called_by
+from pyredis_cluster.finders.guard.call_stack import (
+    current_project_line,
+    is_called_by,
+    is_called_by_runner,
+    is_in_extra_call,
+    is_in_module,
+    is_own_wrapper,
+)
+from pyredis_cluster.finders.guard.drivers import is_driver, is_in_driver
+from pyredis_cluster.finders.guard.policy import SideEffectPolicy
+from pyredis_cluster.finders.guard.references import find_instances
 from pyredis_cluster.finders.points import Obstacle
-from pyredis_cluster.finders.project import PROJECT, Role, package_of
-from pyredis_cluster.finders.record import tracer
+from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT, Role, package_of
 from pyredis_cluster.finders.senders import frames_from
 
 BACKGROUND: Final = Obstacle(
-    "their calls leave work running in the background", "Add a test that calls the function of that work."
+    "their calls leave work running in the background", "Call the background job directly from a test."
 )
 HANDOVERS: Final = frozenset(
     {
@@ -40,7 +48,11 @@ _OUTLIVES_TEST: Final = Obstacle(
     "their calls hand work to a thread or queue that outlives the test",
     "Replace it with a mock, or let a fixture start and stop it for each test.",
 )
-_POOLS: Final = ("concurrent.futures", "anyio", "asgiref", "trio", "urllib3", "kombu.resource")
+_QUEUE_CLASSES: Final = (queue.Queue, queue.SimpleQueue, asyncio.Queue)
+_POOLS: Final = (
+    *("concurrent.futures", "anyio", "asgiref", "trio", "urllib3", "kombu.resource", "sqlalchemy.util.queue"),
+    *CLIENT_LIBRARIES,
+)
 """Packages with pools. Their threads and queues outlive a test, but are idle between jobs."""
 _JOIN_TIMEOUT_S: Final = 0.2
 
@@ -65,40 +77,47 @@ class HandoverWatch:
         Work that is handed to them may be done after the test has ended. This scans all objects of the
         process.
         """
-        queue_classes = (queue.Queue, queue.SimpleQueue, asyncio.Queue)
-        self._old_queues = {
-            id(value): value for value in gc.get_objects() if issubclass(type(value), queue_classes)
-        }
+        self._old_queues = {id(value): value for value in find_instances(*_QUEUE_CLASSES)}
         for thread_id, innermost in sys._current_frames().items():
             if thread_id == threading.get_ident():
                 continue
             for frame in frames_from(innermost):
-                if PROJECT.file_of(frame).role is Role.APPLICATION and "self" in frame.f_locals:
+                if _is_method_of_worker(frame):
                     self._old_workers[id(frame.f_locals["self"])] = frame.f_locals["self"]
                     self.worker_modules.add(str(frame.f_globals.get("__name__")))
 
     def check(self, caller: FrameType | None, receiver: object = None) -> None:
         """Check code that hands work to a thread, task, timer or queue (the `receiver`).
 
-        In the rehearsal (the run without repeated calls), remember the line and any started thread, and
-        report a queue that is older than the test. In later runs, report a side effect if the line did not
-        start background work in the rehearsal.
+        In the rehearsal (the run without repeated calls), remember the line and any started thread. In later
+        runs, report a side effect if the line did not start background work in the rehearsal. In any run,
+        report a queue that is older than the test.
         """
         line = _responsible_line(caller)
-        if line is None:
+        is_old_queue = id(receiver) in self._old_queues
+        # A driver such as aiosqlite waits for its thread, and its statements are checked.
+        if (line is None and not is_old_queue) or is_in_driver():
             return
-        rehearsed_lines = self._policy.rehearsed.handover_lines
-        if not self._policy.is_rehearsal:
-            if line not in rehearsed_lines:
-                self._policy.report_effect(BACKGROUND)
-            return
-        rehearsed_lines.add(line)
+        if line is not None:
+            self._check_line(line)
         if is_called_by(*_POOLS):
             return
-        if id(receiver) in self._old_queues:
+        if is_old_queue and _is_work_of_test():
             self._policy.report_effect(_OUTLIVES_TEST)
         elif isinstance(receiver, threading.Thread):
             self._started_threads.append(receiver)
+
+    def _check_line(self, line: str) -> None:
+        rehearsed_lines = self._policy.rehearsed.handover_lines
+        if self._policy.is_rehearsal:
+            rehearsed_lines.add(line)
+        elif line not in rehearsed_lines:
+            self._policy.report_effect(BACKGROUND)
+
+    def check_queue(self, receiver: object) -> None:
+        """Report work for a queue that is older than the test."""
+        if id(receiver) in self._old_queues:
+            self._policy.report_effect(_OUTLIVES_TEST)
 
     def note_future(self, future: Any, caller: FrameType | None) -> None:
         """Remember a job that the project has submitted to an executor, for `check_leftovers`."""
@@ -110,8 +129,9 @@ class HandoverWatch:
 
         An example is an exporter that collects metrics, and sends them in batches.
         """
-        is_method_of_worker = id(frame.f_locals.get("self")) in self._old_workers
-        if is_method_of_worker and _responsible_line(frame.f_back) is not None and not is_called_by(*_POOLS):
+        if id(frame.f_locals.get("self")) not in self._old_workers:
+            return
+        if is_in_extra_call() or _responsible_line(frame.f_back) is not None:
             self._policy.report_effect(_OUTLIVES_TEST)
 
     def check_log_handler(self, handler: object) -> None:
@@ -133,6 +153,18 @@ class HandoverWatch:
             self._policy.report_effect(BACKGROUND)
 
 
+def _is_work_of_test() -> bool:
+    """Return whether the current code works for the project, and not for an old thread or the test runner."""
+    return (is_in_extra_call() or bool(current_project_line())) and not is_called_by_runner(sys._getframe())
+
+
+def _is_method_of_worker(frame: FrameType) -> bool:
+    """Return whether a frame of an old thread runs a method of an object that may accept work for later."""
+    if PROJECT.file_of(frame).role is not Role.APPLICATION or "self" not in frame.f_locals:
+        return False
+    return not is_in_module(frame, *_POOLS) and not is_driver(package_of(frame))
+
+
 def _discards_records(handler: object) -> bool:
     """Return whether a log handler's `emit` has an empty body, as in a project's own NullHandler."""
     code = getattr(getattr(handler, "emit", None), "__code__", None)
@@ -145,8 +177,7 @@ def _responsible_line(caller: FrameType | None) -> str | None:
     Return None if the work comes from a sleep, a Redis client or pyredis-cluster itself.
     """
     for frame in frames_from(caller):
-        if frame.f_globals is vars(tracer) or frame.f_globals.get("__package__") == __package__:
-            # Skip the wrappers that the tracer and the guard have added.
+        if is_own_wrapper(frame):
             continue
         file = PROJECT.file_of(frame)
         if file.is_project_code:

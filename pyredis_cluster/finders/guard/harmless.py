@@ -11,12 +11,18 @@ def _names(text: str) -> frozenset[str]:
 
 PACKAGES: Final = _names(
     """
-    _argon2_cffi_bindings _time_machine _yaml aiohttp bcrypt charset_normalizer cryptography frozenlist
-    greenlet hiredis httptools libvalkey markupsafe msgpack msgspec multidict orjson propcache pydantic
-    pydantic_core regex rpds simplejson sqlalchemy time_machine ujson websockets wrapt xxhash yaml yarl zope
+    _argon2_cffi_bindings _regex _time_machine _yaml aiohttp argon2 bcrypt charset_normalizer cryptography
+    frozenlist greenlet hiredis httptools libvalkey markupsafe msgpack msgspec multidict orjson propcache
+    pydantic pydantic_core regex rpds simplejson sqlalchemy time_machine ujson websockets wrapt xxhash yaml
+    yarl zope
     """
 )
 """The packages whose compiled code only computes. Their Python code is watched like any other."""
+
+LANGUAGE_HELPERS: Final = _names(
+    "annotated_types asgiref exceptiongroup six sniffio typing_extensions typing_inspection"
+)
+"""Packages that only extend Python itself. Nobody mocks them, so a repeated call may always enter them."""
 
 STANDARD_MODULES: Final = _names(
     """

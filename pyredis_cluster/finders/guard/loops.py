@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import gc
 import sys
 from collections.abc import Callable, Iterator
 from functools import wraps
@@ -14,6 +13,7 @@ from pyredis_cluster.finders.guard.files import PROCESSES
 from pyredis_cluster.finders.guard.handovers import HandoverWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
 from pyredis_cluster.finders.guard.policy import SideEffectPolicy
+from pyredis_cluster.finders.guard.references import find_instances
 from pyredis_cluster.finders.points import Obstacle
 
 _Checks = dict[str, Callable[..., None]]
@@ -52,7 +52,7 @@ class LoopWatch:
             return None
         transport_class = sys.modules["uvloop.loop"].UVBaseTransport
         process_class = sys.modules["uvloop.loop"].UVProcessTransport
-        for instance in gc.get_objects():
+        for instance in find_instances(transport_class, process_class):
             cls = type(instance)
             if cls is process_class and instance.get_returncode() is None:
                 return PROCESSES

@@ -14,9 +14,11 @@ import sys
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
+from weakref import WeakSet
 
-from pyredis_cluster.finders.guard.policy import MOCK_IT, SideEffectPolicy, is_called_by
-from pyredis_cluster.finders.guard.sql import ORMS, is_driver_class
+from pyredis_cluster.finders.guard.call_stack import is_called_by
+from pyredis_cluster.finders.guard.drivers import is_driver_class, is_in_driver, is_work_of_orm
+from pyredis_cluster.finders.guard.policy import MOCK_IT, SideEffectPolicy
 from pyredis_cluster.finders.points import Obstacle
 
 _FD_FOLDER: Final = "/dev/fd"
@@ -38,6 +40,8 @@ class NetworkWatch:
         self._policy = policy
         self._own_ports_and_paths: set[object] = set()
         """The ports and paths that sockets of this process have had."""
+        self._database_sockets: WeakSet[socket.socket] = WeakSet()
+        """The connections of Django and SQLAlchemy, whose statements are checked instead."""
         self.handlers: dict[str, Callable[..., None]] = dict.fromkeys(
             ("socket.connect", "socket.sendto", "socket.sendmsg"), self.check_socket
         )
@@ -70,13 +74,19 @@ class NetworkWatch:
         """
         if not address:
             address = _get_peer_address(sock)
-        self.check_address(address)
+        self.check_address(address, sock)
 
-    def check_address(self, address: Any) -> None:
-        """Report traffic to an address outside this process, except from our own servers or an ORM."""
-        if not self._policy.sees_effects or self.is_own_address(address):
+    def check_address(self, address: Any, sock: _socket.socket | None = None) -> None:
+        """Report traffic to an address outside this process. `sock` is its socket, if Python has one.
+
+        The connections of our own servers are allowed, and so are those between an ORM and its database.
+        """
+        if not self._policy.sees_effects or sock in self._database_sockets or self.is_own_address(address):
             return
-        if not is_called_by("pyredis_cluster.server", *ORMS):
+        if is_in_driver() and is_work_of_orm():
+            if isinstance(sock, socket.socket):
+                self._database_sockets.add(sock)
+        elif not is_called_by("pyredis_cluster.server"):
             self._policy.report_effect(
                 Obstacle(f"their tests use the server at {_format_address(address)}", MOCK_IT)
             )

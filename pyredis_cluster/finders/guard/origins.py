@@ -59,11 +59,13 @@ def _importable_name(module: ModuleType) -> str:
     """Return the name under which a module can be imported.
 
     PyO3 gives its submodules names that cannot be imported. For these, return the name of the extension that
-    contains them.
+    contains them. An extension may also misspell its own name, as that of websockets does.
     """
     if sys.modules.get(module.__name__) is not module:
         for name, extension in list(sys.modules.items()):
-            if _is_extension(extension) and _is_unimportable_submodule(extension, module):
+            if extension is module or (
+                _is_extension(extension) and _is_unimportable_submodule(extension, module)
+            ):
                 return name
     return module.__name__
 

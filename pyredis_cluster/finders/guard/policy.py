@@ -11,20 +11,16 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from pathlib import Path
-from types import FrameType
+from types import CodeType
 from typing import Final
 
+from pyredis_cluster.finders.guard.call_stack import current_project_line
 from pyredis_cluster.finders.inject.schedule import CallAborted
 from pyredis_cluster.finders.points import Obstacle
-from pyredis_cluster.finders.project import PROJECT, Role, package_of
-from pyredis_cluster.finders.record import tracer
-from pyredis_cluster.finders.senders import frames_from
+from pyredis_cluster.finders.project import PROJECT
 
 MOCK_IT: Final = "Replace that with a mock in the test, or check them with try_interleavings."
 """The usual advice in the report, when a side effect keeps calls from being repeated."""
-_TEST_RUNNER_PACKAGES: Final = frozenset(
-    {"pyredis_cluster", "_pytest", "pluggy", "xdist", "execnet", "pytest_timeout"}
-)
 _is_named_by_tempfile = re.compile(r"tmp[a-z0-9_]{8}").match
 
 
@@ -69,6 +65,8 @@ class RehearsalResult:
 
     The advice stands for the kind of side effect. `Obstacle.reason` may contain a name or port that varies.
     """
+    harmless_code: dict[int, CodeType] = field(default_factory=dict)
+    """The code objects that need no further check in this test, by their ids."""
 
 
 class SideEffectPolicy:
@@ -125,7 +123,7 @@ class SideEffectPolicy:
         if self.phase is Phase.EXTRA_CALLS:
             raise SideEffectRefused(effect.reason)
         if self.is_rehearsal:
-            self.rehearsed.effects.add((_current_project_line(), effect.advice))
+            self.rehearsed.effects.add((current_project_line(), effect.advice))
 
     def _refuse_if_new(self, effect: Obstacle) -> None:
         """Block a side effect that is new in this run of the test.
@@ -134,7 +132,7 @@ class SideEffectPolicy:
         Raises SideEffectRefused, or PermissionError during teardown. `on_effect` is not called, so that the
         races found before this point are still reported.
         """
-        if (_current_project_line(), effect.advice) in self.rehearsed.effects:
+        if (current_project_line(), effect.advice) in self.rehearsed.effects:
             return
         if self.phase is Phase.LAST_TEARDOWN:  # After a BaseException, pytest would skip the other fixtures.
             raise PermissionError(effect.reason)
@@ -171,43 +169,3 @@ class SideEffectPolicy:
     def is_in_system_folder(self, name: str) -> bool:
         """Return whether a file is directly in the system's folder for temporary files."""
         return Path(os.path.realpath(name)).parent == self._system_temp_folder
-
-
-def _current_project_line() -> str:
-    """Return the innermost source line on the current stack that is in the user's project, or ""."""
-    for frame in frames_from(sys._getframe(1)):
-        if PROJECT.file_of(frame).is_project_code:
-            return PROJECT.line_of(frame)
-    return ""
-
-
-def calling_package() -> str:
-    """Return the name of the innermost package on the stack, skipping the stdlib and the test runner."""
-    for frame in frames_from(sys._getframe(1)):
-        if PROJECT.role_of(frame) is not Role.MACHINERY:
-            return package_of(frame)
-    return "the standard library"
-
-
-def is_called_by_runner(frame: FrameType) -> bool:
-    """Return whether pytest or pyredis-cluster called this frame, directly or via the stdlib."""
-    for outer in frames_from(frame):
-        name = str(outer.f_globals.get("__name__"))
-        if outer.f_globals is vars(tracer) or name.startswith(f"{__package__}."):
-            continue  # These only wrap or watch the functions of others.
-        if package_of(outer) in _TEST_RUNNER_PACKAGES:
-            return True
-        if PROJECT.file_of(outer).role is not Role.MACHINERY:
-            return False
-    return False
-
-
-def is_called_by(*modules: str) -> bool:
-    """Return whether the current code was called by one of these modules, with no project code in between."""
-    prefixes = tuple(f"{name}." for name in modules)
-    for frame in frames_from(sys._getframe(1)):
-        if f"{frame.f_globals.get('__name__')}.".startswith(prefixes):
-            return True
-        if PROJECT.file_of(frame).is_project_code:
-            break
-    return False

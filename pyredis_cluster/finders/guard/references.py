@@ -1,11 +1,20 @@
-"""Finds the objects that a function can reach through its variables, without running any of their code."""
+"""Finds the objects that a function or a process can reach, without running any of their code."""
 
 from __future__ import annotations
 
 import contextlib
+import gc
 import sys
-from collections.abc import Iterator
-from types import FrameType, FunctionType, GetSetDescriptorType, MemberDescriptorType
+from collections.abc import Iterable, Iterator
+from functools import partial
+from types import (
+    BuiltinMethodType,
+    FrameType,
+    FunctionType,
+    GetSetDescriptorType,
+    MemberDescriptorType,
+    MethodType,
+)
 from typing import Any, Final
 
 _DEPTH: Final = 3
@@ -14,7 +23,7 @@ _MAX_ITEMS: Final = 32
 _PLAIN: Final = frozenset({type(None), bool, int, float, str, bytes, FunctionType})
 
 
-def is_plain(value: object) -> bool:
+def _is_plain(value: object) -> bool:
     """Return whether a value has a simple built-in type, and so cannot lead to compiled code."""
     value_type = type(value)
     # Check the metaclass first, because a custom one may make the class unhashable.
@@ -33,7 +42,7 @@ def reachable_from(frame: FrameType, *, with_items: bool) -> Iterator[object]:
     visited: dict[int, object] = {}
     for depth in range(_DEPTH + 1):
         unvisited = {
-            id(value): value for value in candidates if not is_plain(value) and id(value) not in visited
+            id(value): value for value in candidates if not _is_plain(value) and id(value) not in visited
         }
         visited |= unvisited
         yield from unvisited.values()
@@ -78,3 +87,24 @@ def _small_container_items(value: Any) -> list[object]:
     if (type(value) is list or type(value) is tuple) and len(value) <= _MAX_ITEMS:
         return list(value)
     return []
+
+
+def methods_among(values: Iterable[Any], depth: int = _DEPTH) -> Iterator[Any]:
+    """Yield the bound methods and built-in functions among values, also inside partials and containers."""
+    for value in values:
+        if type(value) in (BuiltinMethodType, MethodType):
+            yield value
+        elif depth > 0:
+            parts = [value.func, *value.args] if type(value) is partial else _small_container_items(value)
+            yield from methods_among(parts, depth - 1)
+
+
+def find_instances(*classes: type) -> list[Any]:
+    """Return all instances of these classes and their subclasses. O(objects of the process)."""
+    wanted = set()
+    unvisited = list(classes)
+    while unvisited:
+        cls = unvisited.pop()
+        wanted.add(cls)
+        unvisited += type.__subclasses__(cls)
+    return [value for value in gc.get_objects() if type(value) in wanted]

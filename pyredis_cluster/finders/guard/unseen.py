@@ -11,26 +11,25 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import Collection
-from types import BuiltinFunctionType, CodeType, FrameType, ModuleType
+from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any, Final
 
 from pyredis_cluster.finders.guard import harmless
+from pyredis_cluster.finders.guard.call_stack import calling_frames, is_called_by_runner, is_in_extra_call
+from pyredis_cluster.finders.guard.drivers import is_driver, is_in_driver, is_work_of_orm
 from pyredis_cluster.finders.guard.origins import compiled_modules_behind, defining_module
-from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy, is_called_by, is_called_by_runner
+from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy
 from pyredis_cluster.finders.guard.references import reachable_from
-from pyredis_cluster.finders.guard.sql import is_driver
-from pyredis_cluster.finders.inject.call_scheduler import ScheduledCall
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
-from pyredis_cluster.finders.record.gates import GATE
 from pyredis_cluster.finders.senders import frames_from
 
 _WATCHED_LOOPS: Final = frozenset({"uvloop", "_overlapped"})
 """`loops.py` watches the effects of these modules."""
 _CALLED_BY_PYTHON: Final = ("__del__", "find_spec")
 """Python itself runs the finalizers and import hooks of any library, even if the application does not."""
-_ORMS: Final = ("django.db", "sqlalchemy")
-_MOCK_IT: Final = "Replace it with a mock in the test, or check them with try_interleavings."
+_CFFI: Final = ("_cffi_backend", "cffi")
+_MOCK_IT: Final = "Mock the code that uses it, or check them with try_interleavings."
 
 
 class UnseenWatch:
@@ -45,8 +44,6 @@ class UnseenWatch:
         self._harmless_packages = (
             harmless.PACKAGES | harmless.STANDARD_MODULES | _WATCHED_LOOPS | self._declared_harmless
         )
-        self._harmless_code: dict[int, CodeType] = {}
-        """The code objects of library functions that need not be checked again, by their ids."""
         self._harmless_built_ins: dict[tuple[int, str], object] = {}
         """The module or class of each harmless built-in function, by its id and the function's name."""
 
@@ -78,23 +75,20 @@ class UnseenWatch:
             return True
         return self._check_module(module_name, caller, f"{module_name}.{name}")
 
-    def check_python_call(self, frame: FrameType, code: CodeType) -> None:
+    def check_python_call(self, frame: FrameType) -> bool:
         """Report a Python function that is starting, if it can reach compiled code with unknown effects.
 
         In a call that the search repeats, also report a library that the test did not use in its earlier run.
+        Return True if further calls of this function need no check. The project's functions always need one.
         """
-        if id(code) in self._harmless_code:
-            return
         file = PROJECT.file_of(frame)
         if file.role in (Role.MACHINERY, Role.CLIENT):
-            self._harmless_code[id(code)] = code
-            return
+            return True
         is_from_known_package = file.is_project_code or self._check_library(frame)
         # Any function can also reach the running event loop, which may be compiled.
         values = [*reachable_from(frame, with_items=file.is_project_code), asyncio._get_running_loop()]
         are_harmless = [self._check_value(value, frame) for value in values]
-        if is_from_known_package and not file.is_project_code and all(are_harmless):
-            self._harmless_code[id(code)] = code
+        return is_from_known_package and not file.is_project_code and all(are_harmless)
 
     def check_return_value(self, value: object, frame: FrameType) -> None:
         """Report a value that is returned to the project's code, if it comes from unknown compiled code."""
@@ -133,14 +127,14 @@ class UnseenWatch:
         libraries = self._policy.rehearsed.libraries
         if self._policy.is_rehearsal:
             libraries.add(package)
-        if package in libraries or package in self._harmless_packages:
+        if package in libraries or package in self._harmless_packages or package in harmless.LANGUAGE_HELPERS:
             return True
-        is_in_extra_call = self._policy.phase is Phase.EXTRA_CALLS and isinstance(GATE.get(), ScheduledCall)
-        if is_in_extra_call and not _is_called_by_python(frame) and not _is_needed_by_orm(package):
+        is_repeated = self._policy.phase is Phase.EXTRA_CALLS and is_in_extra_call()
+        if is_repeated and not _is_called_by_python(frame) and not _is_needed_by_orm(package):
             self._policy.report_effect(
                 Obstacle(
                     f"an extra call would enter {package}, which their tests do not use",
-                    f"Let the test reach that branch, or mock {package}. {_harmless_package_hint(package)}",
+                    f"Let the test reach that branch. {_harmless_package_hint(package)}",
                 )
             )
         return False
@@ -163,13 +157,14 @@ class UnseenWatch:
     def _check_module(self, module_name: str, frame: FrameType, name: str = "") -> bool:
         """Return True if a compiled module is harmless. Otherwise, report its use and return False.
 
-        `name` replaces the package's name in the report. Use by Django's ORM or SQLAlchemy is not reported.
+        `name` replaces the package's name in the report. An ORM's use of its driver is not reported.
         """
         package, _, _ = module_name.partition(".")
+        if package in _CFFI and package not in self._declared_harmless:
+            package = _find_user_of_cffi() or package
         if package in self._harmless_packages or module_name == "os":  # as for `os.stat_result`
             return True
-        # An ORM may use a compiled driver, because we check the ORM's SQL statements instead.
-        if not is_called_by(*_ORMS):
+        if not _is_needed_by_orm(package):
             self._report(
                 package, frame, f"their tests use {name or package}, whose compiled code cannot be watched"
             )
@@ -189,11 +184,18 @@ def _is_called_by_python(frame: FrameType) -> bool:
 
 
 def _is_needed_by_orm(package: str) -> bool:
-    """Return whether an ORM is calling this package to open a database connection.
+    """Return whether an ORM is using this package to reach its database, whose statements we check."""
+    return (is_driver(package) or is_in_driver()) and is_work_of_orm()
 
-    A repeated call runs in a new thread, and so may need a connection that the test itself never opened.
-    """
-    return (is_driver(package) or package == "asgiref") and is_called_by(*_ORMS)
+
+def _find_user_of_cffi() -> str:
+    """Return the installed package that is calling its C library through cffi, or "" for the project."""
+    for frame in calling_frames():
+        if PROJECT.file_of(frame).is_project_code:
+            break
+        if package_of(frame) not in _CFFI:
+            return package_of(frame)
+    return ""
 
 
 def _is_standard(module: str) -> bool:
@@ -201,4 +203,4 @@ def _is_standard(module: str) -> bool:
 
 
 def _harmless_package_hint(package: str) -> str:
-    return f"If it only computes, pass --redis-harmless-packages={package}."
+    return f"If {package} only computes, pass --redis-harmless-packages={package}."

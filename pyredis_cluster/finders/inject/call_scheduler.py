@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import contextvars
 import math
+import operator
 import sys
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
@@ -43,6 +44,10 @@ _SHARED_BLOCKED_LOOP: Final = Obstacle(
 )
 
 
+OwnCodeRunner = Callable[[Callable[[], Any]], Any]
+"""Calls a function that runs none of the application's code, and so need not be watched for side effects."""
+
+
 class ScheduledCall:
     """Runs one of several concurrent calls, and makes each of its requests wait for its turn.
 
@@ -50,7 +55,10 @@ class ScheduledCall:
     has the call's return value, or `error` its exception.
     """
 
-    def __init__(self, number: int, function: Callable[[], Any], schedule: Schedule) -> None:
+    def __init__(
+        self, number: int, function: Callable[[], Any], schedule: Schedule, run_own_code: OwnCodeRunner
+    ) -> None:
+        self._run_own_code = run_own_code
         self._number = number
         self._function = function
         self._schedule = schedule
@@ -65,6 +73,9 @@ class ScheduledCall:
 
         `has_begun` is False for the wait before the call starts, when there is no call site to record.
         """
+        self._run_own_code(lambda: self._wait_for_turn(has_begun=has_begun))
+
+    def _wait_for_turn(self, *, has_begun: bool) -> None:
         caller = _find_current_caller() if has_begun else None
         if self.blocked_loop is None:
             self.blocked_loop = asyncio._get_running_loop()
@@ -74,10 +85,10 @@ class ScheduledCall:
 
     async def wait_in_task(self, *, has_begun: bool = True) -> None:
         """Like `wait`, but suspend the current task instead of blocking the thread."""
-        caller = _find_current_caller() if has_begun else None
+        caller = self._run_own_code(_find_current_caller) if has_begun else None
         while True:
             with self._schedule.changed:
-                if self._schedule.take_turn(self._number, caller):
+                if self._run_own_code(lambda: self._schedule.take_turn(self._number, caller)):
                     return
             await real_time.sleep(_TASK_POLL_S)
 
@@ -190,7 +201,9 @@ class CallScheduler:
         *,
         is_async: bool,
         usual: Sequence[Call] = (),
+        run_own_code: OwnCodeRunner = operator.call,
     ) -> None:
+        self.run_own_code = run_own_code
         self._calls = calls
         self._timeout_s = timeout_s
         self._is_async = is_async
@@ -222,7 +235,8 @@ class CallScheduler:
         began_s = real_time.monotonic()
         schedule = self._new_schedule(plan, is_serial=is_serial, stop_at=stop_at)
         scheduled_calls = [
-            ScheduledCall(number, function, schedule) for number, function in enumerate(self._calls)
+            ScheduledCall(number, function, schedule, self.run_own_code)
+            for number, function in enumerate(self._calls)
         ]
         recorder = Recorder(is_detailed=True)
         with contextlib.ExitStack() as stack:

@@ -17,7 +17,7 @@ from types import FrameType
 from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.guard.guard import Guard
+from pyredis_cluster.finders.guard.guard import Guard, run_own_code
 from pyredis_cluster.finders.guard.patch_snapshot import PatchSnapshot
 from pyredis_cluster.finders.inject.call_scheduler import CallScheduler
 from pyredis_cluster.finders.inject.invocations import (
@@ -270,7 +270,7 @@ class PairTracer(Tracer):
 
     def _reset_to(self, call: Call) -> None:
         """Restore the servers' data as it was before `call`, and the arguments of both calls."""
-        self._starts[call].restore_data()
+        run_own_code(self._starts[call].restore_data)
         for paired in self._pair:
             self._starts[paired].restore_arguments()
         # This comes last, so that objects which both calls use end up as `call` found them.
@@ -283,6 +283,7 @@ class PairTracer(Tracer):
             _TIMEOUT_S,
             is_async=in_tasks,
             usual=self._pair,
+            run_own_code=run_own_code,
         )
         with self._cleanup as cleanup:
             invocations = [start.invocation for start in self._starts.values()]

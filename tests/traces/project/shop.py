@@ -1,8 +1,10 @@
 """An application with one race, whose orders leave a trace of each kind outside Redis."""
 
+import atexit
 import contextlib
 import contextvars
 import csv
+import gzip
 import os
 import queue
 import socket
@@ -11,6 +13,7 @@ import subprocess
 import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 import redis
@@ -20,6 +23,8 @@ store = redis.from_url(os.environ["REDIS_URL"])
 broker = redis.Redis("127.0.0.1", int(os.environ["BROKER_PORT"]))
 ledger = open(HOME / "ledger.txt", "a", buffering=1)  # noqa: SIM115
 ledger_rows = csv.writer(ledger)
+archive = gzip.open(HOME / "archive.gz", "at")  # noqa: SIM115
+atexit.register(archive.close)
 pool = ThreadPoolExecutor(1)
 pending = queue.SimpleQueue()
 database = sqlite3.connect(HOME / "orders.db", check_same_thread=False)
@@ -68,6 +73,41 @@ def call_service():
 def insert_row():
     with database:
         return database.execute("INSERT INTO orders VALUES ('ann')").lastrowid
+
+
+def insert_row_in_thread():
+    row = pool.submit(partial(database.execute, "INSERT INTO orders VALUES ('ann')")).result().lastrowid
+    pool.submit(partial(database.commit)).result()
+    return row
+
+
+def insert_row_after_any_error():
+    with contextlib.suppress(BaseException):
+        write_ledger()
+    insert_row()
+
+
+def write_archive():
+    archive.write("paid\n")
+    archive.flush()
+
+
+class Scheduler(threading.Thread):
+    """Runs each job at once, in a thread that is older than the tests."""
+
+    due = threading.Semaphore(0)
+
+    def add_job(self):
+        self.due.release()
+
+    def run(self):
+        while self.due.acquire():
+            write_ledger()
+
+
+scheduler = Scheduler(daemon=True)
+scheduler.start()
+schedule_job = scheduler.add_job
 
 
 def send_later():

@@ -43,8 +43,9 @@ def test_sale_calls_a_service_over_a_socket():
     shop.broker.lpop("jobs")
 
 
-def test_sale_inserts_a_sql_row():
-    row = shop.buy(shop.insert_row)
+@pytest.mark.parametrize("name", ["insert_row", "insert_row_in_thread"])
+def test_sale_inserts_a_sql_row(name):
+    row = shop.buy(getattr(shop, name))
     with shop.database:
         shop.database.execute("DELETE FROM orders WHERE rowid = ?", [row])
 
@@ -70,6 +71,7 @@ def test_sale_starts_a_thread():
     [
         *("write_receipt", "write_ledger", "print_to_ledger", "write_ledger_row", "run_program"),
         *("queue_job", "insert_row", "start_timer", "submit_to_pool", "leave_to_worker"),
+        *("insert_row_after_any_error", "write_archive", "schedule_job"),
     ],
 )
 def test_only_the_sold_out_branch_has_an_effect(name):

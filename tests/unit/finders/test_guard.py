@@ -9,10 +9,11 @@ import tempfile
 
 import pytest
 
+from pyredis_cluster.finders.guard.drivers import check_driver_call, is_driver_class
 from pyredis_cluster.finders.guard.files import FileWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
 from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy, SideEffectRefused
-from pyredis_cluster.finders.guard.sql import Statement, check_driver_call, is_driver_class
+from pyredis_cluster.finders.guard.sql import Statement
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
 from pyredis_cluster.finders.project import PROJECT
 

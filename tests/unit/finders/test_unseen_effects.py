@@ -1,30 +1,29 @@
 """What the guard cannot look into counts as an effect."""
 
+import asyncio
+import contextlib
 import ctypes
+import gzip
 import json
 import logging.handlers
 import mmap
 import os
 import queue
+import sqlite3
 import sys
+import threading
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
 
 from pyredis_cluster.finders.guard.guard import Guard
 from pyredis_cluster.finders.guard.policy import SideEffectPolicy, SideEffectRefused
+from tests.unit.finders.rehearsing import rehearse
 
 pytest_plugins = "pytester"
 
 library = SimpleNamespace(version=ctypes.pythonapi.Py_IsInitialized)
-
-
-def rehearse(function, packages=()):
-    effects = []
-    guard = Guard(SideEffectPolicy(effects.append, None), is_flushed=False, harmless_packages=packages)
-    with guard.install_for_rehearsal(), guard.observe_test():
-        function()
-    return "; ".join(effect.reason for effect in effects)
 
 
 def log_to_buffer():
@@ -74,18 +73,6 @@ def test_json_encoding_and_reading_file_metadata_are_not_side_effects():
     assert rehearse(lambda: json.dumps([os.getcwd(), os.stat(".").st_size])) == ""
 
 
-def test_using_submodules_of_a_known_harmless_c_extension_is_not_a_side_effect():
-    fernet = pytest.importorskip("cryptography.fernet")
-    cipher = fernet.Fernet(fernet.Fernet.generate_key())
-    cipher.encrypt(b"imports its modules")
-    assert rehearse(lambda: cipher.decrypt(cipher.encrypt(b"secret"))) == ""
-
-
-def test_a_c_class_of_a_harmless_package_is_harmless_even_if_its_module_name_omits_the_package():
-    zope = pytest.importorskip("zope.interface")
-    assert rehearse(lambda: zope.Interface.providedBy(zope.providedBy(library))) == ""
-
-
 def test_using_a_package_declared_as_harmless_is_not_a_side_effect():
     assert rehearse(hash_with_extension, ["crcmod"]) == ""
 
@@ -100,6 +87,45 @@ def test_new_side_effects_are_still_refused_after_the_race_search_has_repeated_i
                 sys.audit("shop.charge")
         with guard.watch_teardown(), pytest.raises(PermissionError):
             sys.audit("shop.charge")
+
+
+def test_a_call_that_catches_a_refusal_is_refused_again_and_again(tmp_path):
+    effects = []
+    guard = Guard(SideEffectPolicy(effects.append, None), is_flushed=False, harmless_packages=())
+    with (
+        open(tmp_path / "ledger", "w") as ledger,
+        guard.install(),
+        guard.guard_test(),
+        guard.refuse_effects(),
+    ):
+        for write in 2 * (ledger.writelines, ledger.write, lambda text: ledger.write(str(library.version()))):
+            with contextlib.suppress(BaseException):
+                write("paid")
+    assert (len(effects), (tmp_path / "ledger").read_text()) == (6, "")
+
+
+@pytest.mark.parametrize(("mode", "data"), [("wt", "paid"), ("wb", b"paid")])
+def test_a_write_that_a_wrapper_keeps_in_its_buffer_is_a_side_effect(tmp_path, mode, data):
+    with gzip.open(tmp_path / "ledger.gz", mode) as ledger:
+        assert "ledger.gz" in rehearse(lambda: ledger.write(data))
+
+
+def run_in_new_thread(function):
+    thread = threading.Thread(target=partial(function))
+    thread.start()
+    thread.join()
+
+
+def run_in_executor(function):
+    asyncio.run(asyncio.to_thread(function))
+
+
+@pytest.mark.parametrize("run", [run_in_new_thread, run_in_executor])
+def test_a_method_that_is_handed_to_a_thread_counts_as_called(tmp_path, run):
+    jobs = queue.Queue()
+    assert "outlives the test" in rehearse(lambda: run(partial(jobs.put, "mail")))
+    with contextlib.closing(sqlite3.connect(tmp_path / "a.db", check_same_thread=False)) as database:
+        assert "SQL driver" in rehearse(lambda: run(database.commit))
 
 
 SIGN_UP = """

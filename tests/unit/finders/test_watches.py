@@ -113,8 +113,7 @@ def test_passing_or_returning_a_ctypes_object_is_recorded_as_a_side_effect(bound
     watch = UnseenWatch(boundary, ())
 
     def enter(value):
-        frame = sys._getframe()
-        watch.check_python_call(frame, frame.f_code)
+        watch.check_python_call(sys._getframe())
 
     def give(value):
         watch.check_return_value(value, sys._getframe())
