@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 from abc import ABC, abstractmethod
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Awaitable, Callable
 from typing import Final, Generic, NamedTuple, TypeVar
 
@@ -63,6 +63,8 @@ class Engine(ABC, Generic[_Reported]):
         """The tests that have failed when they were repeated without a fault."""
         self._remaining_steps = iter(plan)
         """All calls of `work` share this iterator, so `plan` must be changed in place, never replaced."""
+        self.postponed: deque[Step] = deque()
+        """The steps that come after the plan, because they or similar steps take long."""
         self._runs_left = budget
         self._confirmed_keys: set[object] = set()
         self._hang_counts: Counter[object] = Counter()
@@ -99,19 +101,43 @@ class Engine(ABC, Generic[_Reported]):
         """
         return execute
 
+    def should_postpone(self, step: Step) -> bool:
+        """Return whether a step of the plan should wait until the others are done. By default, none does."""
+        return False
+
     async def work(self, execute: Execute, advance: Callable[[], object] = lambda: None) -> None:
         """Run or skip each remaining step of the plan, and call `advance` after each to report progress.
 
         Several workers may run this at once. Each step goes to only one of them.
         """
         for step in self._remaining_steps:
-            if obstacle := await self._find_reason_to_skip(step, execute):
-                self.skip_step(step, obstacle)
+            if self.should_postpone(step):
+                self.postponed.append(step)
+            elif await self._run_or_skip(step, execute):
+                advance()
+        while self.postponed:
+            if await self._run_or_skip(self.postponed.popleft(), execute):
+                advance()
+
+    async def _run_or_skip(self, step: Step, execute: Execute) -> bool:
+        """Run or skip a step. Return False if it has run out of its share, and will be tried again."""
+        if obstacle := await self._find_reason_to_skip(step, execute):
+            self.skip_step(step, obstacle)
+            return True
+        cost = 1 if step.needs_run else 0
+        self._runs_left -= cost
+        try:
+            await self._try_step(step, execute)
+        except NotReachedError as error:
+            if error.obstacle is OUT_OF_SHARE:
+                self._runs_left += cost
+                self.postponed.append(step)
+                return False
+            if error.obstacle is OUT_OF_TIME:
+                self.skip_step(step, OUT_OF_TIME)
             else:
-                if step.needs_run:
-                    self._runs_left -= 1
-                await self._try_step(step, execute)
-            advance()
+                self._count_not_reached(step, error.obstacle)
+        return True
 
     def skip_step(self, step: Step, obstacle: Obstacle) -> None:
         """Count a step as left out, and record `obstacle` as the reason for not checking its functions."""
@@ -134,17 +160,10 @@ class Engine(ABC, Generic[_Reported]):
         return obstacle
 
     async def _try_step(self, step: Step, execute: Execute) -> None:
-        """Run and judge a step, count it, and confirm any new finding."""
+        """Run and judge a step, count it, and confirm any new finding. Raises NotReachedError."""
         limited_execute = self.limit_to_share(step, execute)
-        try:
-            step, run = await self._run_first(step, limited_execute)
-            reported = await self.judge(step, run, limited_execute)
-        except NotReachedError as error:
-            if error.obstacle is OUT_OF_TIME:
-                self.skip_step(step, OUT_OF_TIME)
-            else:
-                self._count_not_reached(step, error.obstacle)
-            return
+        step, run = await self._run_first(step, limited_execute)
+        reported = await self.judge(step, run, limited_execute)
         self._count_run(step, run)
         if reported is None:
             return

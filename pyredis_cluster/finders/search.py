@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Sequence
+from collections import deque
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -44,9 +45,6 @@ _ADD_PLAIN_TEST: Final = "Add a test that leaves the servers alone."
 _OWN_FAULTS: Final = Obstacle("because their test injects its own faults", _ADD_PLAIN_TEST)
 _NODE_IS_DOWN: Final = Obstacle("the test controls a node that is down", _ADD_PLAIN_TEST)
 _ONLY_WARNINGS: Final = Obstacle("because they could only give warnings", "Set a fault budget to try them.")
-_MOST_TESTS_UNREPEATABLE: Final = (
-    "Most tests fail when they are repeated. Does one of them leave state behind?"
-)
 
 
 def find_strict_option(prefix: str, fail_on: str | None, kinds: Sequence[str], replayed: Point | None) -> str:
@@ -126,6 +124,11 @@ class Search(Engine[MatchedRun]):
         self.results.matched_runs = self.reported_runs  # One list, which the engine fills.
         self._normal_run_of = {} if traces else {test: test.run for test in tests}
         """The normal run of each test, once it has been made."""
+        self._call_kinds = set(kinds_with(Trait.OF_CALL)).intersection(kinds)
+        """The chosen kinds of faults whose steps can be planned only from a traced run."""
+        self._tests_to_trace: deque[Test] = deque()
+        if self._call_kinds:
+            self._tests_to_trace.extend(select_tests_to_trace(tests) if traces else tests)
         self._settled_keys: set[object] = set()
         """The `variant_key` of each settled case: a fault whose result would be the same in any test."""
         self._follow_ups: dict[object, Run] = {}
@@ -143,7 +146,7 @@ class Search(Engine[MatchedRun]):
         tests, so the constructor cannot do it. Await this method before `work`.
         """
         if self._request.only is None:
-            steps = await self._plan_call_steps(execute)
+            steps = await self._plan_call_steps(execute, lambda: self._time.has_half_left)
         else:
             steps = await self._plan_replay_steps(self._request.only, execute)
         self.plan[:] = interleave_faults(self.plan + steps)
@@ -153,57 +156,67 @@ class Search(Engine[MatchedRun]):
         if not self._traces and self._time.point_count:
             await self._plan_for_command(execute)
 
-    async def _plan_call_steps(self, execute: Execute) -> list[Step]:
-        """Return the steps for races, application crashes and removed TTLs.
+    async def work(self, execute: Execute, advance: Callable[[], object] = lambda: None) -> None:
+        """Work through the plan. Then trace and search the tests for which `complete_plan` had no time."""
+        await super().work(execute, advance)
+        if not self._tests_to_trace:
+            return
+        steps = await self._plan_call_steps(execute, lambda: self._time.left_s > 0)
+        while self._tests_to_trace:
+            self._skip_calls(self._tests_to_trace.popleft(), self._call_kinds, OUT_OF_TIME)
+        self.results.points += len(steps)
+        self.results.possible += sorted({step.point.fault.kind for step in steps})
+        self.postponed.extend(interleave_faults(steps))
+        await super().work(execute)
 
-        These steps depend on the calls of a test, so the tests that may have such bugs are first run under
-        the tracer. Calls that might race, but cannot be repeated, are recorded as not checked.
+    async def _plan_call_steps(self, execute: Execute, has_time: Callable[[], bool]) -> list[Step]:
+        """Trace tests while there is time, and return their steps for races, crashes and removed TTLs.
+
+        Calls that might race, but cannot be repeated, are recorded as not checked.
         """
-        kinds = set(kinds_with(Trait.OF_CALL)).intersection(self._request.choice.kinds)
-        if not kinds:
-            return []
-        for test in select_tests_to_trace(self._tests):
-            await self._run_traced(test, kinds, execute)
-        runs = self._normal_runs()
-        if self._traces and Fault.CONCURRENT_CALL.kind in kinds:
+        runs = []
+        while self._tests_to_trace and has_time():
+            test = self._tests_to_trace.popleft()
+            if run := await self._run_traced(test, self._call_kinds, execute):
+                runs.append((test, run))
+        if self._traces and Fault.CONCURRENT_CALL.kind in self._call_kinds:
             for test, run in runs:
                 for step, obstacle in find_unpairable_calls(test, run):
                     self.results.skip(step.functions, Fault.CONCURRENT_CALL.kind, obstacle)
         steps = [*overwrite_steps(runs), *crash_steps(runs), *race_steps(runs)]
-        return [step for step in steps if step.point.fault.kind in kinds]
+        return [step for step in steps if step.point.fault.kind in self._call_kinds]
 
     async def _plan_replay_steps(self, point: Point, execute: Execute) -> list[Step]:
         """Return the steps that replay `point`: one for each test that sends the request which it names."""
         if point.fault.has(Trait.OF_CALL):
+            runs = []
             for test in self._tests:
-                await self._run_traced(test, [point.fault.kind], execute)
-            runs = self._normal_runs()
+                if not self._time.has_half_left:
+                    self._skip_calls(test, [point.fault.kind], OUT_OF_TIME)
+                elif run := await self._run_traced(test, [point.fault.kind], execute):
+                    runs.append((test, run))
         else:
             runs = [(test, test.run) for test in self._tests]
         steps = [_find_step(point, test, run) for test, run in runs]
         return [step for step in steps if step is not None]
 
-    async def _run_traced(self, test: Test, kinds: Collection[str], execute: Execute) -> None:
-        """Make the normal run of a test, under the tracer and without a fault, if it has none yet.
+    async def _run_traced(self, test: Test, kinds: Collection[str], execute: Execute) -> Run | None:
+        """Return the normal run of a test, which is made under the tracer and without a fault.
 
-        If half of the search's time has passed, or the test fails, record the functions that it uses as not
-        checked with these `kinds` of faults.
+        If the test fails, record its functions as not checked with these `kinds` of faults, and return None.
         """
-        if test not in self._normal_run_of and self._time.has_half_left:
-            self._normal_run_of[test] = await self.run_control(test, execute)
         if test not in self._normal_run_of:
-            obstacle = OUT_OF_TIME
-        elif test in self.unrepeatable:
-            obstacle = UNREPEATABLE
-        else:
-            return
+            self._normal_run_of[test] = await self.run_control(test, execute)
+        if test in self.unrepeatable:
+            self._skip_calls(test, kinds, UNREPEATABLE)
+            return None
+        return self._normal_run_of[test]
+
+    def _skip_calls(self, test: Test, kinds: Collection[str], obstacle: Obstacle) -> None:
+        """Record that the functions which a test uses were not checked with these kinds of faults."""
         functions = {function_or_shape(sent) for sent in application_requests(test.run)}
         for kind in kinds:
             self.results.skip(functions, kind, obstacle)
-
-    def _normal_runs(self) -> list[tuple[Test, Run]]:
-        """Return each test whose normal run has been made and has passed, together with that run."""
-        return [(test, run) for test, run in self._normal_run_of.items() if test not in self.unrepeatable]
 
     async def _plan_for_command(self, execute: Execute) -> None:
         """Adapt the plan to an external command, whose calls cannot be traced.
@@ -237,6 +250,9 @@ class Search(Engine[MatchedRun]):
 
     def limit_s(self, test: Test, step: Step | None) -> float:
         return self._time.limit_s(test, step)
+
+    def should_postpone(self, step: Step) -> bool:
+        return self._time.should_postpone(step)
 
     def limit_to_share(self, step: Step, execute: Execute) -> Execute:
         """Wrap `execute` so that all runs for this step together stay within its share of the time."""
@@ -287,9 +303,6 @@ class Search(Engine[MatchedRun]):
             return run
         name = test.name or "the command"
         self.results.unrepeatable.append(f"{name}: {sanitize_for_report(run, run.failure.headline)}")
-        are_most_unrepeatable = len(self.unrepeatable) > max(len(self._normal_run_of) / 2, 2)
-        if are_most_unrepeatable and _MOST_TESTS_UNREPEATABLE not in self.results.errors:
-            self.results.errors.append(_MOST_TESTS_UNREPEATABLE)
         return run
 
     async def judge(self, step: Step, run: Run, execute: Execute) -> MatchedRun | None:

@@ -16,7 +16,7 @@ from pyredis_cluster.server import real_time
 class TimeShare:
     """Limits the total time of all runs for one step, so that one step cannot use up the whole search.
 
-    If this limit stops a run, the step's injection point is reported as not reached, and not as a hang.
+    If this limit stops a run, that is no hang: the engine postpones the step.
     """
 
     def __init__(self, step: Step, budget: TimeBudget, execute: Execute) -> None:

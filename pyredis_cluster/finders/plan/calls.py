@@ -17,12 +17,14 @@ _MAX_TESTS_PER_PATH: Final = 3
 """This many tests are traced for each path through the application."""
 
 
-def select_tests_to_trace(tests: Iterable[Test]) -> Iterator[Test]:
-    """Yield the tests that are worth repeating under the tracer, to look for races, crashes and lost TTLs.
+def select_tests_to_trace(tests: Iterable[Test]) -> list[Test]:
+    """Return the tests that are worth repeating under the tracer, to look for races, crashes and lost TTLs.
 
     Such a test writes data. It also has a line that sends several requests, or that overwrites a key which
-    has a TTL. Only the few shortest tests are chosen for each path through the application.
+    has a TTL. Only the few shortest tests are chosen for each path through the application. The first
+    test of each path comes before the second of any.
     """
+    positions: dict[Test, int] = {}
     test_counts: Counter[object] = Counter()
     for test in sorted(tests, key=lambda test: len(test.run.requests)):
         requests = application_requests(test.run)
@@ -34,8 +36,10 @@ def select_tests_to_trace(tests: Iterable[Test]) -> Iterator[Test]:
             continue
         paths = {(test.allows_pairs, code_path_key(call), any(map(_may_remove_ttl, call))) for call in calls}
         test_counts.update(paths)
-        if any(test_counts[path] <= _MAX_TESTS_PER_PATH for path in paths):
-            yield test
+        position = min(test_counts[path] for path in paths)
+        if position <= _MAX_TESTS_PER_PATH:
+            positions[test] = position
+    return sorted(positions, key=lambda test: positions[test])
 
 
 def code_path_key(requests: Iterable[SentRequest]) -> object:

@@ -17,6 +17,8 @@ from pyredis_cluster.finders.plan.sampling import enumerate_in_groups, interleav
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.record.runs import Run, SentRequest
 
+_BEST_FAULTS: Final = (Fault.CONCURRENT_CALL, Fault.LOST_REPLY)
+"""With `app_crash`, which needs no run, these faults find most of the bugs in real projects."""
 _PREFERRED_TIMINGS: Final = (When.WAITING, When.BEFORE, When.AFTER)
 _MAX_RUNS_PER_QUICK_FAULT: Final = 6
 _MAX_RUNS_PER_SLOW_FAULT: Final = 2
@@ -128,16 +130,36 @@ def _estimate_cost(test: Test) -> tuple[int, int]:
 
 
 def interleave_faults(steps: Sequence[Step]) -> list[Step]:
-    """Reorder the steps so that the kinds of faults take turns, and even a small budget tries each.
+    """Reorder the steps so that the faults that find most bugs come first, and the others take turns.
 
-    Steps that need no run of their test come first. After those, every second step is a search for a race.
+    Steps that need no run of their test cost nothing, and lead the plan. Then each function gets its first
+    race search and its first lost reply. Among the rest, every second step is a search for a race.
     """
+    without_run = [step for step in steps if not step.needs_run]
+    first_tries, others = _split_off_first_tries(step for step in steps if step.needs_run)
+    return without_run + _take_turns(first_tries) + _take_turns(others)
+
+
+def _split_off_first_tries(steps: Iterable[Step]) -> tuple[list[Step], list[Step]]:
+    """Return the steps that give a function its first try of one of `_BEST_FAULTS`, and all other steps."""
+    first_tries = []
+    others = []
+    tried: set[tuple[str, Fault]] = set()
+    for step in steps:
+        tries = {(function, step.point.fault) for function in step.functions}
+        if step.point.fault in _BEST_FAULTS and not tried.issuperset(tries):
+            tried.update(tries)
+            first_tries.append(step)
+        else:
+            others.append(step)
+    return first_tries, others
+
+
+def _take_turns(steps: Sequence[Step]) -> list[Step]:
+    """Reorder the steps so that the faults take turns, and every second step is a search for a race."""
     by_fault = sorted(steps, key=lambda step: list(Fault).index(step.point.fault))
     mixed = interleave_groups(by_fault, lambda step: step.point.fault)
-    with_run = [step for step in mixed if step.needs_run]
-    alternating_with_races = interleave_groups(with_run, lambda step: bool(step.calls))
-    without_run = [step for step in steps if not step.needs_run]  # These cost nothing, so they come first.
-    return without_run + alternating_with_races
+    return interleave_groups(mixed, lambda step: bool(step.calls))
 
 
 def split_command_plan(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:

@@ -1,19 +1,20 @@
-"""Sets the time limits of a search, and skips steps that take too long. The plan never depends on time.
+"""Sets the time limits of a search, and postpones steps that take too long.
 
 A *step* is one injection point in one test. Its *share* is the time that all its runs may take together.
+A step that needs more is tried again after all others, with twice the share.
 """
 
 from __future__ import annotations
 
 import math
-from collections import defaultdict
+from collections import Counter, defaultdict
 from typing import Final
 
 from pyredis_cluster.finders.callers import UNKNOWN, Caller
 from pyredis_cluster.finders.faults import Fault, Trait, When
 from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.plan.steps import Step, Test
-from pyredis_cluster.finders.points import Obstacle
+from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.server import real_time
 
@@ -30,6 +31,8 @@ _MIN_SHARE_S: Final = 5.0
 """The smallest share. A short search should finish a few steps, rather than give up on all."""
 _MIN_RUNS_PER_SHARE: Final = 3
 """A share is long enough for this many runs without a fault, or a slow test could never be searched."""
+_SHARES_PER_CONFIRMATION: Final = 3
+"""The time for repeating a race search that has found a bug. On a busy machine, one share is too little."""
 _MAX_HANGS: Final = 3
 _RUN_LIMIT_S: Final = 30.0
 _HURRIED_RUN_LIMIT_S: Final = 10.0
@@ -39,13 +42,13 @@ _UNNOTICED_SILENCE_LIMIT_S: Final = 2.0
 _MIN_WAIT_S: Final = 0.9
 """A run counts as having waited if it takes this much longer than twice its test's normal duration."""
 _MAX_WAITING_S: Final = 30.0
-"""The time that a hurried search may spend on the application's own waits, for each fault."""
+"""Once the application has waited this long because of one fault, further steps with it are postponed."""
 _PAIR_REPETITIONS: Final = 100
 """About how many times the race search repeats a pair of calls. It is used for the time limit."""
 
 
 class TimeBudget:
-    """Decides how long each run of a search may take, and which steps to skip for lack of time.
+    """Decides how long each run may take, and which steps to postpone or skip for lack of time.
 
     The whole search stops after `limit_s`. With `is_hurried`, which is the default unless the user sets a
     budget, each step gets only a share of that time, and long waits are not repeated.
@@ -64,6 +67,11 @@ class TimeBudget:
         """The `wait_key` of each step that has caused a long wait."""
         self._spent_s: dict[Fault, float] = defaultdict(float)
         """For each fault, the time spent on waits, race searches and steps that ran out of time."""
+        self._overruns: Counter[tuple[Test, Point]] = Counter()
+        """How often each step has run out of its share."""
+        self._overrun_keys: set[object] = set()
+        """The `wait_key` of each of these steps, except for race searches."""
+        self._raced_functions: set[str] = set()
 
     def note_normal(self, test: Test, duration_s: float) -> None:
         """Record how long a test took without a fault, while it was traced."""
@@ -81,18 +89,20 @@ class TimeBudget:
         share_s = self._limit_s / share_count
         running_s = _MIN_RUNS_PER_SHARE * self._normal_duration_s(step.test)
         waiting_s = 2 * self._choice.waiting_s(step.point)
-        return max(share_s, running_s + waiting_s, _MIN_SHARE_S)
+        first_share_s = max(share_s, running_s + waiting_s, _MIN_SHARE_S)
+        return first_share_s * 2.0 ** self._overruns[step.test, step.point]
 
     def note_cut_short(self, step: Step) -> None:
-        """Record that a step ran out of its share of the time, so that similar steps can be skipped."""
+        """Record that a step ran out of its share of the time, so that similar steps can be postponed."""
         self._spent_s[step.point.fault] += self.share_s(step)
+        self._overruns[step.test, step.point] += 1
         if not step.calls:
-            self._long_wait_keys.add(wait_key(step))
+            self._overrun_keys.add(wait_key(step))
 
     def limit_s(self, test: Test, step: Step | None) -> float:
         """Return the time limit for one run of a test. `step` is None for a run without a fault."""
         if step is not None and step.calls and self.share_s(step) < math.inf:
-            return self.share_s(step)
+            return _SHARES_PER_CONFIRMATION * self.share_s(step)  # `TimeShare` limits the first run.
         limit_s = self._choice.timeout_s
         if limit_s is None:
             limit_s = self._base_limit_s(step) + 5 * self._normal_duration_s(test)
@@ -125,11 +135,13 @@ class TimeBudget:
         """Record the time that a run has spent on waiting, so that later steps can avoid such waits.
 
         A wait in the Redis client would be the same at every call site, so steps that would repeat it are
-        skipped from now on. Other waits, and race searches, count against the time limit for their fault.
+        skipped from now on. Other waits, and race searches, count against their fault's share.
         """
         fault = step.point.fault
         if step.calls:
             self._spent_s[fault] += run.duration_s
+            if run.faulted_request is not None:
+                self._raced_functions.update(step.functions)
         waited_s = run.duration_s - 2 * self._normal_duration_s(step.test)
         if not fault.has(Trait.SLOW) or waited_s < _MIN_WAIT_S:
             return
@@ -154,14 +166,21 @@ class TimeBudget:
         max_hangs = 1 if self._is_hurried else _MAX_HANGS
         if hangs >= max_hangs:
             return Obstacle("after a similar hang", "Fix that hang first.")
-        if not self._is_hurried:
-            return None
-        if wait_key(step) in self._long_wait_keys:
+        if self._is_hurried and wait_key(step) in self._long_wait_keys:
             return Obstacle("because they would repeat a long wait", _HOW_TO_LIFT_LIMIT)
-        fault_limit_s = self._half_limit_s if step.calls else _MAX_WAITING_S
-        if self._spent_s[step.point.fault] >= fault_limit_s:
-            return Obstacle("because their kinds take long", _HOW_TO_LIFT_LIMIT)
         return None
+
+    def should_postpone(self, step: Step) -> bool:
+        """Return whether similar steps have taken so long that this one should wait for all others.
+
+        The first race search of a function never waits.
+        """
+        if not self._is_hurried:
+            return False
+        spent_s = self._spent_s[step.point.fault]
+        if step.calls:
+            return spent_s >= self._half_limit_s and self._raced_functions.issuperset(step.functions)
+        return spent_s >= _MAX_WAITING_S or wait_key(step) in self._overrun_keys
 
 
 def wait_key(step: Step) -> object:

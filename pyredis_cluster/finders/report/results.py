@@ -157,6 +157,15 @@ class Results(PointCounts):
     missing_packages: set[str] = field(default_factory=set)
     """The packages that the user has declared harmless, but that cannot be imported."""
 
+    def check_repeatability(self) -> None:
+        """Mark the search as incomplete if most tests are unrepeatable. Call this after the last `merge`."""
+        count = len(self.unrepeatable)
+        if count > max(self.tests / 2, 2):
+            self.errors.append(
+                f"Most tests fail when they are repeated: {count} of the {self.tests} that use Redis."
+                " Does one of them leave state behind?"
+            )
+
     def interrupt(self) -> None:
         """Count the remaining points as left out because of Ctrl-C or another signal."""
         self._leave_out_remaining_points(_INTERRUPTED)

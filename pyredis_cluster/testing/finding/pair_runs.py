@@ -81,9 +81,10 @@ class PairRuns:
 
         In that case, return an empty run whose `obstacle` says why the calls were not searched.
         """
-        if spec.test not in self._permissions:
-            self._permissions[spec.test] = self._rehearse(item, spec)
-        permissions = self._permissions[spec.test]
+        permissions = self._permissions.get(spec.test) or self._rehearse(item, spec)
+        if real_time.monotonic() >= spec.end_s:  # The rehearsal was cut short, and must not be reused.
+            return Run(injection=Injection(spec.point, obstacle=_NOT_REHEARSED))
+        self._permissions[spec.test] = permissions
         for call in spec.calls:
             if obstacle := permissions.obstacles.get((call.location, call.occurrence), DIFFERING):
                 return Run(injection=Injection(spec.point, obstacle=obstacle))

@@ -201,6 +201,7 @@ class SearchHooks:
         has_finished = session.exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED)
         if not has_finished or config.option.collectonly:
             return
+        self._results.check_repeatability()
         is_verbose = getattr(config.option, "verbose", 0) > 0
         self._report = SearchReport(
             self._results,

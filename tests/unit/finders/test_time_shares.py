@@ -1,6 +1,7 @@
 """No injection point takes the time of the others, and our own limits are never blamed on the user."""
 
 import itertools
+import time
 from types import SimpleNamespace
 
 import pytest
@@ -10,6 +11,7 @@ from pyredis_cluster.finders import race_search, time_share
 from pyredis_cluster.finders.inject import load_timeout
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME, TimeBudget
 from pyredis_cluster.finders.points import NotReachedError
+from pyredis_cluster.finders.report.results import Results
 
 pytest_plugins = "pytester"
 
@@ -48,20 +50,63 @@ def work(client, state):
     [(SLOW_HANDLER, "lost_request"), (SLOW_SECOND_CALL, "lost_request"), (SLOW_PAIR, "concurrent_call")],
     ids=["run", "second call", "pair"],
 )
-def test_an_injection_point_that_takes_too_long_is_listed_as_not_checked(search, monkeypatch, app, kind):
+def test_an_injection_point_that_takes_too_long_is_retried_until_the_time_is_up(
+    search, monkeypatch, app, kind
+):
     monkeypatch.setattr(TimeBudget, "share_s", lambda self, step: 1.0)
-    report = search(SUITE, f"--redis-fault-kinds={kind}", app=app)
+    report = search(SUITE, f"--redis-fault-kinds={kind}", "--redis-find-bugs-time=2", app=app)
     assert report["findings"] == report["flaky"] == report["unrepeatable"] == []
-    assert [each["reason"] for each in report["unchecked"]] == [OUT_OF_SHARE.reason]
+    assert [each["reason"] for each in report["unchecked"]] == [OUT_OF_TIME.reason]
+
+
+COUNTERS = "".join(
+    f"def count_{name}(client): client.set('{name}', int(client.get('{name}') or 0) + 1)\n" for name in "abc"
+)
+COUNTER_SUITE = """
+@pytest.mark.parametrize("name", "abc")
+def test_it(plain, name):
+    getattr(app, f"count_{name}")(plain)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("should_postpone", lambda self, step: True),
+        ("has_half_left", False),
+        ("share_s", lambda self, step: 60 if self._overruns[step.test, step.point] else 0),
+    ],
+    ids=["share of the kind", "share of tracing", "share of the point"],
+)
+def test_a_used_up_share_drops_no_point_while_time_is_left(search, monkeypatch, name, value):
+    monkeypatch.setattr(TimeBudget, name, value)
+    report = search(COUNTER_SUITE, "--redis-fault-kinds=concurrent_call", app=COUNTERS)
+    assert report["rules"] == 3 * ["race_condition"]
+    assert (report["points"], report["tried"], report["unchecked"]) == (3, 3, [])
+
+
+@pytest.mark.slow
+def test_each_function_gets_a_race_and_a_lost_reply_before_any_other_fault(search):
+    kinds = "--redis-fault-kinds=lost_request,lost_reply,outage,concurrent_call"
+    report = search(COUNTER_SUITE, kinds, "--redis-fault-budget=6", app=COUNTERS)
+    assert {each["kind"] for each in report["unchecked"]} == {"lost_request", "outage"}
+
+
+@pytest.mark.parametrize(("tests", "is_error"), [(45, False), (12, False), (11, True)])
+def test_unrepeatable_tests_fail_the_search_only_if_they_are_the_majority(tests, is_error):
+    results = Results(tests=tests, unrepeatable=list("abcdef"))
+    results.check_repeatability()
+    assert bool(results.errors) == is_error
 
 
 @pytest.mark.slow
 def test_a_race_is_still_reported_if_its_injection_point_then_runs_out_of_time(search, monkeypatch):
-    clock = SimpleNamespace(monotonic=lambda: 0)
+    clock = SimpleNamespace(monotonic=time.monotonic)
 
     def choose_pauses(*runs):
         yield 1
-        clock.monotonic = lambda: 1000
+        clock.monotonic = lambda: time.monotonic() + 1000
         raise NotReachedError(race_search.NOT_SERIAL)
 
     monkeypatch.setattr(time_share, "real_time", clock)
