@@ -71,3 +71,8 @@ def test_rows_that_django_flushed_are_restored_for_the_search_and_removed_afterw
     assert project.search(*options, "django_flushing_suite.py") == RACE
     # This test's fixture checks that there is no row.
     project.test(*options, "django_suite.py::test_sale_adds_a_row_that_is_rolled_back")
+
+
+@pytest.mark.usefixtures("django_settings")
+def test_a_repeated_test_gets_back_the_settings_that_a_later_test_has_changed(project):
+    assert project.search("-ppytest_django.plugin", "--ds=settings", "django_leaking_suite.py") == RACE

@@ -32,6 +32,7 @@ from pyredis_cluster.testing.finding.fault_block import install_injector
 from pyredis_cluster.testing.finding.flushed_rows import FlushedRows
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
 from pyredis_cluster.testing.finding.item_runner import ItemRunner, pause_cluster_checks
+from pyredis_cluster.testing.finding.leaked_settings import LeakedSettings
 from pyredis_cluster.testing.finding.options import NO_PAIRS, NO_SEARCH
 from pyredis_cluster.testing.finding.progress import Progress
 from pyredis_cluster.testing.finding.replay import replay_command
@@ -72,6 +73,7 @@ class SearchHooks:
         self._excluded_count = 0
         self._report: SearchReport | None = None
         self._rows = FlushedRows(config)
+        config.pluginmanager.register(LeakedSettings())
         self._forked = ForkedTests(config, "Not searched for bugs, because they ran in a forked process:")
         # Some faults need real packets. Use TCP from the start, because the clients of class, module and
         # session fixtures stay connected until the search.
