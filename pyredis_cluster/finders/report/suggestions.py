@@ -3,13 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Final
 
 from pyredis_cluster.finders.report.finding_text import TextOptions
 from pyredis_cluster.finders.report.results import Results
 from pyredis_cluster.finders.report.texts import unmet_requirements
-from pyredis_cluster.finders.report.topics import RACES, TOPICS
-from pyredis_cluster.finders.report.unchecked import CoverageGap, count_names, group_gaps, option_advice
+from pyredis_cluster.finders.report.topics import RACES, TOPICS, counted_names
+from pyredis_cluster.finders.report.unchecked import (
+    CoverageGap,
+    count_names,
+    group_gaps,
+    option_advice,
+    split_pairs,
+)
 
 _MAX_LINES: Final = 2
 _WIDTH: Final = 100
@@ -29,7 +36,7 @@ def suggestion_lines(results: Results, style: TextOptions) -> list[str]:
 
 def _suggestions(results: Results, style: TextOptions) -> Iterator[tuple[str, ...]]:
     """Yield one or two sentences for each change that would check more, beginning with the most useful."""
-    for gap in sorted(group_gaps(results), key=_rank):
+    for gap in _sort_gaps(results):
         if advice := option_advice(gap, results, style):
             yield (advice,)
         else:
@@ -41,6 +48,22 @@ def _suggestions(results: Results, style: TextOptions) -> Iterator[tuple[str, ..
         if setup:
             yield f"Not tried: {', '.join(kinds)}.", f"Use {setup}."
             return
+
+
+def _sort_gaps(results: Results) -> list[CoverageGap]:
+    """Return the gaps, the most important first, and reduced to the functions that the summary counts.
+
+    Gaps that concern none of these come last, such as those for the requests of another process.
+    """
+    functions = counted_names(results)
+    counted_gaps = []
+    other_gaps = []
+    for gap in group_gaps(results):
+        if names := {name for name in gap.names if functions & split_pairs([name])}:
+            counted_gaps.append(replace(gap, names=names))
+        else:
+            other_gaps.append(gap)
+    return sorted(counted_gaps, key=lambda gap: (_rank(gap), -len(gap.names))) + sorted(other_gaps, key=_rank)
 
 
 def _rank(gap: CoverageGap) -> int:

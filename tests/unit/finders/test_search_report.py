@@ -130,6 +130,12 @@ def test_a_skipped_pair_makes_its_function_partly_checked(results):
     assert lines[-1] == "Not checked for races in 1 pair: they hang. Fix it."
 
 
+def test_the_first_suggestion_concerns_the_functions_that_the_summary_counts(results):
+    results.skip(["GET a", "GET b", "GET c"], "concurrent_call", Obstacle("they fork", "Do not."))
+    results.skip(["a.py::g", "PING"], "concurrent_call", Obstacle("they hang", "Fix it."))
+    assert lines_of(results)[4] == "Not checked for races in 1 function: they hang. Fix it."
+
+
 def test_an_interrupted_search_does_not_claim_that_there_was_nothing_to_try(results):
     results.interrupt()
     assert lines_of(results)[:3] == [
