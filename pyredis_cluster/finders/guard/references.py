@@ -99,12 +99,20 @@ def methods_among(values: Iterable[Any], depth: int = _DEPTH) -> Iterator[Any]:
             yield from methods_among(parts, depth - 1)
 
 
-def find_instances(*classes: type) -> list[Any]:
-    """Return all instances of these classes and their subclasses. O(objects of the process)."""
-    wanted = set()
+def _list_subclasses(*classes: type) -> list[type]:
+    """Return these classes, and all that inherit from them."""
+    found = {}
     unvisited = list(classes)
     while unvisited:
         cls = unvisited.pop()
-        wanted.add(cls)
-        unvisited += type.__subclasses__(cls)
-    return [value for value in gc.get_objects() if type(value) in wanted]
+        if id(cls) not in found:
+            found[id(cls)] = cls
+            unvisited += type.__subclasses__(cls)
+    return list(found.values())
+
+
+def find_instances(*classes: type) -> list[Any]:
+    """Return all instances of these classes and their subclasses. O(objects of the process)."""
+    wanted = set(_list_subclasses(*classes))
+    metaclasses = set(map(type, wanted))  # Another metaclass may make its classes unhashable.
+    return [value for value in gc.get_objects() if type(cls := type(value)) in metaclasses and cls in wanted]

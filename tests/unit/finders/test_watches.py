@@ -22,7 +22,7 @@ from pyredis_cluster.finders.guard.loops import LoopWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
 from pyredis_cluster.finders.guard.origins import compiled_modules_behind
 from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy, SideEffectRefused
-from pyredis_cluster.finders.guard.references import reachable_from
+from pyredis_cluster.finders.guard.references import find_instances, reachable_from
 from pyredis_cluster.finders.guard.unseen import UnseenWatch
 
 ELSEWHERE = ("127.0.0.1", 9)
@@ -97,6 +97,14 @@ def test_reachable_from_finds_only_the_attributes_that_the_functions_code_mentio
         any(each is value for each in reached) for value in (slot, stored, os.getpid, unnamed, item, element)
     ]
     assert found == [True, True, True, False, with_items, with_items]
+
+
+def test_find_instances_includes_subclasses_and_copes_with_an_unhashable_class():
+    class Unhashable(type):
+        __hash__ = None
+
+    objects = [queue.LifoQueue(), Unhashable("Odd", (), {})()]
+    assert [each for each in objects if each in find_instances(queue.Queue)] == objects[:1]
 
 
 def test_each_call_of_os_abort_is_recorded_as_a_side_effect_but_harmless_built_ins_are_not(boundary, effects):
