@@ -94,6 +94,8 @@ def shared_state(one: partial[Any], other: partial[Any]) -> dict[str, Value]:
     instance = one.args[0]
     if instance is not other.args[0] or is_client_object(instance):
         return {}
+    if _package_of(type(instance)) == "sqlalchemy":  # In production, each call has its own connection.
+        return {}
     state: dict[str, Value] = {}
     for name, attribute in instance_dict(instance).copy().items():
         value = freeze_value(attribute, depth=0)

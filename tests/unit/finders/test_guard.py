@@ -6,6 +6,7 @@ import os
 import socket
 import sqlite3
 import tempfile
+from functools import partial
 
 import pytest
 
@@ -15,6 +16,7 @@ from pyredis_cluster.finders.guard.network import NetworkWatch
 from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy, SideEffectRefused
 from pyredis_cluster.finders.guard.sql import Statement
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
+from pyredis_cluster.finders.inject.invocations import shared_state
 from pyredis_cluster.finders.project import PROJECT
 
 
@@ -148,6 +150,12 @@ class TestSqlAlchemy:
             boundary.phase = Phase.TEARDOWN
             getattr(connection, end)()
         assert (bool(effects), watch.has_seen_rollback) == (is_effect, not is_effect)
+
+    def test_the_savepoint_counter_of_a_connection_does_not_excuse_a_race(self, connection):
+        call = partial(print, connection)
+        before = shared_state(call, call)
+        connection.begin_nested()
+        assert shared_state(call, call) == before
 
     def test_sql_cleanup_in_a_fixture_teardown_is_not_a_side_effect(self, boundary, effects, connection):
         boundary.phase = Phase.TEARDOWN
