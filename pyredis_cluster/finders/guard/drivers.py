@@ -29,8 +29,8 @@ _OTHER_DRIVERS: Final = frozenset(
 _ORMS: Final = ("django.db", "django.contrib.postgres", "django.contrib.gis.db", "sqlalchemy")
 _CALLBACK_RUNNERS: Final = ("on_commit", "run_and_clear_commit_hooks")
 """The functions of Django that run the application's callbacks."""
-_DIRECT_DRIVER_USE: Final = Obstacle(
-    "their tests use a SQL driver without Django or SQLAlchemy",
+DIRECT_DRIVER_USE: Final = Obstacle(
+    "their tests use a SQL driver directly",
     "Let the test use SQLite in memory or in tmp_path, or check them with try_interleavings.",
 )
 
@@ -79,7 +79,7 @@ def check_driver_call(receiver: object, policy: SideEffectPolicy, *, is_deferred
         return  # The call will fail.
     names = _find_sqlite3_databases(receiver) or _find_aiosqlite_databases(receiver)
     if not names or not all(is_temporary_sqlite(name, policy) for name in names):
-        policy.report_effect(_DIRECT_DRIVER_USE)
+        policy.report_effect(DIRECT_DRIVER_USE)
 
 
 def _is_of_sqlite3(receiver: object) -> bool:

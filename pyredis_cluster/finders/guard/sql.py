@@ -11,7 +11,7 @@ from pyredis_cluster.finders.points import Obstacle
 
 NOT_ROLLED_BACK: Final = Obstacle(
     "their SQL writes may outlast the test",
-    "Let all threads use one connection that the test rolls back, or check them with try_interleavings.",
+    "Write in a transaction that the test rolls back, or check them with try_interleavings.",
 )
 _FIRST_WORD: Final = re.compile(r"(?:[\s(]|/\*.*?\*/|--[^\n]*\n)*+(\w*)", re.DOTALL)
 """Captures the first word after any white space, opening parentheses and comments."""

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from pyredis_cluster.finders.guard import harmless
 from pyredis_cluster.finders.guard.call_stack import calling_frames, is_called_by_runner, is_in_extra_call
-from pyredis_cluster.finders.guard.drivers import is_driver, is_in_driver, is_work_of_orm
+from pyredis_cluster.finders.guard.drivers import DIRECT_DRIVER_USE, is_driver, is_in_driver, is_work_of_orm
 from pyredis_cluster.finders.guard.origins import compiled_modules_behind, defining_module
 from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy
 from pyredis_cluster.finders.guard.references import reachable_from
@@ -173,6 +173,9 @@ class UnseenWatch:
     def _report(self, package: str, frame: FrameType, reason: str) -> None:
         """Report the use of code that we cannot observe, except when pytest or pyredis-cluster uses it."""
         if is_called_by_runner(frame):
+            return
+        if is_driver(package):
+            self._policy.report_effect(DIRECT_DRIVER_USE)
             return
         advice = _MOCK_IT if _is_standard(package) else f"{_MOCK_IT} {_harmless_package_hint(package)}"
         self._policy.report_effect(Obstacle(reason, advice))

@@ -75,12 +75,9 @@ def _rank(gap: CoverageGap) -> int:
 
 
 def _gap_sentence(gap: CoverageGap) -> str:
-    """Return a sentence that says why faults were skipped and, if there is room, in how many functions."""
-    label = "Not checked for races" if gap.kinds == RACES.kinds else "Faults skipped"
-    sentence = f"{label} in {count_names(gap.names)}: {gap.reason}."
-    if len(sentence) <= _WIDTH:
-        return sentence
-    return f"{label}: {gap.reason}."
+    """Return a sentence that says why faults were skipped, and in how many functions."""
+    label = "Races skipped" if gap.kinds == RACES.kinds else "Faults skipped"
+    return f"{label} in {count_names(gap.names)}: {gap.reason}."
 
 
 def _short_advice(advice: str) -> str:
