@@ -2,12 +2,14 @@
 
 from functools import partial
 
+import django
 import pytest
 import shop
 from django.conf import settings
 from django.db import transaction
 
 settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}})
+django.setup()
 HOOKS = {
     "job": partial(shop.broker.rpush, "jobs", "mail"),
     "row": partial(shop.database.executescript, "INSERT INTO orders VALUES ('ann')"),
@@ -34,4 +36,4 @@ def test_only_the_sold_out_branch_has_an_effect(name):
 
 
 def test_neither_branch_has_an_effect():
-    shop.buy(after_commit(bool))
+    shop.buy(after_commit(bool), on_sold_out=lambda: "sold out")
