@@ -232,13 +232,13 @@ def test_the_report_of_a_long_race_omits_unrelated_requests_and_shows_the_wrong_
     assert "[jobs 11 " in serial
 
 
-def test_each_fault_kind_gets_part_of_the_budget_and_the_rest_is_listed_as_not_checked(search):
+def test_races_and_lost_replies_get_the_budget_first_and_the_rest_is_listed_as_not_checked(search):
     kinds = "--redis-fault-kinds=lost_request,lost_reply,concurrent_call"
     report = search("def test_it(plain): app.view(plain)", kinds, "--redis-fault-budget=3", app=COUNT)
     assert report["rules"] == ["race_condition"]
-    assert sorted((each["kind"], each["reason"]) for each in report["unchecked"]) == [
-        (kind, "beyond the budget") for kind in ("lost_reply", "lost_request")
-    ]
+    assert {(each["kind"], each["reason"]) for each in report["unchecked"]} == {
+        ("lost_request", "beyond the budget")
+    }
 
 
 PAIRS = """
