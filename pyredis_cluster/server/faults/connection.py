@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from pyredis_cluster.server.faults.packets import drop_packets
+from pyredis_cluster.server.net.flow_control import FlowControl
 from pyredis_cluster.server.net.network import send
 
 if TYPE_CHECKING:
@@ -141,7 +142,7 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         self._is_closing = False
         self._is_lost = False
         self._is_told = False
-        self._is_paused = False
+        self._flow = FlowControl(protocol)
         self._is_read = True
         self._drops_packets = False
 
@@ -215,11 +216,12 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
 
     def pause_writing(self) -> None:
         """Called by asyncio when the send buffer is full."""
-        self._pause(True)
+        self._flow.pause()
 
     def resume_writing(self) -> None:
         """Called by asyncio when the send buffer has space again."""
-        self._pause(self._out.waiting_bytes > _HIGH_WATER_BYTES)
+        if self._out.waiting_bytes <= _HIGH_WATER_BYTES:
+            self._flow.resume()
 
     def _tell_lost(self, error: Exception | None) -> None:
         if not self._is_told:
@@ -242,17 +244,9 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         if isinstance(item, bytes):
             send(self._real, item)
             if self._out.waiting_bytes <= _HIGH_WATER_BYTES:
-                self._pause(False)
+                self._flow.resume()
         else:
             self._real.close()
-
-    def _pause(self, on: bool) -> None:
-        if on != self._is_paused:
-            self._is_paused = on
-            if on:
-                self._protocol.pause_writing()
-            else:
-                self._protocol.resume_writing()
 
     def _update_reading(self) -> None:
         real = self._real
@@ -273,7 +267,7 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         elif not self._drops():
             self._out.put(bytes(data))
             if self._out.waiting_bytes > _HIGH_WATER_BYTES:
-                self._pause(True)
+                self._flow.pause()
 
     def get_write_buffer_size(self) -> int:
         return self._out.waiting_bytes + (self._real.get_write_buffer_size() if self._real is not None else 0)

@@ -12,6 +12,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, Protocol
 
+from pyredis_cluster.server.net.flow_control import FlowControl
+
 _WINDOW_BYTES: Final = 2 * 1024 * 1024
 """How much unread data a connection holds before the sender has to wait, like the buffers of a socket."""
 
@@ -146,11 +148,11 @@ class LocalTransport(asyncio.Transport):
         self._has_peer_ended = False
         self._is_reading = True
         self._is_closing = False
-        self._is_told_to_pause = False
+        self._flow = FlowControl()
 
     def begin(self, protocol: asyncio.Protocol) -> None:
         """Start to use `protocol` for this connection."""
-        self._protocol = protocol
+        self._protocol = self._flow.protocol = protocol
         protocol.connection_made(self)
         self._wake()
 
@@ -186,16 +188,12 @@ class LocalTransport(asyncio.Transport):
         peer._inbox.append(bytes(data))
         peer._inbox_bytes += len(data)
         peer._wake()
-        if self.get_write_buffer_size() > _HIGH_WATER_BYTES and not self._is_told_to_pause:
-            self._is_told_to_pause = True
-            if self._protocol is not None:
-                self._protocol.pause_writing()
+        if self.get_write_buffer_size() > _HIGH_WATER_BYTES:
+            self._flow.pause()
 
     def _resume_writing(self) -> None:
-        if self._is_told_to_pause and self.get_write_buffer_size() <= _LOW_WATER_BYTES:
-            self._is_told_to_pause = False
-            if self._protocol is not None:
-                self._protocol.resume_writing()
+        if self.get_write_buffer_size() <= _LOW_WATER_BYTES:
+            self._flow.resume()
 
     def get_write_buffer_size(self) -> int:
         """By how many bytes the data that the peer has not read exceeds the simulated socket buffer."""
@@ -229,6 +227,7 @@ class LocalTransport(asyncio.Transport):
 
     def _tell(self) -> None:
         protocol, self._protocol = self._protocol, None
+        self._flow.protocol = None
         self._inbox.clear()
         self._inbox_bytes = 0
         if protocol is not None:

@@ -6,6 +6,8 @@ import asyncio
 from collections import deque
 from typing import TYPE_CHECKING, Any, cast
 
+from pyredis_cluster.server.net.flow_control import FlowControl
+
 if TYPE_CHECKING:
     from pyredis_cluster.testing.simulation.network import Address, NetworkWorld
 
@@ -126,7 +128,7 @@ class SimulatedTransport(asyncio.Transport):
         self._is_reading = True
         self._is_closing = False
         self._is_lost = False
-        self._is_writing_paused = False
+        self._flow = FlowControl()
         self.socket: object = None
         """The value of `get_extra_info` for `socket`, for programs that ask for one."""
         self._high_water_bytes = 0
@@ -136,7 +138,7 @@ class SimulatedTransport(asyncio.Transport):
         """Connect this end to `protocol`, which then gets the received data."""
         if self._is_lost:
             return
-        self._protocol = protocol
+        self._protocol = self._flow.protocol = protocol
         protocol.connection_made(self)
         self._in.go_on()
 
@@ -160,19 +162,16 @@ class SimulatedTransport(asyncio.Transport):
 
     def sent(self) -> None:
         """Handle the delivery of sent bytes: let a paused protocol write again if half the window is free."""
-        if self._is_writing_paused and self._out.bytes <= _WINDOW_BYTES // 2 and self._protocol is not None:
-            self._is_writing_paused = False
-            self._protocol.resume_writing()
+        if self._out.bytes <= _WINDOW_BYTES // 2:
+            self._flow.resume()
 
     def write(self, data: Data) -> None:
         """Send bytes. If too many are waiting to be sent, tell the protocol to stop writing."""
         if self._is_closing or self._is_lost or not data:
             return
         self._out.send(bytes(data))
-        is_full = self._out.bytes > _WINDOW_BYTES + self._high_water_bytes
-        if is_full and not self._is_writing_paused and self._protocol is not None:
-            self._is_writing_paused = True
-            self._protocol.pause_writing()
+        if self._out.bytes > _WINDOW_BYTES + self._high_water_bytes:
+            self._flow.pause()
 
     def pause_reading(self) -> None:
         """Deliver nothing to the protocol until `resume_reading`."""
@@ -268,6 +267,7 @@ class SimulatedTransport(asyncio.Transport):
     def _report_loss(self, error: Exception | None) -> None:
         """Call the protocol's `connection_lost`, at most once."""
         protocol, self._protocol = self._protocol, None
+        self._flow.protocol = None
         if protocol is not None:
             protocol.connection_lost(error)
 
