@@ -30,7 +30,7 @@ def figure(server, key, name):
     return reply[reply.index(name) + 1]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_huge_indexes_and_ranges_cost_only_their_elements(server):
     assert server.run("MEMORY USAGE a") < 100_000
     assert server.run(f"AROP a 0 {TOP} USED") == 4
@@ -114,7 +114,7 @@ def test_a_release_wakes_a_waiting_consumer(server):
     assert "2-0" in str(waiting.read_all())
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_the_data_survives_a_reshard_and_a_failover():
     with Cluster(primaries=2, replicas_per_primary=1, redis_version="8.8") as cluster:
 

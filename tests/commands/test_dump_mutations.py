@@ -71,7 +71,7 @@ def test_every_form_makes_the_round(harness: Harness, body: tuple[bytes, int]) -
     check_value(harness)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.usefixtures("traced")
 def test_mutated_payloads(harness: Harness) -> None:
     rng = random.Random(3)

@@ -17,7 +17,7 @@ from tests.support.inloop import peer
 from tests.support.up import up_with_faults
 from tests.support.wire import ConnectionClosedError, RawClient, encode, parse
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 OK = b"+OK\r\n"
 KEYS = ["{c}1", "{c}2", "{c}3", "{c}4"]
@@ -25,7 +25,7 @@ KEYS = ["{c}1", "{c}2", "{c}3", "{c}4"]
 ALLOWED = {"enable-fault-command": "yes"}
 
 
-@pytest.fixture(scope="module", params=["test", pytest.param("up", marks=pytest.mark.long)])
+@pytest.fixture(scope="module", params=["test", pytest.param("up", marks=pytest.mark.level(3))])
 def cluster_ports(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[list[int]]:
@@ -167,7 +167,7 @@ def test_events_with_fields_are_maps(ports: list[int], control: RawClient) -> No
         assert control.call("FAULT", "EVENTS", *wrong) == b"-ERR syntax error\r\n"
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_events_tell_a_failover(ports: list[int], control: RawClient) -> None:
     control.call("FAULT", "NODE", ports[1], "KILL")
     control.call("FAULT", "WAIT")
@@ -176,7 +176,7 @@ def test_events_tell_a_failover(ports: list[int], control: RawClient) -> None:
     assert any(line.startswith(f"127.0.0.1:{ports[4]} is a primary, epoch") for line in story)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize("version", [{}, {"valkey_version": "9.1"}], ids=["redis", "valkey"])
 def test_wait_outlasts_a_failover_by_sentinels(version: dict[str, str]) -> None:
     with SentinelGroup(config=ALLOWED, down_after_ms=200, **version) as group:
@@ -216,7 +216,7 @@ def test_reset_keeps_a_direct_connection() -> None:
         assert client.set("key", "value")
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 class TestOtherNodesOfUp:
     def test_standalone(self, tmp_path: Path) -> None:
         with up_with_faults(tmp_path, "--standalone") as (_, [port]), RawClient(port) as control:

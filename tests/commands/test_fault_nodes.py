@@ -111,7 +111,7 @@ async def test_connections_are_dropped() -> None:
         assert await client.call("FAULT", "DROP", "BUS") in (b":1\r\n", b":2\r\n")
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_time_is_moved() -> None:
     async with Cluster(primaries=3, node_timeout_ms=15_000, config=ENABLED) as cluster:
         lost, node, other, *_ = cluster.nodes

@@ -19,7 +19,7 @@ from pyredis_cluster.protocol.slots import key_slot
 from tests.support.cost import lines_run, peak_bytes
 from tests.support.inprocess import Harness
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 SMALL, LARGE = 250, 2000
 

@@ -90,7 +90,7 @@ async def test_replies_differ_from_those_of_8_8(lines):
         assert reply.startswith(CASES[lines]) == (version == "8.10"), reply
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @virtual_time
 async def test_writes_reach_the_replicas_and_the_aof_of_a_cluster():
     async with Cluster(primaries=1, redis_version="8.10", config={"appendonly": True}) as cluster:

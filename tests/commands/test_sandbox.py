@@ -10,6 +10,8 @@ from pyredis_cluster.scripting.scripting import Scripting
 from pyredis_cluster.version import directive_for
 from tests.support.inprocess import Harness
 
+pytestmark = pytest.mark.level(2)
+
 MEMORY_BYTES = 40 << 20
 RESERVE_BYTES = 10 << 20
 DEPRECATED_API = {"lua-enable-deprecated-api": "yes"}
@@ -211,7 +213,6 @@ def test_a_function_that_calls_itself_for_ever_ends_with_an_error(harness: Harne
         assert run(harness, "return 1") == 1
 
 
-@pytest.mark.slow
 def test_without_garbage_collection_memory_has_a_limit_too(small: Harness) -> None:
     for setting in ("'stop'", "'setpause', 1e9", "'setstepmul', 1"):
         run(small, f"collectgarbage({setting}) for i = 1, 1e6 do local t = {{}} end")

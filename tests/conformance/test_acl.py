@@ -24,7 +24,7 @@ from tests.support.servers import (
 )
 from tests.support.wire import Node, RawClient, parse
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 HASH = "454349e422f05297191ead13e21d3db520e5abef52055e4964b82fb213f593a1"
 FLAG_RULES = "on off nopass resetpass reset >p >q <p clearselectors skip-sanitize-payload sanitize-payload ON"
@@ -82,7 +82,7 @@ rules = st.one_of(
     changes=st.lists(st.lists(rules, max_size=6), min_size=1, max_size=6),
     asked=st.lists(st.sampled_from(REQUESTS), min_size=5, max_size=15),
 )
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_random_rules(real: RawClient, changes: list[list[str]], asked: list[str]) -> None:
     requests = [["ACL", "SETUSER", "u", *words] for words in changes]
     requests += [["ACL", "LIST"], ["ACL", "GETUSER", "u"]]

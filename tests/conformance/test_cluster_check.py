@@ -21,7 +21,7 @@ from tests.conformance.transcript import all_groups, load_group
 from tests.support.servers import our_program, real_program
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.real_server, pytest.mark.long]
+pytestmark = [pytest.mark.level(3), pytest.mark.real_server]
 
 CONFIG = {"hz": 100, "enable-debug-command": "yes", "enable-protected-configs": "yes"}
 REFUSED = re.compile(

@@ -23,7 +23,7 @@ from tests.support.servers import (
 )
 from tests.support.wire import RawClient, parse
 
-pytestmark = [pytest.mark.real_server, pytest.mark.real_timing, pytest.mark.slow, pytest.mark.long]
+pytestmark = [pytest.mark.level(3), pytest.mark.real_server, pytest.mark.real_timing]
 
 LIMIT_S = 40.0
 OPTIONS = (

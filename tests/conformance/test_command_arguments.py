@@ -12,7 +12,7 @@ from tests.conformance.runner import Target
 from tests.support.servers import Program
 from tests.support.wire import Node
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 
 def _documented(names_and_docs: Node) -> Iterator[tuple[str, Value]]:

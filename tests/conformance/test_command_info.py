@@ -14,7 +14,7 @@ from tests.conformance.command_table import (
 from tests.conformance.conftest import Laboratory
 from tests.support.servers import Program
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 DOCS_FIELDS = ("since", "group", "complexity", "doc flags", "deprecated since", "history", "arguments")
 

@@ -18,7 +18,7 @@ from tests.conformance.config_subject import (
 from tests.support.ports import free_port
 from tests.support.servers import Program
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 FILES = {
     "redis.conf": """

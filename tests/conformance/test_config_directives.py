@@ -15,7 +15,7 @@ from tests.support.ports import free_port
 from tests.support.servers import Program
 from tests.support.wire import parse
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 # Our server allows DEBUG for local clients, since it is made for tests.
 OUR_OWN_DEFAULT = {b"enable-debug-command"}
@@ -86,7 +86,7 @@ def test_mutability(oracle: Program, tmp_path: Path) -> None:
     assert not differing
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_values(oracle: Program, tmp_path: Path) -> None:
     """CONFIG SET replies to each value as a real server does, and CONFIG GET then shows the same result."""
     port = free_port()

@@ -9,7 +9,7 @@ from pyredis_cluster.config.loader import ConfigFileError, load_text
 from pyredis_cluster.version import RELEASES, directive_for, name_of, version
 from tests.support.servers import real_program
 
-pytestmark = [pytest.mark.real_server, pytest.mark.long]
+pytestmark = [pytest.mark.level(3), pytest.mark.real_server]
 
 OURS = (
     "redis-version",

@@ -18,7 +18,7 @@ from tests.conformance.runner import Target
 from tests.support.servers import real_program
 from tests.support.wire import Node
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 VARYING_FIELDS = ("cmdstat_", "errorstat_", "latency_percentiles_", "db0", "used_cpu_")
 OF_THE_TEST = {"port", "dir", "bind", "logfile", "pidfile", "maxclients"}

@@ -15,8 +15,8 @@ from tests.support.servers import our_program
 from tests.support.wire import direct_client
 
 pytestmark = [
+    pytest.mark.level(3),
     pytest.mark.real_server,
-    pytest.mark.long,
     pytest.mark.skipif(sys.platform == "win32", reason="Windows has no direct connections"),
 ]
 

@@ -13,7 +13,7 @@ from tests.conformance.personalities import for_release
 from tests.conformance.transcript import load_group
 from tests.support.servers import our_program, real_program
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 GROUPS = ["after_7_2/hash_fields", "after_7_2/searches", "after_7_2/strings"]
 VERSIONS = ["8.6", "valkey-9.1"]

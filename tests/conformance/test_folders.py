@@ -17,10 +17,9 @@ from tests.support.program import END, Running, connect, started, wait_until
 from tests.support.servers import Program
 from tests.support.wire import RawClient
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(sys.platform == "win32", reason="Windows does not move a folder that is in use"),
-]
+pytestmark = pytest.mark.skipif(
+    sys.platform == "win32", reason="Windows does not move a folder that is in use"
+)
 
 OK = b"+OK\r\n"
 CLUSTER = ("--cluster-enabled", "yes")

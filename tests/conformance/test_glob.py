@@ -11,7 +11,7 @@ from tests.conformance.conftest import Laboratory
 from tests.support.servers import Program
 from tests.support.wire import parse_all
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 ALPHABET = [b"a", b"b", b"A", b"B", b"*", b"*", b"?", b"[", b"]", b"^", b"-", b"\\", b"\xff", b"\x80", b"z"]
 ROUNDS = 300

@@ -8,7 +8,7 @@ from tests.conformance.conftest import Laboratory
 from tests.conformance.runner import Target
 from tests.support.servers import Program
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 # The fields of these sections are sorted before they are compared, as Redis lists them in any order.
 UNORDERED_SECTIONS = {"Commandstats", "Latencystats", "Errorstats"}

@@ -16,7 +16,7 @@ from tests.conformance.conftest import Laboratory
 from tests.conformance.runner import Target
 from tests.support.servers import Program
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 
 def wire(*argv: bytes) -> bytes:

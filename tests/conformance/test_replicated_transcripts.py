@@ -19,7 +19,7 @@ from tests.support.servers import (
 )
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 GROUPS = [
     *("strings", "lists", "hashes", "sets", "sorted_sets", "generic", "expiry", "transactions", "blocking"),
@@ -74,7 +74,7 @@ def check_same(target: ReplicatedTarget, replica: RawClient, section: Section) -
 
 @pytest.mark.parametrize("group", GROUPS)
 @pytest.mark.parametrize("ours_is", ["primary", "replica"])
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_effects_reach_the_replica(group: str, ours_is: str) -> None:
     programs = (our_program(), real_program("7.2"))
     with replicated(*(programs if ours_is == "primary" else programs[::-1])) as (target, replica):
@@ -86,7 +86,7 @@ def test_effects_reach_the_replica(group: str, ours_is: str) -> None:
 
 
 @pytest.mark.parametrize("group", GROUPS)
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_effects_are_in_the_aof(group: str) -> None:
     target = Target(our_program())
     try:

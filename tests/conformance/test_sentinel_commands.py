@@ -13,7 +13,7 @@ from tests.support.sentinels import SentinelProcess
 from tests.support.servers import Program
 from tests.support.wire import Arg, Node, parse
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 Table = dict[str, dict[str, Value]]
 

@@ -19,7 +19,7 @@ from tests.support.ports import free_port, release_port
 from tests.support.program import run
 from tests.support.servers import Program, our_program, real_program
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow, pytest.mark.long]
+pytestmark = [pytest.mark.level(3), pytest.mark.real_server]
 
 _LIMIT_S = 10.0
 _ID = "0123456789012345678901234567890123456789"

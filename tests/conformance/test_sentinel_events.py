@@ -19,7 +19,7 @@ from tests.support.replicating import follow, wait_until
 from tests.support.sentinels import NAME, SentinelProcess, Watched
 from tests.support.servers import OURS, REDIS_7_2, real_program
 
-pytestmark = [pytest.mark.real_server, pytest.mark.real_timing, pytest.mark.slow, pytest.mark.long]
+pytestmark = [pytest.mark.level(3), pytest.mark.real_server, pytest.mark.real_timing]
 
 Step = Callable[[Watched], None]
 

@@ -15,7 +15,7 @@ from tests.support.sentinels import Watched
 from tests.support.servers import OURS, REDIS_7_2, real_program
 from tests.support.wire import ConnectionClosedError, Node, RawClient, parse
 
-pytestmark = [pytest.mark.real_server, pytest.mark.real_timing, pytest.mark.slow, pytest.mark.long]
+pytestmark = [pytest.mark.level(3), pytest.mark.real_server, pytest.mark.real_timing]
 
 Replies = list[tuple[str, object]]
 

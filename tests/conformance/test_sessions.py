@@ -16,7 +16,7 @@ from tests.conformance.conftest import Laboratory
 from tests.support.servers import Program, RunningServer
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 CLIENTS = 3
 ROUNDS = 25

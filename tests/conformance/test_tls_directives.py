@@ -10,7 +10,7 @@ from tests.support.secured import secured
 from tests.support.servers import OURS, REDIS_7_2, find_real_servers, skip_without
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 CHANGES = """
 tls-cert-file nowhere

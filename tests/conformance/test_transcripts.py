@@ -9,14 +9,28 @@ from tests.conformance.transcript import Section, all_groups, load_group
 from tests.conformance.verdicts import find_differences
 from tests.support.servers import Program
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 MODES = [("resp2", 2, False), ("resp3", 3, False), ("cluster-resp2", 2, True), ("cluster-resp3", 3, True)]
 
 
+def _level(section: Section, resp: int, cluster: bool) -> pytest.MarkDecorator:
+    """Level 2 runs a section once for each protocol: if possible, RESP2 standalone and RESP3 in a cluster."""
+    is_preferred = (resp, cluster) in ((2, False), (3, True))
+    if is_preferred or not section.runs_in(resp=resp, cluster=not cluster):
+        return pytest.mark.level(2)
+    return pytest.mark.level(3)
+
+
 def _cases() -> list[object]:
     return [
-        pytest.param(section, resp, cluster, id=f"{section.group}: {section.name} [{mode}]")
+        pytest.param(
+            section,
+            resp,
+            cluster,
+            id=f"{section.group}: {section.name} [{mode}]",
+            marks=_level(section, resp, cluster),
+        )
         for mode, resp, cluster in MODES
         for group in all_groups()
         for section in load_group(group)

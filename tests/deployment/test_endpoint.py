@@ -13,7 +13,7 @@ from tests.support.servers import our_program
 from tests.support.up import up_with_faults
 from tests.support.wire import ConnectionClosedError, RawClient
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 HOSTED = {"replicas": 2, "sentinels": 0, "endpoint": True}
 
@@ -112,7 +112,7 @@ def test_an_invalid_endpoint_option_is_refused():
         Cluster(endpoint="drop")
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize("options", [[], ["--processes"]])
 def test_the_endpoint_of_the_up_command_points_to_the_primary_after_failovers_and_resets(tmp_path, options):
     with up_with_faults(tmp_path, "--standalone", "--replicas", "1", "--endpoint", *options) as (up, ports):
@@ -130,7 +130,7 @@ def test_the_endpoint_of_the_up_command_points_to_the_primary_after_failovers_an
         assert port_behind(endpoint) == first
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_second_run_with_the_same_dir_keeps_the_endpoint_and_the_promoted_primary(tmp_path):
     program = """
 import os, sys, time, redis

@@ -276,7 +276,7 @@ def test_invalid_load_options_and_a_file_name_as_seed_are_refused(kind, tmp_path
         kind(load="x", load_db="2")
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_load_options_can_be_set_in_the_ini_file_and_in_markers(pytester):
     (pytester.path / "x").write_text("SET zero 1\nSELECT 2\nSET two 1\nINCR")
     pytester.makeini(

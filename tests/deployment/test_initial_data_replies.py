@@ -124,7 +124,7 @@ async def crash(node):
     node.kill()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize("shape", SHAPES)
 @virtual_time(limit_s=3600)
 async def test_data_commands_give_the_same_replies_after_a_reset_whatever_ran_before_the_reset(
@@ -158,7 +158,7 @@ async def test_a_reset_keeps_the_order_of_search_results_after_a_document_was_ch
         assert server.run(*question) == first
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_loading_a_time_series_compaction_rule_across_slots_into_a_cluster_fails(tmp_path):
     lines = "TS.CREATE {0}\nTS.CREATE {1}\nTS.CREATERULE {0} {1} AGGREGATION avg 1000\n"
     (tmp_path / "apart").write_text(lines.format("raw", "mean"))

@@ -92,7 +92,7 @@ async def restart_the_last(servers):
     await asyncio.sleep(3)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @EACH_SHAPE
 @pytest.mark.parametrize("has_aof", [False, True])
 @virtual_time(limit_s=600)
@@ -109,7 +109,7 @@ async def test_a_reset_restores_the_initial_data_after_writes_flushes_reloads_ki
             assert list_data_nodes(servers)[0].run("TTL", "{b}session") == 100
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @virtual_time(limit_s=600)
 async def test_a_replica_has_the_initial_data_after_a_reset_and_a_restart(data_file):
     async with SentinelGroup(replicas=1, sentinels=0, load=data_file) as group:
@@ -121,7 +121,7 @@ async def test_a_replica_has_the_initial_data_after_a_reset_and_a_restart(data_f
         assert copy_data(group) == first
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @EACH_SHAPE
 @pytest.mark.parametrize("change", [write, lose_the_primary])
 @virtual_time(limit_s=600)
@@ -138,7 +138,7 @@ async def test_a_reset_rewrites_only_the_initial_keys_that_were_changed(
     assert sorted(written) == [b"b", b"{b}jobs", b"{b}session"]
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @virtual_time(limit_s=3600)
 async def test_a_reset_restores_the_initial_data_after_every_command(tmp_path):
     (tmp_path / "data").write_bytes(b"".join(encode(tagged(line).split()) for line in data_lines(SIZE)))
@@ -151,7 +151,7 @@ async def test_a_reset_restores_the_initial_data_after_every_command(tmp_path):
             assert copy_data(server) == first, case.line
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_search_and_time_series_indexes_have_the_initial_data_after_a_kill_and_a_reset(tmp_path):
     (tmp_path / "data").write_text("TS.CREATE series LABELS a b\nFT.CREATE all SCHEMA a TEXT\nHSET doc a b")
     with Server(load=tmp_path / "data", modules="all") as server:
@@ -211,7 +211,7 @@ async def test_a_reset_after_a_save_keeps_clients_and_deletes_the_dump(command):
         assert server.run("DBSIZE") == 0
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(
     "options", [("-n1",), ("-oredis_server_env=URL", "--redis-find-bugs", "--redis-fault-budget=8")]
 )

@@ -169,10 +169,10 @@ async def play_and_reset(servers):
 @pytest.mark.parametrize(
     "version",
     [
-        pytest.param({}, marks=pytest.mark.slow, id="7.2"),
-        pytest.param({"redis_version": "6.2"}, marks=pytest.mark.long, id="6.2"),
-        pytest.param({"redis_version": "8.10"}, marks=pytest.mark.long, id="8.10"),
-        pytest.param({"valkey_version": "9.1"}, marks=pytest.mark.long, id="valkey-9.1"),
+        pytest.param({}, marks=pytest.mark.level(2), id="7.2"),
+        pytest.param({"redis_version": "6.2"}, marks=pytest.mark.level(3), id="6.2"),
+        pytest.param({"redis_version": "8.10"}, marks=pytest.mark.level(3), id="8.10"),
+        pytest.param({"valkey_version": "9.1"}, marks=pytest.mark.level(3), id="valkey-9.1"),
     ],
 )
 @virtual_time(limit_s=3600)

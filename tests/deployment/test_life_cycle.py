@@ -13,7 +13,7 @@ from tests.support.program import wait_until
 from tests.support.up import up_with_faults
 from tests.support.wire import ConnectionClosedError, RawClient
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 CONFIG = {"maint-notifications": "yes", "redis-version": "8.6", "modules": "none"}
 SHAPES = {
@@ -23,7 +23,7 @@ SHAPES = {
     "cluster": (Cluster, {"primaries": 2}, "--primaries 2"),
 }
 """In all but the first, the third node is a replica of the first one, which has the key `b`."""
-WAYS = ["python", "fault", *(pytest.param(way, marks=pytest.mark.long) for way in ("up", "processes"))]
+WAYS = ["python", "fault", *(pytest.param(way, marks=pytest.mark.level(3)) for way in ("up", "processes"))]
 SLOT_OF_B = 3300
 
 
@@ -207,7 +207,7 @@ def test_a_paused_or_partitioned_replica_acknowledges_writes_only_after_the_faul
 
 
 @several
-@pytest.mark.smoke
+@pytest.mark.level(1)
 def test_a_reset_after_a_failover_makes_the_original_primary_the_primary_again(nodes, shape):
     first = nodes.ports[0]
     nodes.fail_over(nodes.ports[2] if shape == "cluster" else 0)

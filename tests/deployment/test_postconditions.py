@@ -15,7 +15,7 @@ from pyredis_cluster.protocol.errors import CommandError
 from tests.deployment.drivers import ByFault, ask
 from tests.support.up import up_with_faults
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 
 @pytest.fixture(params=[Cluster, SentinelGroup])
@@ -77,7 +77,7 @@ async def test_a_partition_applies_to_a_node_that_was_down_when_it_began(shard):
     assert replica.run("DBSIZE") == 1
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize("options", [(), ("--processes",)])
 def test_a_restart_does_not_bring_back_a_partition_that_the_node_has_healed(tmp_path, options):
     with up_with_faults(tmp_path, "--standalone", "--replicas", "1", *options) as (_, ports):

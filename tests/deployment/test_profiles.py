@@ -15,6 +15,8 @@ from pyredis_cluster import Cluster, ClusterCheck, SentinelGroup, Server
 from pyredis_cluster.deployment.profiles.loading import DATA, list_built_in_profiles, load_profile
 from pyredis_cluster.testing.fixtures.application import build_port_options
 
+pytestmark = pytest.mark.level(2)
+
 pytest_plugins = "pytester"
 
 SERVERLESS = "elasticache-serverless"
@@ -142,7 +144,6 @@ def test_the_allow_list_matches_a_subcommand_written_with_a_space_or_a_vertical_
     assert len(check.report().findings) == count
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["azure-managed", "memorystore"])
 def test_the_hosted_service_check_does_not_report_requests_between_nodes(name):
     with ClusterCheck(hosted=name) as check:
@@ -155,7 +156,6 @@ def test_the_hosted_service_check_does_not_report_requests_between_nodes(name):
     assert check.report().findings == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "line", "release"),
     [
@@ -178,7 +178,6 @@ def test_a_hosted_profile_sets_the_redis_version_and_commands_of_its_service(nam
     assert check.report().findings == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["azure-cache", "azure-managed", "elasticache"])
 @pytest.mark.parametrize(("product", "number"), [("redis", "6.2"), ("valkey", "8.0")])
 def test_an_explicit_version_overrides_the_version_of_a_hosted_profile(name, product, number):
@@ -187,7 +186,7 @@ def test_an_explicit_version_overrides_the_version_of_a_hosted_profile(name, pro
         assert len(send_and_collect_errors(server.url, ["GETDEL a", "ACL SETUSER ann"])) == 1
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize(
     ("options", "release"),
     [
@@ -247,7 +246,6 @@ def test_a_hosted_server_can_be_reset_restored_and_restarted_and_still_refuses_b
 
 
 @pytest.mark.parametrize("script", [False, True])
-@pytest.mark.slow
 def test_elasticache_closes_a_connection_to_the_demoted_primary_at_its_first_write(script):
     with SentinelGroup(hosted="elasticache") as service, plain_client(service.url) as client:
         client.set("a", 1)
@@ -261,7 +259,6 @@ def test_elasticache_closes_a_connection_to_the_demoted_primary_at_its_first_wri
 
 
 @pytest.mark.parametrize("name", ["azure-cache", "azure-managed", "memorystore"])
-@pytest.mark.slow
 def test_azure_and_memorystore_close_old_connections_at_a_failover(name):
     with SentinelGroup(hosted=name) as service, plain_client(service.url) as client:
         assert (len(service.replicas), service.sentinels) == (1, [])
@@ -380,7 +377,7 @@ def test_a_server_without_a_profile_runs_no_hosted_service_checks_on_requests():
         assert (state.service, state.gate) == (None, 0)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize("how", ["plugin", "xdist", "run"])
 def test_check_for_reports_refused_commands_as_errors_in_app_code_and_warnings_in_fixtures(pytester, how):
     pytester.makepyfile(
@@ -439,7 +436,7 @@ def run(*words):
     return subprocess.run(command, capture_output=True, text=True, timeout=120)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize(
     ("options", "steps"),
     [
@@ -455,7 +452,7 @@ def test_status_the_cluster_subcommands_and_fault_reset_succeed_on_servers_of_ru
     assert re.search("unknown command .BGSAVE", done.stdout)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_data_directory_keeps_its_hosted_profile_and_refuses_a_different_one(tmp_path):
     suite = ("--dir", str(tmp_path), "--", sys.executable, "-c", TOOLS)
     assert run("run", "--hosted", "memorystore", *suite).returncode == 0
@@ -463,7 +460,7 @@ def test_a_data_directory_keeps_its_hosted_profile_and_refuses_a_different_one(t
     assert "started with --hosted memorystore" in run("run", "--hosted", "azure-cache", *suite).stderr
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize(
     ("options", "reason"),
     [

@@ -6,7 +6,6 @@ import sys
 import pytest
 
 
-@pytest.mark.long
 @pytest.mark.skipif(sys.platform != "linux", reason="needs fork and /proc")
 def test_a_failed_file_operation_loses_no_saved_key(pytestconfig):
     setups = ("standalone/aof-on-again", "sentinels/aof", "cluster/rdb", "atomic/rdb")

@@ -8,7 +8,6 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.long
 
 OPTION = "--redis-replace-fakeredis"
 

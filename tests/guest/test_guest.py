@@ -13,11 +13,11 @@ from tests.support.ports import free_port, release_port
 from tests.support.program import connect, started
 from tests.support.servers import Program
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.level(3)
 
 HERE = Path(__file__).parent
 RECIPES = (
-    HERE.parent / "test_recipes.py",
+    HERE.parent / "docs/test_recipes.py",
     *("-k", "test_client_follows_a_failover or test_retries_last_as_long_as_a_failover or test_year"),
 )
 DJANGO = ("--ds", "tests.guest.django_settings")

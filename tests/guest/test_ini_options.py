@@ -8,7 +8,7 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.level(3)
 
 WORKERS = pytest.mark.parametrize("workers", ["0", "2"])
 

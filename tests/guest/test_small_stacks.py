@@ -6,7 +6,6 @@ import sys
 import pytest
 
 pytest.importorskip("lzf")
-pytestmark = pytest.mark.slow
 
 START = """
 import asyncio, threading, redis

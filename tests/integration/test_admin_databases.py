@@ -11,7 +11,7 @@ from tests.support.cluster_programs import is_ok, until
 from tests.support.nodes import program
 from tests.support.servers import VALKEY_9_1, running
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 DATABASES = (0, 1, 3)
 MOVED = range(5461, 5481)

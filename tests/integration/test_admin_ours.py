@@ -10,16 +10,12 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from pyredis_cluster.server.tls.certificates import create_certificates
 from tests.support.administration import ours, ours_as_json, spares
 from tests.support.cluster_programs import PROMPT, id_of, is_ok, until, views
 from tests.support.ports import free_port, release_port
 from tests.support.secured import secured
 from tests.support.servers import OURS, our_program
-
-pytestmark = pytest.mark.slow
 
 LIMIT_S = 120
 COMMAND = (sys.executable, "-m", "pyredis_cluster", "cluster")

@@ -20,11 +20,7 @@ from tests.support.nodes import program
 from tests.support.rdb import load
 from tests.support.servers import REDIS_6_2, REDIS_7_0, REDIS_7_2, VALKEY_8_0, VALKEY_9_1, needs_tool, running
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.real_server,
-    needs_tool("redis-cli"),
-]
+pytestmark = [pytest.mark.real_server, needs_tool("redis-cli")]
 
 SERVERS = [REDIS_6_2, REDIS_7_0, REDIS_7_2, VALKEY_8_0, VALKEY_9_1]
 KEYS = [f"key:{number}" for number in range(500)]

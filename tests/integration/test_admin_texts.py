@@ -10,12 +10,7 @@ from tests.support.nodes import program
 from tests.support.servers import REDIS_7_0, REDIS_7_2, VALKEY_9_1, needs_tool
 from tests.support.twins import Twins, twins
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.real_server,
-    pytest.mark.real_timing,
-    needs_tool("redis-cli"),
-]
+pytestmark = [pytest.mark.real_server, pytest.mark.real_timing, needs_tool("redis-cli")]
 
 NOBODY = "127.0.0.1:1"
 TO_1 = ("--cluster-to", "#1", "--cluster-yes")

@@ -17,7 +17,7 @@ from tests.support.servers import OURS, REDIS_6_2, REDIS_7_0, VALKEY_9_1
 from tests.support.version_pairs import WIDER_PAIRS
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 KEYS = int(os.environ.get("PYREDIS_TEST_KEYS", "3000"))
 PAIRS = [(OURS, REDIS_7_0), (OURS, VALKEY_9_1), (REDIS_7_0, OURS), (VALKEY_9_1, OURS)]

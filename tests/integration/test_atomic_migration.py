@@ -11,8 +11,6 @@ import redis
 
 from tests.support.cluster_programs import PROMPT, form, id_of, is_in_sync, is_well, running, until
 
-pytestmark = pytest.mark.slow
-
 _OPTIONS = (*PROMPT[2:], "--enable-debug-command", "yes", "--propagation-error-behavior", "panic")
 _VALKEYS = ["valkey-9.1", *(["valkey-9.0"] if os.environ.get("PYREDIS_TEST_VERSIONS") == "all" else [])]
 _SLOTS = "3000 4000"  # with the keys {b}…

@@ -15,10 +15,7 @@ from tests.support.program import Running, connect, started
 from tests.support.servers import our_program
 from tests.support.wire import Arg, RawClient, encode
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(not Path("/proc/self/statm").exists(), reason="needs /proc"),
-]
+pytestmark = pytest.mark.skipif(not Path("/proc/self/statm").exists(), reason="needs /proc")
 
 REPLY_BYTES = 1000
 REQUESTS = 100_000

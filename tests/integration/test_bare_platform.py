@@ -16,7 +16,7 @@ from tests.support.program import connect, messages, run, started
 from tests.support.servers import Program
 from tests.support.wire import ConnectionClosedError
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="imitates macOS on Linux")]
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="imitates macOS on Linux")
 
 BARE = (sys.executable, str(Path(__file__).parents[1] / "support" / "bare.py"))
 MACOS = Program("macos", (*BARE, "macos", "program"), "7.2")

@@ -29,8 +29,6 @@ from pyredis_cluster.cluster.wire import MessageType
 from tests.support.clusters import parse_nodes
 from tests.support.servers import RunningServer, our_program, start_server
 
-pytestmark = pytest.mark.slow
-
 STRINGS = 100_000
 CONNECTIONS = 50
 LIMIT_S = 60

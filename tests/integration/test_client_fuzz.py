@@ -18,10 +18,9 @@ from tests.support.program import Running, connect, log_lines, started
 from tests.support.servers import our_program
 from tests.support.wire import RawClient, encode
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(os.name != "posix", reason="needs Unix sockets, which leave no port in TIME_WAIT"),
-]
+pytestmark = pytest.mark.skipif(
+    os.name != "posix", reason="needs Unix sockets, which leave no port in TIME_WAIT"
+)
 
 STRINGS = 100_000
 LOGGED_STRINGS = 5_000

@@ -17,7 +17,7 @@ from tests.support.tutorial import PYREDIS_CLI
 from tests.support.up import up_with_faults
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 LIMIT_S = 30
 BINARY = b"bin\xff\x00\n\x1b'\""

@@ -11,7 +11,7 @@ from tests.support.ports import free_ports, release_port
 from tests.support.servers import real_program, running
 from tests.support.tutorial import PYREDIS_CLI
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 LINES = Path(__file__).with_name("client_lines.txt").read_bytes()
 LIMIT_S = 60

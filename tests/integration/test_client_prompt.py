@@ -11,8 +11,6 @@ import pytest
 
 from tests.support.tutorial import PYREDIS_CLI
 
-pytestmark = pytest.mark.slow
-
 ENTER, TAB, UP, CTRL_C, CTRL_D, CTRL_U = "\r", "\t", "\x1b[A", "\x03", "\x04", "\x15"
 LIMIT_S = 30
 

@@ -48,8 +48,6 @@ from tests.support.servers import (
     skip_without,
 )
 
-pytestmark = [pytest.mark.slow]
-
 NODE_TIMEOUT_MS = int(QUICK_TO_FAIL[1])
 MIXED_WITH = (REDIS_7_0, REDIS_7_2, REDIS_7_4, VALKEY_9_1)
 

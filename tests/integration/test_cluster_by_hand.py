@@ -16,10 +16,7 @@ from tests.support.program import connect, wait_until
 
 PAGE = Path(__file__).parents[2] / "docs/tasks/running-a-cluster.md"
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(os.name != "posix", reason="needs a shell"),
-]
+pytestmark = [pytest.mark.level(2), pytest.mark.skipif(os.name != "posix", reason="needs a shell")]
 
 
 def has_ended(group: int) -> bool:

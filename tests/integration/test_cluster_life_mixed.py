@@ -29,11 +29,7 @@ from tests.support.cluster_programs import (
 from tests.support.servers import OURS, REDIS_7_0, VALKEY_9_1, RunningServer, needs_tool
 from tests.support.steady import SteadyWriter, missing
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.real_server,
-    needs_tool("redis-cli"),
-]
+pytestmark = [pytest.mark.real_server, needs_tool("redis-cli")]
 
 NODE_TIMEOUT_S = 2
 # During this time after its vote in a failover, a node refuses to vote in another failover of the same

@@ -28,8 +28,6 @@ from tests.support.cluster_programs import (
 )
 from tests.support.servers import OURS, REDIS_7_0, REDIS_7_2, VALKEY_9_1, RunningServer, skip_without
 
-pytestmark = [pytest.mark.slow]
-
 KEYS = 2000
 
 

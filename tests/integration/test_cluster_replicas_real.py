@@ -15,12 +15,7 @@ from tests.support.nodes import Node, started
 from tests.support.replicating import info, link_is_up, wait_for_replicas, wait_until
 from tests.support.servers import OURS, REDIS_7_0, VALKEY_9_1, needs_tool
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.real_server,
-    pytest.mark.real_timing,
-    needs_tool("redis-cli"),
-]
+pytestmark = [pytest.mark.real_server, pytest.mark.real_timing, needs_tool("redis-cli")]
 
 OPTIONS = ("--cluster-node-timeout", "3000", "--repl-diskless-sync-delay", "0")
 # Three primaries, followed by the replica of each.

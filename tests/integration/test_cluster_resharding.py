@@ -20,11 +20,7 @@ from tests.support.cluster_programs import (
 )
 from tests.support.servers import OURS, REDIS_7_0, REDIS_7_2, VALKEY_9_1, RunningServer, needs_tool
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.real_server,
-    needs_tool("redis-cli"),
-]
+pytestmark = [pytest.mark.real_server, needs_tool("redis-cli")]
 
 # Few keys and slots, to keep the test short: redis-cli is slow, since it notifies every node of every slot.
 KEYS = 1000

@@ -24,7 +24,7 @@ from tests.support.cluster_programs import (
 )
 from tests.support.servers import real_program
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server, pytest.mark.real_timing]
+pytestmark = [pytest.mark.real_server, pytest.mark.real_timing]
 
 VERSIONS = ["8.6", "valkey-8.0", "valkey-9.1"]
 if os.environ.get("PYREDIS_TEST_VERSIONS") == "all":

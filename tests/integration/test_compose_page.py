@@ -22,8 +22,6 @@ SET_UPS = re.findall(r"\| `pyredis-cluster (up .*?)` \|", PAGE)
 OPTIONS = re.findall(r"`(--.*?)`", PAGE.partition("## Variables")[2].partition("\n## ")[0])
 OF_SENTINELS = ("--master-name", "--quorum", "--sentinel-password", "--down-after-ms")
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def shell(tmp_path):

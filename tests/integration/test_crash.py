@@ -18,8 +18,6 @@ from tests.support.replicating import info, wait_until
 from tests.support.seed import SEED
 from tests.support.servers import OURS
 
-pytestmark = pytest.mark.slow
-
 CRASHES = int(os.environ.get("PYREDIS_TEST_CRASHES", "3"))
 CRASHES_OF_ONE_DATASET = 10
 WRITERS = 4

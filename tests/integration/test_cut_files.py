@@ -19,8 +19,6 @@ from tests.support.inloop import TestServer, make_config, peer, until
 from tests.support.ports import free_port, release_port
 from tests.support.wire import encode
 
-pytestmark = pytest.mark.slow
-
 MANIFEST = b"file appendonly.aof.1.incr.aof seq 1 type i\n"
 INCREMENT = Path("appendonlydir") / "appendonly.aof.1.incr.aof"
 

@@ -24,7 +24,7 @@ from tests.support.servers import (
 )
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 KEYS = 400
 NAMES = [REDIS_6_2, REDIS_7_0, REDIS_7_2, VALKEY_8_0, VALKEY_9_1]

@@ -24,7 +24,7 @@ from tests.support.servers import OURS, REDIS_7_0, VALKEY_9_1, RunningServer, st
 from tests.support.traffic import Traffic
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 PAIRS = [(OURS, REDIS_7_0), (OURS, VALKEY_9_1), (REDIS_7_0, OURS), (VALKEY_9_1, OURS)]
 

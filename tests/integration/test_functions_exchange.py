@@ -11,7 +11,7 @@ from tests.support.nodes import Node, reading, started
 from tests.support.replicating import follow, wait_for_link, wait_for_replicas
 from tests.support.servers import OURS, REDIS_7_0, REDIS_7_2, VALKEY_9_1
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 REAL = [REDIS_7_0, REDIS_7_2, VALKEY_9_1]
 PAIRS = [(OURS, real) for real in REAL] + [(real, OURS) for real in REAL]

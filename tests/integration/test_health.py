@@ -17,8 +17,7 @@ from pyredis_cluster.cli import health, taken_ports
 from tests.support.ports import free_port, release_port
 
 pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.short,
+    pytest.mark.level(2),
     pytest.mark.skipif(sys.platform != "linux", reason="needs /proc of Linux"),
 ]
 

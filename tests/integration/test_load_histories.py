@@ -17,7 +17,7 @@ from tests.support.servers import our_program, real_program, start_server
 from tests.support.wire import RawClient
 from tests.support.write_history import WriteHistory, outlast_short_ttls
 
-pytestmark = [pytest.mark.short, pytest.mark.slow, pytest.mark.real_server]
+pytestmark = [pytest.mark.level(2), pytest.mark.real_server]
 
 COUNT = int(os.environ.get("PYREDIS_TEST_BACKUPS", "2"))
 HISTORIES = [("7.2", seed) for seed in range(COUNT)] + [("8.8", seed + 1) for seed in range(-(-COUNT // 4))]

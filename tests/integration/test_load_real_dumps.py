@@ -11,7 +11,7 @@ from tests.support.digests import expiry_times_ms, key_digests
 from tests.support.servers import real_program, running
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 SHAPES = ((Server, 1), (Cluster, 6), (partial(SentinelGroup, replicas=1), 2))
 """Each with its number of servers."""

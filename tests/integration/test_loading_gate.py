@@ -16,8 +16,6 @@ from tests.support.inloop import TestServer, make_config, peer, until
 from tests.support.ports import free_port, release_port
 from tests.support.wire import ConnectionClosedError, encode
 
-pytestmark = pytest.mark.slow
-
 KEYS = 3000
 LOADING = b"-LOADING Redis is loading the dataset in memory\r\n"
 

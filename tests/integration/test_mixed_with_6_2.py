@@ -15,7 +15,7 @@ from tests.support.servers import (
 )
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server, pytest.mark.real_timing]
+pytestmark = [pytest.mark.real_server, pytest.mark.real_timing]
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ from tests.support.replicating import info, wait_until
 from tests.support.seed import SEED
 from tests.support.servers import OURS, REDIS_6_2, REDIS_7_0, VALKEY_9_1, find_real_servers
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.name != "posix", reason="needs a limit of memory")]
+pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs a limit of memory")
 
 COUNT = int(os.environ.get("PYREDIS_TEST_MUTATIONS", "150"))
 LIMIT_S = 60 + COUNT

@@ -13,11 +13,7 @@ from tests.nemesis.life import live
 from tests.support.seed import SEED
 from tests.support.servers import needs_tool, our_program
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.real_server,
-    needs_tool("redis-cli"),
-]
+pytestmark = [pytest.mark.real_server, needs_tool("redis-cli")]
 
 DURATION_S = float(os.environ.get("PYREDIS_TEST_CHAOS_S", "30"))
 

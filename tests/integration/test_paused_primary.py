@@ -22,10 +22,7 @@ from tests.support.servers import OURS, REDIS_7_0
 # A write to the last of three primaries, which owns the slot of "foo". The test pauses this primary.
 REQUEST = ("SET", "foo", "bar")
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(not hasattr(signal, "SIGSTOP"), reason="no process can be stopped"),
-]
+pytestmark = pytest.mark.skipif(not hasattr(signal, "SIGSTOP"), reason="no process can be stopped")
 
 
 @pytest.mark.parametrize("name", [OURS, pytest.param(REDIS_7_0, marks=pytest.mark.real_server)])

@@ -9,10 +9,7 @@ import pytest
 
 from tests.support.servers import REDIS_7_2, find_real_servers, needs_tool, skip_without
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(sys.platform != "linux", reason="only Linux drops packets"),
-]
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux drops packets")
 
 ONE = "$1\r\n1\r\n"
 SEEN = {

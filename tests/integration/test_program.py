@@ -22,7 +22,7 @@ from tests.support.program import END, connect, log_lines, messages, run, starte
 from tests.support.servers import REDIS_7_2, find_real_servers, our_program, skip_without
 from tests.support.wire import ConnectionClosedError, RawClient
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 posix_only = pytest.mark.skipif(os.name != "posix", reason="needs fork, signals or Unix sockets")
 
 OURS = our_program()

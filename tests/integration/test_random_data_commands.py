@@ -18,7 +18,7 @@ from tests.support.replicating import follow, info, wait_for_link, wait_for_repl
 from tests.support.servers import our_program, real_program
 from tests.support.wire import parse
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 VERSIONS, SEEDS = ["8.6", "valkey-9.1"], range(2)
 if os.environ.get("PYREDIS_TEST_VERSIONS") == "all":
@@ -113,7 +113,6 @@ def test_a_replica_stays_equal(names):
         assert info(replica.client, "stats")["unexpected_error_replies"] == "0"
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_the_aof_and_dumps_have_all_data(names, preamble):
     options = ("--appendonly", "yes", "--aof-use-rdb-preamble", preamble)

@@ -16,7 +16,7 @@ from tests.support.servers import OURS, REDIS_6_2, REDIS_7_0, REDIS_7_2, REDIS_7
 from tests.support.version_pairs import NEWER_PAIRS
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 KEYS = int(os.environ.get("PYREDIS_TEST_KEYS", "2000"))
 REAL = [REDIS_6_2, REDIS_7_0, REDIS_7_2, REDIS_7_4, VALKEY_9_1]

@@ -36,7 +36,7 @@ from tests.support.servers import (
 from tests.support.shapes import ONCE, STREAMS
 from tests.support.wire import Node, RawClient
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 KEYS = int(os.environ.get("PYREDIS_TEST_KEYS", "3000"))
 WRITERS = [REDIS_6_2, REDIS_7_0, REDIS_7_2, VALKEY_8_0, VALKEY_9_1]

@@ -15,7 +15,7 @@ from tests.support.replicating import follow, wait_for_link, wait_for_replicas, 
 from tests.support.servers import OURS_7_4, REDIS_7_4
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 PAIRS = [(OURS_7_4, REDIS_7_4), (REDIS_7_4, OURS_7_4)]
 FIRST_MS = 4_000_000_000_000

@@ -13,7 +13,7 @@ from tests.support.replicating import follow, info, wait_for_link, wait_for_repl
 from tests.support.servers import REDIS_8_8
 from tests.support.wire import parse
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 OURS = "ours-8.8"
 TOP = (1 << 64) - 2

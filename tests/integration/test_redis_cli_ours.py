@@ -15,12 +15,7 @@ from tests.support.rdb import load
 from tests.support.servers import OURS, REDIS_7_0, needs_tool
 from tests.support.twins import Twins, twins
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.real_server,
-    pytest.mark.real_timing,
-    needs_tool("redis-cli"),
-]
+pytestmark = [pytest.mark.real_server, pytest.mark.real_timing, needs_tool("redis-cli")]
 
 TO_1 = ("--cluster-to", "#1", "--cluster-yes")
 

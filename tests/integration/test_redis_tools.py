@@ -12,12 +12,7 @@ from tests.support.servers import RunningServer, needs_tool, our_program, start_
 
 BENCHMARK, CLI = shutil.which("redis-benchmark"), shutil.which("redis-cli")
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.real_server,
-    needs_tool("redis-cli"),
-    needs_tool("redis-benchmark"),
-]
+pytestmark = [pytest.mark.real_server, needs_tool("redis-cli"), needs_tool("redis-benchmark")]
 
 DEFAULT_TESTS = 20
 """The number of tests that redis-benchmark 7.0 runs by default, including the LPUSH before LRANGE."""

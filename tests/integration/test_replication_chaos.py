@@ -22,7 +22,7 @@ from tests.support.seed import SEED
 from tests.support.servers import OURS, REDIS_7_0, VALKEY_9_1
 from tests.support.traffic import Traffic
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 DURATION_S = float(os.environ.get("PYREDIS_TEST_CHAOS_S", "2"))
 OPTIONS = (

@@ -20,8 +20,6 @@ from tests.support.seed import SEED
 from tests.support.servers import OURS, REDIS_7_0
 from tests.support.traffic import Traffic
 
-pytestmark = pytest.mark.slow
-
 DURATION_S = float(os.environ.get("PYREDIS_TEST_CHAOS_S", "2"))
 OPTIONS = (
     *("--repl-diskless-sync-delay", "0", "--repl-timeout", "2", "--repl-backlog-size", "50kb"),

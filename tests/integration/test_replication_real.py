@@ -29,7 +29,7 @@ from tests.support.servers import OURS, REDIS_7_0, VALKEY_9_1
 from tests.support.traffic import Traffic
 from tests.support.version_pairs import WIDER_PAIRS
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 KEYS = int(os.environ.get("PYREDIS_TEST_KEYS", "4000"))
 WRITES_PER_S = 2000

@@ -22,7 +22,7 @@ from tests.support.replicating import (
 from tests.support.servers import OURS, REDIS_7_0, VALKEY_9_1
 from tests.support.traffic import Traffic
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 COMMON = ("--repl-diskless-sync-delay", "0")
 PAIRS = [(OURS, REDIS_7_0), (REDIS_7_0, OURS)]

@@ -10,8 +10,6 @@ from tests.support.cluster_programs import id_of, join, until
 from tests.support.servers import our_program, real_program, start_server
 from tests.support.wire import ConnectionClosedError, encode
 
-pytestmark = pytest.mark.slow
-
 OK = b"+OK\r\n"
 
 

@@ -191,7 +191,7 @@ def test_nodes_stop_when_run_is_killed(tmp_path: Path, way: tuple[str, ...]) -> 
             os.kill(int(pid), getattr(signal, "SIGKILL", signal.SIGTERM))
 
 
-@pytest.mark.short
+@pytest.mark.level(2)
 @pytest.mark.parametrize("language", ["js", "java", "go"])
 def test_the_manual_quotes_the_suites_that_ci_runs(language: str) -> None:
     page = (ROOT / "docs/tasks/any-test-suite.md").read_text("utf-8")
@@ -201,7 +201,7 @@ def test_the_manual_quotes_the_suites_that_ci_runs(language: str) -> None:
     assert block.count("\n") <= 10
 
 
-@pytest.mark.short
+@pytest.mark.level(2)
 def test_the_manual_quotes_the_set_up_file_that_ci_runs() -> None:
     _, code = (ROOT / "tests/clients/node/parallel/cluster.mjs").read_text("utf-8").split("\n", 1)
     assert f"```js\n{code}```" in (ROOT / "docs/tasks/any-test-suite.md").read_text("utf-8")
@@ -229,7 +229,6 @@ def test_it(turn):
         assert "3 passed" in process.text()
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
 @pytest.mark.parametrize(("own_code", "expected"), [(0, 1), (5, 5)])
 def test_run_fails_if_the_data_is_not_saved(tmp_path, way, own_code, expected):

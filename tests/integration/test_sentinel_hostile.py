@@ -21,8 +21,6 @@ from tests.support.replicating import wait_until
 from tests.support.sentinels import NAME, ReplyError, SentinelProcess, Watched
 from tests.support.servers import OURS
 
-pytestmark = pytest.mark.slow
-
 Behaviour = Callable[[socket.socket, threading.Event], None]
 
 _CHUNK = 65536

@@ -10,7 +10,7 @@ from tests.support.replicating import wait_until
 from tests.support.sentinels import NAME, Watched
 from tests.support.servers import OURS, REDIS_7_0, REDIS_7_2, VALKEY_8_0, VALKEY_9_1
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server, pytest.mark.real_timing]
+pytestmark = [pytest.mark.real_server, pytest.mark.real_timing]
 
 # The programs of the servers and of the sentinels, and the index of the sentinel that must lead the failover.
 TOGETHER = [

@@ -15,7 +15,6 @@ from tests.support.ports import free_port, release_port
 from tests.support.program import Running, connect, log_lines, run, started
 from tests.support.servers import REDIS_7_2, Program, find_real_servers, our_program, skip_without
 
-pytestmark = pytest.mark.slow
 posix_only = pytest.mark.skipif(os.name != "posix", reason="needs signals and scripts")
 
 OURS = our_program()

@@ -15,7 +15,7 @@ from tests.support.servers import OURS, REDIS_8_6, VALKEY_9_1
 from tests.support.stream_load import stream_commands
 from tests.support.version_pairs import NEWER_PAIRS, TWINS
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 STREAMS = int(os.environ.get("PYREDIS_TEST_STREAMS", "12"))
 KEYS = [f"s{number}" for number in range(STREAMS)]

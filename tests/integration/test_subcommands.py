@@ -22,7 +22,7 @@ from tests.support.program import LIMIT_S, connect, started, wait_until
 from tests.support.servers import Program
 from tests.support.wire import ConnectionClosedError, RawClient
 
-pytestmark = [pytest.mark.short, pytest.mark.slow]
+pytestmark = pytest.mark.level(2)
 
 SCRIPTS = Path(sysconfig.get_path("scripts"))
 CLUSTER_SPELLINGS = {

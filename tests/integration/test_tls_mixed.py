@@ -19,7 +19,7 @@ from tests.support.secured import Secured, secured
 from tests.support.sentinels import NAME, SentinelProcess
 from tests.support.servers import OURS, REDIS_7_0, REDIS_7_2, find_real_servers, needs_tool
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server, pytest.mark.real_timing]
+pytestmark = [pytest.mark.real_server, pytest.mark.real_timing]
 
 REAL = [name for name in (REDIS_7_0, REDIS_7_2) if name in find_real_servers()] or [REDIS_7_0]
 CLUSTER = (

@@ -38,7 +38,7 @@ from tests.support.tutorial import (
     until,
 )
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 WITH_REDIS_CLI = [pytest.mark.real_server, needs_tool("redis-cli")]
 SLEEP_S = int(os.environ.get("PYREDIS_TEST_SLEEP_S", "12"))
@@ -488,8 +488,8 @@ def test_the_tutorials_go_program_is_built(go_programs: dict[str, Path]) -> None
     ("version", "client"),
     [
         pytest.param("7.2", REDIS_CLI, id="7.2", marks=WITH_REDIS_CLI),
-        pytest.param("6.2", REDIS_CLI, id="6.2", marks=WITH_REDIS_CLI),
-        pytest.param("7.2", PYREDIS_CLI, id="pyredis-cli"),
+        pytest.param("6.2", REDIS_CLI, id="6.2", marks=[*WITH_REDIS_CLI, pytest.mark.level(3)]),
+        pytest.param("7.2", PYREDIS_CLI, id="pyredis-cli", marks=pytest.mark.level(3)),
     ],
 )
 def test_the_life_of_a_cluster(

@@ -23,7 +23,7 @@ from tests.support.servers import (
 )
 from tests.support.wire import RawClient
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 PRIMARY = "port {port}\nprotected-mode no\n"
 REPLICA = "port {port}\nprotected-mode no\nslaveof 127.0.0.1 {primary} \n"

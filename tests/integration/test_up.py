@@ -18,6 +18,8 @@ from tests.support.program import run, started, wait_until
 from tests.support.servers import our_program
 from tests.support.wire import ConnectionClosedError, RawClient
 
+pytestmark = pytest.mark.level(1)
+
 OURS = our_program()
 NODES = 3
 TABLE = """\
@@ -67,9 +69,9 @@ def ids(port: int) -> set[bytes]:
     return found
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 class TestUp:
-    @pytest.mark.smoke
+    @pytest.mark.level(1)
     def test_cluster_serves_all_slots_once_up_reports_ready(self, tmp_path: Path, port: int) -> None:
         with started(OURS, "up", "--replicas", "0", "--port", str(port), directory=tmp_path) as process:
             process.wait_for("Ctrl-C ends it.")

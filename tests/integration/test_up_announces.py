@@ -17,10 +17,7 @@ from pyredis_cluster.cli.up.shape import Shape
 from tests.support.program import started
 from tests.support.servers import our_program
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(sys.platform != "linux", reason="needs a second loopback address"),
-]
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs a second loopback address")
 
 OTHER = "127.0.0.3"
 NODES = (

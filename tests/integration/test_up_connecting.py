@@ -17,7 +17,7 @@ from tests.support.servers import our_program
 OURS = our_program()
 PASSWORD = 'it\'s "$HOME" & 50%'
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.name != "posix", reason="needs a POSIX shell")]
+pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs a POSIX shell")
 
 
 @pytest.fixture(autouse=True)

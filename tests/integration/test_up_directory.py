@@ -20,7 +20,7 @@ from tests.support.wire import RawClient
 OURS = our_program()
 ONE_NODE = ("--primaries", "1", "--replicas", "0")
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.name != "posix", reason="needs POSIX signals")]
+pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs POSIX signals")
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ OURS = our_program()
 PAIR = ("--port", "auto", "--primaries", "1")
 MODES = pytest.mark.parametrize("mode", [(), ("--processes",)], ids=["one process", "processes"])
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.name != "posix", reason="needs POSIX signals")]
+pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs POSIX signals")
 
 
 @contextlib.contextmanager

@@ -18,7 +18,7 @@ from tests.support.up import up_with_faults
 OURS = our_program()
 KEPT = ("up", "--json", "--standalone", "--port", "auto", "--dir", "kept")
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.name != "posix", reason="needs POSIX signals")]
+pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs POSIX signals")
 
 
 @pytest.fixture(autouse=True)
@@ -48,7 +48,7 @@ def test_fault_reset_returns_to_the_initial_data(tmp_path, way):
             ask(ports[0], "FAULT", "RESET")
 
 
-@pytest.mark.short
+@pytest.mark.level(2)
 def test_load_fills_only_a_new_directory(tmp_path):
     with kept(tmp_path, "--load", "data.redis") as (_, note):
         assert note == "Loaded 2 keys from data.redis; 0 had expired."
@@ -58,7 +58,7 @@ def test_load_fills_only_a_new_directory(tmp_path):
         assert ask(port, "DBSIZE") == b"2"
 
 
-@pytest.mark.short
+@pytest.mark.level(2)
 def test_a_failed_load_leaves_no_directory(tmp_path):
     (tmp_path / "bad").write_text("SET c")
     done = run(OURS, *KEPT, "--load", "data.redis", "--load", "bad", directory=tmp_path)

@@ -30,7 +30,6 @@ WORKER = (
 
 either_way = pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
 posix_only = pytest.mark.skipif(os.name != "posix", reason="needs POSIX")
-pytestmark = pytest.mark.slow
 
 
 @contextlib.contextmanager

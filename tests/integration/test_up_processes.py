@@ -27,7 +27,7 @@ sys.exit(main())
 SPAWNING = Program("spawning", (sys.executable, "-c", ELSEWHERE), "7.2")
 """Our program, which starts its processes as on systems that cannot fork."""
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.name != "posix", reason="needs POSIX signals")]
+pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs POSIX signals")
 
 
 def is_running(pid: int) -> bool:

@@ -23,10 +23,7 @@ OURS = our_program()
 LARGE = b"line\n" * 300_000
 """More than the megabyte from which files are mapped into memory."""
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"]),
-]
+pytestmark = pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
 
 
 @pytest.fixture

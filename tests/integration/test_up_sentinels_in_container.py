@@ -20,8 +20,6 @@ from tests.support.namespaces import CONTAINER_ADDRESS, host_and_container
 from tests.support.program import LIMIT_S, started, wait_until
 from tests.support.servers import our_program
 
-pytestmark = pytest.mark.slow
-
 PORTS = range(7000, 7004)
 NAME = "mymaster"
 # One sentinel, since a split vote would delay the failover by minutes.
@@ -37,7 +35,7 @@ UP = "up --sentinels 1 --replicas 2 --down-after-ms 1000 --json"
             "127.0.0.1",
             17000,
             id="shifted",
-            marks=pytest.mark.short,
+            marks=pytest.mark.level(2),
         ),
         pytest.param(
             f"--bind {CONTAINER_ADDRESS} --announce localhost:17000", "localhost", 17000, id="one-address"

@@ -86,7 +86,7 @@ def test_directory_remembers_its_bus_ports_and_selects_its_cluster(call, rows, t
             follower.kill()
 
 
-@pytest.mark.short
+@pytest.mark.level(2)
 @pytest.mark.parametrize(
     ("words", "exit_code", "message"),
     [

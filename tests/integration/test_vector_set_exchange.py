@@ -9,7 +9,7 @@ from tests.support.replicating import wait_until
 from tests.support.servers import our_program, real_program, start_server
 from tests.support.vectors import fill
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 VERSIONS = ["8.0", "8.2", "8.6"] if os.environ.get("PYREDIS_TEST_VERSIONS") == "all" else ["8.6"]
 OPTIONS = ("--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0")

@@ -5,7 +5,7 @@ import pytest
 from pyredis_cluster import Server
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(
     ("create", "grow"),
     [

@@ -18,7 +18,7 @@ from tests.modules.recorded import Talk, notation
 from tests.support.replicating import wait_until
 from tests.support.up import up_with_faults
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 COUNTING = ("FT.SEARCH", "index", "*", "LIMIT", 0, 0)
 
@@ -206,7 +206,7 @@ def test_hybrid_search_combines_the_rankings_of_all_shards(cluster):
     assert linear.startswith('[+total_results :3 +results [["__score" "0.5" "text" "blue"]] +warnings []')
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_between_processes(tmp_path):
     options = "--processes", "--replicas", "0", "--modules", "search"
     with up_with_faults(tmp_path, *options) as (_, ports), Talk(ports[0]) as talk:

@@ -11,7 +11,7 @@ from tests.modules import random_search, search_samples
 from tests.modules.recorded import Talk, notation, real_modules
 from tests.modules.search_calculations import stated_difference
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+pytestmark = [pytest.mark.level(2), pytest.mark.real_server]
 
 SEEDS = range(int(os.environ.get("PYREDIS_TEST_SEARCH_SEEDS", "4")))
 
@@ -22,7 +22,7 @@ def ports():
         yield real.port, ours.port
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize("name", search_samples.SETS)
 def test_all_ordinary_requests(ports, name):
     """Prints the counts, which `-s` shows."""

@@ -11,6 +11,8 @@ from pyredis_cluster.modules import shortlist
 from pyredis_cluster.modules.shortlist import Shortlist
 from tests.support.inprocess import Harness
 
+pytestmark = pytest.mark.level(2)
+
 pytest.importorskip("numpy")
 
 DIMENSIONS = 6
@@ -44,7 +46,6 @@ def both(monkeypatch):
 
 @pytest.mark.parametrize("metric", ["L2", "IP", "COSINE"])
 @pytest.mark.parametrize(("kind", "code"), [("FLOAT32", "f"), ("FLOAT64", "d")])
-@pytest.mark.slow
 def test_search(both, metric, kind, code):
     random, harness = Random(metric + kind), Harness(redis_version="8.6")
     field = f"$.v[*] AS v VECTOR FLAT 6 TYPE {kind} DIM {DIMENSIONS} DISTANCE_METRIC {metric}"
@@ -65,7 +66,6 @@ def test_search(both, metric, kind, code):
 
 
 @pytest.mark.parametrize("quantization", ["NOQUANT", "Q8", "BIN"])
-@pytest.mark.slow
 def test_vector_sets(both, quantization):
     random, harness = Random(quantization), Harness(redis_version="8.6")
 

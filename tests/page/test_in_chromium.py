@@ -30,7 +30,6 @@ from tests.support.up import with_page
 if TYPE_CHECKING:
     from playwright.sync_api import Browser
 
-pytestmark = pytest.mark.long
 
 MARKUP = "<img src=x onerror=alert(1)>"
 ONLY_OWN_ADDRESS = "This page answers only under its own address."

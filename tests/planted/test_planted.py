@@ -66,7 +66,7 @@ def test_cluster_check_reports_the_rules_that_each_planted_case_breaks(case, red
         assert {finding.rule for finding in check.report().findings} == expected
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @those_found_by(ALL_KINDS)
 def test_fault_runs_find_the_planted_bug(case, request):
     servers = request.getfixturevalue(case.fixture)
@@ -74,7 +74,7 @@ def test_fault_runs_find_the_planted_bug(case, request):
         try_faults(lambda: play(case, servers, case.bug), case.found_by, outage_s=OUTAGE_S)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @those_found_by(ALL_KINDS)
 def test_fixed_version_passes_the_fault_runs(case, request):
     servers = request.getfixturevalue(case.fixture)
@@ -102,7 +102,7 @@ def test_it(servers, variant):
 """
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize("name", [name for name, case in ALL.items() if case.found_by in ALL_KINDS])
 def test_search_reports_the_planted_bug_but_not_its_fixed_version(name, pytester):
     case = ALL[name]

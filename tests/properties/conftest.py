@@ -49,7 +49,11 @@ def started() -> Iterator[Servers]:
         yield Servers(*(stack.enter_context(server.connect()) for server in running))
 
 
-@pytest.fixture(scope="session", params=[_USUAL, _TIGHT], ids=["usual thresholds", "tight thresholds"])
+@pytest.fixture(
+    scope="session",
+    params=[pytest.param(_USUAL, marks=pytest.mark.level(3)), _TIGHT],
+    ids=["usual thresholds", "tight thresholds"],
+)
 def servers(request: pytest.FixtureRequest, started: Servers) -> Servers:
     """The servers, with default or low limits for compact encodings. Each test runs with both settings."""
     thresholds = request.param

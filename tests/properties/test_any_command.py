@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from tests.properties.commands import Argv, Servers, check_same
 from tests.support.wire import Node
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 # These commands change the session or the server itself, have random results, write files, connect to other
 # servers, or have replies that depend on time, memory, hash table order or the version of a file format.

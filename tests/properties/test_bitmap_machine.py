@@ -22,7 +22,7 @@ from tests.properties.commands import (
     values,
 )
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 bits = one_of(b"0", b"1", b"1", b"2", b"x")
 offsets = st.one_of(

@@ -20,7 +20,7 @@ from tests.support.servers import (
     real_program,
 )
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 Targets = tuple[Target, Target]
 

@@ -25,7 +25,7 @@ from tests.properties.commands import (
     words,
 )
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 # Expiry is set with absolute times, so that no reply depends on when the servers read their clocks.
 seconds = one_of(b"-1", b"0", b"x", b"9223372036854775807")

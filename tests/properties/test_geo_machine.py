@@ -23,7 +23,7 @@ from tests.properties.commands import (
     words,
 )
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 members = st.integers(0, 40).map(lambda number: b"m%d" % number)
 

@@ -25,7 +25,7 @@ from tests.properties.commands import (
     words,
 )
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 HASHES = sequences(
     command(one_of(b"HSET", b"HMSET"), keys, pairs(words, values)),

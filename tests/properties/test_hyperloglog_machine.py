@@ -21,7 +21,7 @@ from tests.properties.commands import (
     values,
 )
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 HEADER = b"HYLL\1\0\0\0" + b"\xff" * 8
 broken = one_of(

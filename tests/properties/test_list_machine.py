@@ -23,7 +23,7 @@ from tests.properties.commands import (
     words,
 )
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 ends = one_of(b"LEFT", b"RIGHT", b"left")
 lpos_options = options(

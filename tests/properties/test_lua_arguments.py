@@ -9,7 +9,7 @@ import pytest
 
 from tests.properties.commands import Servers
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 FUNCTIONS = b"""
 local names = {}

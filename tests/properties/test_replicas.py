@@ -23,7 +23,7 @@ from tests.support.servers import (
 )
 from tests.support.wire import RawClient
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 Pair = tuple[RawClient, RawClient]
 

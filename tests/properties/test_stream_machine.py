@@ -25,7 +25,7 @@ from tests.properties.commands import (
     words,
 )
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 HIGHEST = b"18446744073709551615"
 

@@ -25,7 +25,7 @@ from tests.properties.commands import (
     values,
 )
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 set_options = options(
     maybe(one_of(b"NX", b"XX", b"GET", b"KEEPTTL")),

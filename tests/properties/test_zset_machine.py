@@ -26,7 +26,7 @@ from tests.properties.commands import (
     words,
 )
 
-pytestmark = [pytest.mark.real_server, pytest.mark.slow]
+pytestmark = pytest.mark.real_server
 
 zadd_options = options(maybe(one_of(b"NX", b"XX", b"GT", b"LT", b"CH", b"INCR")))
 score_bounds = st.one_of(doubles, doubles.map(lambda bound: b"(" + bound), not_numbers)

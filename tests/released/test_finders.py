@@ -8,8 +8,6 @@ import pytest
 
 from tests.released.finders import CALLS, HERE, PYTEST, RELEASES, REPLIES, REPORTS, WITH_BASELINE, run
 
-pytestmark = [pytest.mark.slow, pytest.mark.long]
-
 
 @pytest.fixture
 def project(tmp_path):

@@ -16,8 +16,6 @@ from tests.released.samples import DATA, HERE, MOST_NODES, PASSWORD, RELEASES, a
 from tests.support.program import LIMIT_S, connect, wait_until
 from tests.support.servers import our_program
 
-pytestmark = pytest.mark.slow
-
 
 def copy_for(port: int, stored: Path, data: Path) -> list[str]:
     """Copy a sample, with its nodes on the ports from `port` on. Returns the replies of the release."""
@@ -32,7 +30,6 @@ def copy_for(port: int, stored: Path, data: Path) -> list[str]:
 
 
 @pytest.mark.parametrize(("release", "name"), [(each, name) for each in RELEASES for name in RELEASES[each]])
-@pytest.mark.long
 def test_opens_whole(release: str, name: str) -> None:
     sample = RELEASES[release][name]
     with place(MOST_NODES) as (port, directory):

@@ -16,8 +16,6 @@ from pyredis_cluster.cluster.node import KnownNode
 from pyredis_cluster.cluster.state import ClusterState
 from tests.simulation.life import live
 
-pytestmark = pytest.mark.slow
-
 _SEEDS = range(500)
 _SEEDS_WITHOUT_LOST_LINKS = _SEEDS[3::4]
 """The seeds of runs in which links do not fail.

@@ -16,7 +16,6 @@ async def restart(hosts, end):
         await host.start()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("steps_done", range(1, 9))
 def test_all_nodes_end_after_any_step_of_resharding(end, steps_done):
     async def live(world, random):
@@ -62,7 +61,6 @@ def test_a_node_ends_after_its_reply(end, words):
     play(1, live)
 
 
-@pytest.mark.slow
 def test_a_node_ends_after_a_vote_during_resharding(end):
     async def live(world, random):
         cluster = SimulatedCluster(world, primaries=3, replicas=1, node_timeout_ms=1000)

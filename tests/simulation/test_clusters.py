@@ -16,8 +16,6 @@ import pytest
 
 from tests.simulation.life import live
 
-pytestmark = pytest.mark.slow
-
 _SEEDS = int(os.environ.get("PYREDIS_TEST_SEEDS", "500"))
 _PER_TEST = 10
 

@@ -18,8 +18,6 @@ from pyredis_cluster.testing.simulation.client import SimulatedClient
 from pyredis_cluster.testing.simulation.world import SimulatedHost, SimulatedWorld
 from tests.simulation.playing import play
 
-pytestmark = pytest.mark.slow
-
 _SEEDS = int(os.environ.get("PYREDIS_TEST_SEEDS", "500")) // 10
 _PER_TEST = 10
 _LIVES = 5

@@ -12,7 +12,7 @@ from tests.simulation.cluster import SimulatedCluster
 from tests.simulation.playing import play
 from tests.simulation.sentinels import Watched
 
-pytestmark = pytest.mark.short
+pytestmark = pytest.mark.level(2)
 
 
 def test_neither_half_of_four_primaries_serves() -> None:

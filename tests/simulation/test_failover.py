@@ -12,8 +12,6 @@ import pytest
 from pyredis_cluster.testing.simulation.world import SimulatedWorld
 from tests.simulation.cluster import SimulatedCluster, core_of
 
-pytestmark = pytest.mark.slow
-
 DEFAULT_TIMEOUT_MS = 15_000
 # A simulated failover usually takes a fifth of this CPU time.
 CPU_LIMIT_S = 0.7

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from pyredis_cluster.cluster.initial_config import even_ranges
 from pyredis_cluster.testing.simulation.world import SimulatedHost, SimulatedWorld
 from tests.simulation.cluster import PORT, SimulatedCluster, core_of
@@ -51,7 +49,6 @@ def agree_on_successor(hosts: list[SimulatedHost], lost_id: str) -> bool:
     return len(successors) == 1 and lost_id not in {node_id for node_id, _ in successors}
 
 
-@pytest.mark.slow
 def test_a_hundred_nodes_form_a_cluster_and_get_over_the_loss_of_a_primary() -> None:
     with SimulatedWorld(seed=100) as world:
         cluster = SimulatedCluster(

@@ -16,6 +16,8 @@ from tests.simulation.rules import (
     ViolationError,
 )
 
+pytestmark = pytest.mark.level(2)
+
 
 def test_an_epoch_is_won_once() -> None:
     rule = OnePrimaryPerEpoch()

@@ -19,8 +19,6 @@ from pyredis_cluster.sentinel.instance import Master
 from pyredis_cluster.sentinel.state import SentinelState
 from tests.simulation.sentinels import EpochsRise, LeadersHaveAMajority, OneLeaderPerEpoch, live
 
-pytestmark = pytest.mark.slow
-
 _SEEDS = int(os.environ.get("PYREDIS_TEST_SENTINEL_SEEDS", "300"))
 _PER_TEST = 10
 _CAUGHT_WITHIN = 100

@@ -10,8 +10,6 @@ from pyredis_cluster.cluster.migration.job import Job
 from pyredis_cluster.server.cluster.migration.outflow import Outflow
 from tests.simulation.slot_migration import live
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize("seed", range(12))
 def test_no_write_is_lost(seed):

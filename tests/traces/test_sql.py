@@ -4,11 +4,7 @@ import json
 
 import pytest
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.long,
-    pytest.mark.parametrize("database", ["sqlite", "postgresql"]),
-]
+pytestmark = pytest.mark.parametrize("database", ["sqlite", "postgresql"])
 
 RACE = (True, "")
 NO_RACE = (False, "")

@@ -16,8 +16,6 @@ import pytest
 from tests.support.servers import skip_without
 from tests.traces.system_calls import TRACED, read_runs
 
-pytestmark = pytest.mark.long
-
 PYTEST = (sys.executable, "-m", "pytest", "-q", "-ppyredis_cluster.testing.plugin", "-pno:cacheprovider")
 STRACE = ("strace", "-f", "--seccomp-bpf", "-yy", "-e", "trace=?" + ",?".join(TRACED))
 

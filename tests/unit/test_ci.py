@@ -35,7 +35,7 @@ def test_chaos(): fail_once("lost")
 TESTS = Path(__file__).parents[1]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.skipif(sys.platform != "linux", reason="CI runs on Linux")
 @pytest.mark.parametrize(
     ("selected", "code", "said"),
@@ -117,7 +117,7 @@ def test_all_ports_of_a_place_are_reserved() -> None:
             PortReservation(1, among=range(port, port + 4))
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_missing_servers_take_one_line(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(SKIPPING)
     result = pytester.runpytest("-p", "no:asyncio", plugins=[lacking.Lacking(is_strict=False)])
@@ -125,7 +125,7 @@ def test_missing_servers_take_one_line(pytester: pytest.Pytester) -> None:
     result.stdout.fnmatch_lines(["2 tests were skipped for lack of redis-7.2 (*); valkey-8.1 (* --all)."])
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_ci_fails_only_without_a_required_server(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:

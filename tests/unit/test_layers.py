@@ -15,8 +15,6 @@ import pytest
 import pyredis_cluster
 from pyredis_cluster.finders.private_names import PRIVATE_NAMES
 
-pytestmark = [pytest.mark.slow, pytest.mark.smoke]
-
 PACKAGE = "pyredis_cluster"
 ROOT = Path(pyredis_cluster.__file__).parent
 
@@ -256,7 +254,7 @@ def test_no_module_imports_itself_by_way_of_others(trees: dict[Path, ast.Module]
     assert sorted(str(path.relative_to(ROOT)) for path in graph) == []
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_type_checkers_find_unknown_names() -> None:
     """A module's `__getattr__` is hidden from type checkers. Otherwise, they would accept any name."""
     for path in sorted(ROOT.rglob("*.py")):

@@ -19,13 +19,13 @@ def run(script):
     return done.stdout.split()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_the_index_agrees_with_the_declarations():
     wanted = run("from tests.support.command_index import index_text; print(index_text())")
     assert inspect.getsource(index).split() == wanted, "run python -m tests.support.command_index"
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_the_generated_reply_to_command_agrees_with_the_declarations():
     # The order of subcommands depends on that of imports, so this needs a new process.
     agreements = run("""
@@ -62,7 +62,7 @@ print(*[name.decode() for name in first if first[name] != repr(COMMANDS[name])])
     assert changed_by_later_imports == []
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_server_imports_only_the_handlers_that_it_needs():
     imported = run("""
 import asyncio, sys
@@ -80,7 +80,7 @@ asyncio.run(main())
     assert sorted(imported) == ["info.command", "strings.values"]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(("kind", "most_modules"), [("Server", 345), ("Cluster", 445)])
 def test_a_first_client_needs_a_limited_number_of_modules(kind, most_modules):
     """Each module delays the first test of a run. Import those that it does not need at their first use."""

@@ -23,7 +23,7 @@ RELEASED = [
 ]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_every_class_and_function_can_be_imported():
     assert len(RELEASED) > 1000
     missing = [
@@ -71,7 +71,7 @@ CALLS = [
 ]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_every_call_is_still_possible():
     assert len(CALLS) > 200
     broken = []

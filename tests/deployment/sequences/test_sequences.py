@@ -57,7 +57,7 @@ def count_resources():
     return {"threads": threading.active_count(), "files": len(open_files)}
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize("shape", SHAPES)
 def test_methods_work_in_any_order(shape):
     kind, options, _ = SHAPES[shape]
@@ -75,7 +75,7 @@ def test_methods_work_in_any_order(shape):
         run_sequences(lambda: Machine(driver, initial, handle.endpoint and handle.endpoint[1]), SEQUENCES)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize("shape", SHAPES)
 def test_fault_commands_work_in_any_order_on_processes(shape, tmp_path):
     kind, options, words = SHAPES[shape]

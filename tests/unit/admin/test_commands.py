@@ -87,7 +87,7 @@ def test_nodes_that_cannot_be_asked_are_left_out_and_counted() -> None:
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_fix_does_not_touch_a_cluster_that_lacks_primaries_unless_forced() -> None:
     nodes = three()
     fake = FakeCluster(nodes[:2], "yes")
@@ -116,7 +116,7 @@ def test_fix_leaves_slots_uncovered_unless_told_yes() -> None:
 
 
 @pytest.mark.parametrize("learns", [True, False])
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_fix_succeeds_only_if_all_nodes_agree_afterwards(learns: bool) -> None:
     nodes = three()
     nodes[2].slots.discard(16383)

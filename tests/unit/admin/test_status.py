@@ -278,7 +278,7 @@ def test_a_node_that_may_not_tell_of_its_cluster() -> None:
         Observer(nodes.dial, address(7000)).look()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_node_that_is_cut_off_does_not_decide() -> None:
     """`status` shows the majority's view, although it first asks a node that considers all others failed."""
 

@@ -60,7 +60,7 @@ def test_a_password_in_the_url_overrides_rediscli_auth(cli, monkeypatch):
         assert cli("--no-auth-warning", "-u", url, "ping") == (0, "PONG\n", "")
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_tls_connects_only_with_a_trusted_certificate(cli):
     pytest.importorskip("trustme")
     with Server(tls=True) as server:
@@ -73,7 +73,7 @@ def test_tls_connects_only_with_a_trusted_certificate(cli):
         assert "certificate verify failed" in error
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_cluster_commands_use_the_given_password(cli):
     with Cluster(replicas_per_primary=0, config={"requirepass": "secret"}) as cluster:
         code, shown, _ = cli("-p", 1, "-a", "secret", "--cluster", "check", cluster.primaries[0].address)
@@ -124,7 +124,7 @@ def test_option_4_or_6_makes_the_client_try_that_ip_version_first(cli, monkeypat
     assert (tried[0], len(tried)) == ((first, 0.5), 2)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="needs a device that is always full")
 @pytest.mark.parametrize("words", ["cli -p PORT echo a", "--version", "status --help"])
 def test_write_error_on_stdout_is_reported_in_one_line(redis_server, words):
@@ -204,7 +204,7 @@ def test_invalid_option_exits_with_2_and_names_the_cause(cli, words, cause):
     assert cause in error
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_subscribe_prints_messages_byte_for_byte(redis_server):
     argv = [*PYREDIS_CLI, "-p", str(redis_server.port), "subscribe", "news"]
     with subprocess.Popen(argv, stdout=subprocess.PIPE) as process:
@@ -216,13 +216,13 @@ def test_subscribe_prints_messages_byte_for_byte(redis_server):
             process.kill()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_help_uses_the_built_in_manual_if_the_server_lacks_command_docs(cli):
     with Server(redis_version="6.2") as server:
         assert "  GETRANGE key start end\n  summary: " in cli("-p", server.port, "help", "getrange")[1]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_manual_gives_hints_and_completions_for_a_partial_command():
     manual = build_own_manual()
     hints = {

@@ -66,7 +66,7 @@ def test_an_rdb_download_to_a_directory_fails_and_changes_no_file(port, dump, ca
     assert files_beside(dump) == {dump.name: b"old"}
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 def test_an_rdb_download_interrupted_by_sigint_or_sigterm_keeps_the_old_file(
     port, dump, tmp_path, number, code
@@ -81,7 +81,7 @@ def test_an_rdb_download_interrupted_by_sigint_or_sigterm_keeps_the_old_file(
     assert files_beside(dump) == {dump.name: b"old"}
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_bigkeys_prints_its_summary_when_interrupted_by_ctrl_c(redis_server, tmp_path):
     redis_server.client().mset({f"key:{number}": "value" for number in range(100)})
     with (

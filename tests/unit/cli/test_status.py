@@ -20,7 +20,7 @@ from pyredis_cluster.cli.main import main
 from tests.support.ports import free_port, release_port
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_status_exits_with_0_for_a_healthy_cluster_and_with_1_while_a_slot_is_migrating(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -41,7 +41,7 @@ def test_status_exits_with_0_for_a_healthy_cluster_and_with_1_while_a_slot_is_mi
         assert "has slots 0 open, migrating to" in capsys.readouterr().out
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_status_accepts_certificate_options_with_a_rediss_url() -> None:
     pytest.importorskip("trustme")
     with Cluster(primaries=1, replicas_per_primary=0, tls=True) as cluster:
@@ -104,7 +104,7 @@ def test_status_watch_shows_the_last_known_state_when_all_nodes_stop(monkeypatch
     )
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_status_watch_shows_slot_moves_a_failover_and_why_the_cluster_is_down(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

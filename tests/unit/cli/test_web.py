@@ -26,7 +26,7 @@ from pyredis_cluster.diagnosis.timeline import ENTRIES_KEPT
 from pyredis_cluster.testing.servers.base import ServerGroup
 from tests.support.page_client import Tab
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 PASSWORD = "s3cr3t"
 CONFIG = {"enable-fault-command": "yes", "requirepass": PASSWORD}

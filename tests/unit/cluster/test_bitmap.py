@@ -14,7 +14,7 @@ slot_sets = st.sets(st.one_of(st.integers(0, 16383), st.integers(100, 120)), max
 
 @given(slot_sets)
 @settings(max_examples=100, deadline=None)
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_bits_and_ranges_give_the_slots_back(slots: set[int]) -> None:
     packed = bitmap.from_slots(slots)
     assert list(bitmap.bits(bitmap.to_int(packed))) == sorted(slots)

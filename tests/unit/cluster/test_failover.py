@@ -30,7 +30,7 @@ def all_well(world: World) -> bool:
     return all(node.core.ok for node in up)
 
 
-@pytest.mark.parametrize("node_timeout_ms", [pytest.param(50, marks=pytest.mark.slow), 200, 1000, 5000])
+@pytest.mark.parametrize("node_timeout_ms", [pytest.param(50, marks=pytest.mark.level(2)), 200, 1000, 5000])
 def test_a_replica_takes_over_and_the_former_primary_follows_it(world: World, node_timeout_ms: int) -> None:
     primaries = world.cluster(3, node_timeout_ms=node_timeout_ms)
     replicas = world.replicas(primaries, (7003, 7004, 7005), node_timeout_ms=node_timeout_ms)

@@ -47,7 +47,7 @@ def test_a_stranger_that_meets_us_is_met_in_turn(bench: Bench) -> None:
     bench.state.check()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_handshakes_are_one_per_address_and_bounded(bench: Bench) -> None:
     for port in [*range(1, 1010), 5, 6]:
         bench.hear(MessageType.MEET, A, port=port, bus_port=port)
@@ -368,7 +368,7 @@ def test_links_over_their_limit_are_dropped(bench: Bench) -> None:
     assert "total_cluster_links_buffer_limit_exceeded:2\r\n" in describe_info(bench.state)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_mutated_traffic_of_known_nodes_never_breaks_the_tables() -> None:
     bench = Bench()
     for node_id in (A, B):

@@ -89,7 +89,7 @@ messages = st.one_of(
 
 @given(messages)
 @settings(max_examples=60, deadline=None)
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_what_is_encoded_is_decoded_alike(message: tuple[Header, Body]) -> None:
     header, body = message
     decoded = decode(encode(header, body))

@@ -10,7 +10,7 @@ import pytest
 from pyredis_cluster.cluster.epochs import bump_without_consensus
 from tests.unit.cluster.world import Node, World
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 
 def disturb(world: World, nodes: list[Node], choose: random.Random, *, may_bump: bool = True) -> None:
@@ -39,7 +39,7 @@ def disturb(world: World, nodes: list[Node], choose: random.Random, *, may_bump:
 
 
 @pytest.mark.parametrize("seed", range(6))
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_cluster_recovers_from_whatever_happened(seed: int) -> None:
     choose = random.Random(seed)
     world = World()
@@ -66,7 +66,7 @@ def test_a_cluster_recovers_from_whatever_happened(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_replicas_end_up_where_administrators_put_them(seed: int) -> None:
     choose = random.Random(seed)
     world = World()
@@ -124,7 +124,7 @@ def votes(nodes: list[Node]) -> list[tuple[str, str]]:
 
 
 @pytest.mark.parametrize("seed", range(4))
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_failovers_leave_one_primary_for_each_slot(seed: int) -> None:
     choose = random.Random(seed)
     world = World()

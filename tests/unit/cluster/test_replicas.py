@@ -286,7 +286,7 @@ class TestMigration:
         replicas += world.replicas(primaries[1:2], [7006], **settings)
         return primaries, replicas
 
-    @pytest.mark.slow
+    @pytest.mark.level(2)
     def test_the_replica_of_least_id_goes_after_a_while(self, world: World) -> None:
         primaries, replicas = self.four(world)
         replicas[3].stop()
@@ -306,7 +306,7 @@ class TestMigration:
         for node in up:
             node.core.state.check()
 
-    @pytest.mark.slow
+    @pytest.mark.level(2)
     def test_nobody_goes_to_a_primary_that_never_had_replicas(self, world: World) -> None:
         primaries = world.cluster(3)
         spares = [world.add(port) for port in (7003, 7004)]
@@ -329,7 +329,7 @@ class TestMigration:
         world.run_until(lambda: late.port in [node.follows for node in spares])
 
     @pytest.mark.parametrize("settings", [{"allow_replica_migration": False}, {"migration_barrier": 3}])
-    @pytest.mark.slow
+    @pytest.mark.level(2)
     def test_directives_forbid_it(self, world: World, settings: dict[str, Any]) -> None:
         _, replicas = self.four(world, **settings)
         replicas[3].stop()
@@ -343,7 +343,7 @@ class TestMigration:
         world.run(20_000)
         assert replicas[0].follows == 7000
 
-    @pytest.mark.slow
+    @pytest.mark.level(2)
     def test_not_while_the_cluster_is_down(self, world: World) -> None:
         primaries, replicas = self.four(world)
         primaries[2].stop()

@@ -50,7 +50,7 @@ def names_in_search() -> set[str]:
     }
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_the_table_says_which_directives_act() -> None:
     read = names_in_code() | NAMED_BY_PATTERN | names_in_search()
     acting = {name for name, directive in DIRECTIVES.items() if directive.acts}

@@ -154,7 +154,7 @@ def values(config: Config) -> dict[str, Any]:
     return {name: config.value(name) for name in KNOWN}
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @given(SETTINGS, SETTINGS)
 @settings(max_examples=150, deadline=None)
 def test_a_rewritten_file_says_the_same(

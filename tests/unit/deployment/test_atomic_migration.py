@@ -9,8 +9,8 @@ products = pytest.mark.parametrize("product", [{"valkey_version": "9.0"}, {"redi
 
 
 @products
-@pytest.mark.parametrize("tls", [False, pytest.param(True, marks=pytest.mark.slow)])
-@pytest.mark.slow
+@pytest.mark.parametrize("tls", [False, True])
+@pytest.mark.level(2)
 async def test_an_atomic_migration_moves_the_slots_and_keys_of_several_primaries(product, tls):
     config = {"requirepass": "secret"}
     async with Cluster(replicas_per_primary=0, config=config, tls=tls, **product) as cluster:

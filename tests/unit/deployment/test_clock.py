@@ -160,7 +160,7 @@ def _clear_logs(servers: Cluster | SentinelGroup) -> None:
         node.log.clear()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 class TestCluster:
     async def test_a_failover_happens_only_after_the_node_timeout(self) -> None:
         async with Cluster(node_timeout_ms=15_000) as cluster, cluster.client() as client:
@@ -174,7 +174,7 @@ class TestCluster:
             assert all(node.core.ok for node in cluster.nodes if node.is_up)
             assert await client.get("key") == b"value"
 
-    @pytest.mark.long
+    @pytest.mark.level(3)
     async def test_advancing_a_year_marks_no_node_as_failed(self) -> None:
         async with Cluster() as cluster:
             cluster.node_for("key").run("SET", "key", "value", "EX", 365 * DAY_S)
@@ -200,7 +200,7 @@ class TestCluster:
             await cluster.wait_ready()
             assert asleep.is_replica
 
-    @pytest.mark.long
+    @pytest.mark.level(3)
     async def test_advancing_the_clock_causes_a_failover_with_a_partition_but_not_with_latency(self) -> None:
         async with Cluster(node_timeout_ms=15_000) as cluster:
             for node in cluster.nodes:
@@ -222,7 +222,7 @@ class TestCluster:
                 assert client.get("key") == b"value"
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 class TestSentinelGroup:
     async def test_advancing_the_clock_completes_a_sentinel_failover(self) -> None:
         async with SentinelGroup(down_after_ms=15_000) as group:
@@ -232,7 +232,7 @@ class TestSentinelGroup:
             assert group.primary is not lost
             await group.wait_ready()
 
-    @pytest.mark.long
+    @pytest.mark.level(3)
     async def test_advancing_a_sentinel_group_by_a_month_logs_no_failure(self) -> None:
         async with SentinelGroup(config={"repl-timeout": 10}) as group:
             _clear_logs(group)
@@ -250,7 +250,7 @@ def stop_time(monkeypatch: pytest.MonkeyPatch, module: str) -> None:
 class TestClusterClientsAfterFailover:
     """After a failover in skipped time, clients find the new primary, although their clocks stood still."""
 
-    @pytest.mark.slow
+    @pytest.mark.level(2)
     def test_a_sync_client_finds_the_new_primary_after_the_clock_is_advanced(
         self, monkeypatch: pytest.MonkeyPatch
     ) -> None:
@@ -264,7 +264,7 @@ class TestClusterClientsAfterFailover:
             cluster.clock.advance(seconds=30)
             assert client.get("key") == b"value"
 
-    @pytest.mark.slow
+    @pytest.mark.level(2)
     async def test_an_asyncio_client_finds_the_new_primary_after_the_clock_is_advanced(
         self, monkeypatch: pytest.MonkeyPatch
     ) -> None:
@@ -280,7 +280,7 @@ class TestClusterClientsAfterFailover:
 
 class TestVirtualTime:
     @virtual_time
-    @pytest.mark.long
+    @pytest.mark.level(3)
     async def test_advancing_a_year_expires_keys_and_ends_sleeps(self) -> None:
         loop = asyncio.get_running_loop()
         async with Cluster() as cluster, cluster.client() as client:

@@ -66,7 +66,7 @@ async def test_the_commands_and_wires_arguments_of_a_fault_accept_a_single_strin
         assert await client.get("key") == b"value"
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize("seconds", [math.inf, 20], ids=["resumed", "for a time"])
 async def test_a_write_to_a_paused_primary_is_acknowledged_but_lost_after_a_failover(seconds: float) -> None:
     async with Cluster(node_timeout_ms=1000) as cluster:

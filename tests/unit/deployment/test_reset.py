@@ -49,7 +49,7 @@ def observe_server(node):
 
 
 @pytest.mark.parametrize("kind", [Server, Cluster])
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_reset_undoes_random_sequences_of_data_and_admin_commands(kind):
     with kind(config={"enable-debug-command": "yes", "slowlog-log-slower-than": -1}) as servers:
         nodes = getattr(servers, "nodes", [servers])
@@ -113,7 +113,7 @@ async def test_a_reset_after_common_admin_commands_does_not_restart_the_server(v
         assert server.server is before
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_reset_succeeds_while_the_server_runs_an_endless_script():
     with Server() as server, socket.create_connection((server.host, server.port)) as client:
         server.run("CONFIG", "SET", "busy-reply-threshold", 1)
@@ -123,7 +123,7 @@ def test_a_reset_succeeds_while_the_server_runs_an_endless_script():
         assert server.run("DBSIZE") == 0
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_reset_empties_a_writable_replica():
     with SentinelGroup(replicas=1, sentinels=0, config={"replica-read-only": "no"}) as group:
         group.reset()
@@ -132,7 +132,7 @@ def test_a_reset_empties_a_writable_replica():
         assert group.replicas[0].run("DBSIZE") == 0
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_single_server_imports_no_cluster_or_sentinel_modules():
     script = "import sys, pyredis_cluster\nwith pyredis_cluster.Server(): print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", script], text=True).split()

@@ -81,7 +81,7 @@ async def test_a_cluster_snapshot_restores_data_roles_and_slots() -> None:
 
 
 @virtual_time
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_snapshot_can_be_restored_into_another_cluster_only_with_the_same_node_count() -> None:
     async with Cluster(primaries=2, replicas_per_primary=0) as one, Cluster(primaries=2) as larger:
         await one.move_slots([0], one.nodes[1])

@@ -16,7 +16,7 @@ from pyredis_cluster.diagnosis.timeline import TextTimeline
 from pyredis_cluster.testing.servers.base import ServerGroup
 from tests.support.troubles import NODE_TIMEOUT_MS, SCENARIOS, Scenario, expect, expect_no_failover
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 
 class InProcess:

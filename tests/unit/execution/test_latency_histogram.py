@@ -26,7 +26,7 @@ def test_percentiles_and_distribution() -> None:
     assert distribution(counts) == {1: 98, 16: 99, 1_073_741: 100}
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_many_different_durations_share_buckets() -> None:
     counts = Counts(int, dict.fromkeys(range(100_000), 1))
     percentiles = [percentile_us(counts, each) for each in range(101)]

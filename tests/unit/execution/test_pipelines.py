@@ -9,6 +9,8 @@ from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.persistence.rdb.dump import dump_payload
 from tests.support.inprocess import Harness
 
+pytestmark = pytest.mark.level(2)
+
 ODD_KEYS = {
     b"list": "RPUSH list a",
     b"long": f"SET long {'x' * 2000}",

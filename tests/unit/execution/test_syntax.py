@@ -177,7 +177,7 @@ def test_the_syntaxes_of_all_commands_are_of_the_notation() -> None:
 
 
 @given(st.lists(st.sampled_from(LEXEMES), max_size=12).map(" ".join))
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_any_text_is_parsed_or_refused(text: str) -> None:
     try:
         tree = argument_tree(_command(text, 1))

@@ -19,7 +19,7 @@ import pytest
 
 from tests.unit.finders.rehearsing import rehearse
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 MANUAL = Path(__file__).parents[3] / "docs/reference/bug-search.md"
 

@@ -9,7 +9,7 @@ import redis
 
 from pyredis_cluster.testing.finding.backoff import skip_backoff
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 PACKAGES = ["redis", "redis.asyncio", "valkey", "valkey.asyncio"]
 # The blocking pipeline of valkey-py does not pause.

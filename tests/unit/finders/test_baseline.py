@@ -72,7 +72,7 @@ def test_a_baseline_update_on_a_full_disk_leaves_the_file_unchanged(baseline_wit
     assert {path.name: path.read_text() for path in Path().iterdir()} == {"known": ENTRY}
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize("setting", ['redis_baseline = "known" # ours', "addopts = --redis-baseline=known"])
 def test_a_baseline_written_from_a_subdirectory_also_matches_from_the_project_root(
     pytester, monkeypatch, setting

@@ -11,7 +11,7 @@ from tests.support.ports import free_port
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 PAY = """
 def pay(client):
@@ -72,7 +72,7 @@ def test_if_no_test_passes_the_report_explains_why_no_fault_was_tried(search):
     result.stdout.fnmatch_lines(["No fault was tried, because none of the tests * has passed."])
 
 
-@pytest.mark.smoke
+@pytest.mark.level(1)
 def test_a_finding_is_printed_with_its_line_example_and_replay_command_and_fails_the_run(search):
     report = search(PAY + PAY.replace("def test_pay", "def test_again").partition("\n\n")[2])
     assert report["result"].ret == 1
@@ -133,7 +133,7 @@ def test_the_same_lost_script_error_at_several_lines_is_reported_as_one_finding(
     result.stdout.fnmatch_lines(lines)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize(
     ("work", "point", "advice"),
     [
@@ -217,7 +217,7 @@ def test_expired_cache_value_is_reported_only_if_the_code_crashes(search, read, 
     assert search(suite, "--redis-fault-kinds=expiry")["outcomes"] == outcomes
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_key_that_expires_during_a_failover_is_not_blamed_on_the_application(search):
     suite = """
     def test_it(redis_cluster):
@@ -267,7 +267,7 @@ def test_a_test_that_cannot_be_called_twice_is_not_reported_as_no_recovery(searc
     assert search(suite)["outcomes"] == []
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize(
     ("address", "outcomes"), [("primary.client(**RETRY)", ["no_recovery"]), ("client()", [])]
 )
@@ -285,7 +285,7 @@ def test_a_client_pinned_to_a_dead_primary_is_reported_but_a_sentinel_client_is_
     assert search(suite, "--redis-fault-kinds=dead")["outcomes"] == outcomes
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.skipif(redis.VERSION < (8, 2), reason="older versions refresh after each error")
 @pytest.mark.parametrize(("retry_count", "failure_count"), [(10, 0), (0, 1)])
 def test_a_cluster_client_that_limits_its_slot_refreshes_is_not_reported_as_no_recovery(
@@ -306,7 +306,7 @@ def test_a_cluster_client_that_limits_its_slot_refreshes_is_not_reported_as_no_r
     assert len(report["dismissed"]) == failure_count
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_blpop_consumer_that_does_not_reconnect_after_a_restart_is_reported(search):
     suite = """
     def consume(client, jobs):
@@ -426,7 +426,7 @@ def test_internal_error_fails_the_search_and_keeps_earlier_findings(search, monk
     assert ("update the baseline again" in str(report["result"].stdout)) == bool(options)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_the_time_limit_stops_a_fixture_teardown_that_hangs_after_the_fault(search):
     suite = """
     @pytest.fixture
@@ -441,7 +441,7 @@ def test_the_time_limit_stops_a_fixture_teardown_that_hangs_after_the_fault(sear
     assert search(suite, "--redis-fault-timeout=0.5")["outcomes"] == ["applied_twice"]
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_results_of_xdist_workers_are_merged_into_one_report(search):
     report = search(PAY + PAY.replace("pay", "refund"), "-p", "xdist.plugin", "-n", "2")
     assert (len(report["findings"][0]["runs"]), report["tried"], report["tests"]) == (2, 4, 2)

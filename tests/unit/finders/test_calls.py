@@ -9,7 +9,7 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 LOST = "--redis-fault-kinds=lost_request"
 
@@ -106,7 +106,7 @@ def test_errors_swallowed_by_the_same_except_clause_are_grouped_into_one_finding
     assert (finding["rule"], finding["function"], len(finding["runs"])) == ("swallowed_error", "work", 3)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize(
     ("handler", "rule", "levels"),
     [
@@ -151,7 +151,7 @@ def test_a_subscriber_that_dies_is_an_error_and_a_slow_one_is_dismissed_or_a_war
     assert (verdicts(report), [each["level"] for each in report["findings"]]) == ([rule], levels)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_blpop_that_hangs_until_the_time_limit_is_reported_as_no_timeout_not_dead_listener(search):
     app = 'def work(client, done): client.blpop("jobs", 0.1); done.set()'
     suite = """
@@ -164,7 +164,7 @@ def test_a_blpop_that_hangs_until_the_time_limit_is_reported_as_no_timeout_not_d
     assert verdicts(search(suite, *options, app=app)) == ["no_timeout"]
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_pubsub_run_in_thread_worker_that_dies_is_reported_as_dead_listener(search):
     app = """
     def listen(client, handler):
@@ -183,7 +183,7 @@ def test_a_pubsub_run_in_thread_worker_that_dies_is_reported_as_dead_listener(se
     assert (finding["rule"], finding["function"]) == ("dead_listener", "listen")
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize(
     ("work", "point"),
     [
@@ -291,7 +291,7 @@ def test_the_clients_retry_pauses_use_up_the_duration_of_an_outage_without_real_
     assert search(suite.replace("ATTEMPTS", "+3"), *options, app=COUNT)["rules"] == []
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_the_search_skips_similar_faults_after_a_client_without_timeout_hangs_once(search):
     suite = "def test_it(redis_server):\n    app.count(redis_server.client(**dict.fromkeys(OFF)))"
     suite += "\nOFF = 'socket_timeout', 'socket_keepalive'"

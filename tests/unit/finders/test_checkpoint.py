@@ -157,7 +157,7 @@ async def test_a_restart_fault_keeps_unexpired_keys_but_a_reset_drops_all_keys(s
     assert node.run("DBSIZE") == 0
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_checkpoint_restores_keys_on_their_new_node_after_a_migration_or_failover():
     async with Cluster(primaries=3, replicas_per_primary=1) as cluster:
         for key in "abc":
@@ -187,7 +187,7 @@ async def test_a_checkpoint_restores_the_ttl_of_unchanged_keys_that_are_read_or_
         assert [node.run("TTL", key) for key in ("brief", "used")] == [5, 100]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize("expiry", [(), ("EX", 100)])
 async def test_checkpoints_moved_to_disk_do_not_keep_their_values_in_memory(servers, node, expiry, request):
     size = 1_000_000

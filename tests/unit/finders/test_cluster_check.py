@@ -302,8 +302,8 @@ def test_known(redis_server):
 """
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.long)])
+@pytest.mark.level(2)
+@pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.level(3))])
 def test_pytest_run_fails_on_errors_and_writes_the_json_report(pytester, workers):
     pytester.makepyfile(test_shop=SUITE)
     result = pytester.runpytest_subprocess(*OPTIONS, "-n", workers, "--redis-cluster-check-json=out/a.json")
@@ -320,7 +320,7 @@ def test_pytest_run_fails_on_errors_and_writes_the_json_report(pytester, workers
     assert json.loads((pytester.path / "out/a.json").read_text())["warnings"][0]["command"] == "KEYS"
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_allow_list_in_the_ini_file_hides_findings(pytester):
     pytester.makepyfile(test_shop=SUITE)
     options = (*OPTIONS, "--redis-cluster-check", "-o")
@@ -329,7 +329,7 @@ def test_allow_list_in_the_ini_file_hides_findings(pytester):
     result.stderr.fnmatch_lines(["*redis_cluster_allow: 'crossslot': there is no rule*"])
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_baseline_hides_its_findings_even_if_lines_move_but_a_new_finding_fails_the_run(pytester):
     pytester.makepyfile(test_shop=SUITE)
     options = (*OPTIONS, "--redis-cluster-check", "-o", "redis_baseline=known.txt")

@@ -48,7 +48,7 @@ def report_of(servers, test, *kinds, **options):
     return str(failure.value)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize("point", ["late_reply:subscribe:1", "restart:subscribe:1:waiting"])
 def test_subscribing_to_a_sentinel_succeeds_despite_a_late_reply_or_restart_fault(redis_sentinel, point):
     with inject_fault(parse_point(point), None, FaultChoice(outage_s=0.1)) as injector:
@@ -239,7 +239,7 @@ def test_a_server_with_an_aof_keeps_its_data_after_the_kill_fault():
 
 
 @pytest.mark.parametrize("run", [lambda work: asyncio.run(work()), lambda work: virtual_time(work)()])
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_try_faults_finds_a_lost_write_if_the_test_starts_and_stops_a_cluster_in_its_event_loop(run):
     async def work():
         async with Cluster() as cluster, cluster.client() as client:
@@ -254,7 +254,7 @@ def test_try_faults_finds_a_lost_write_if_the_test_starts_and_stops_a_cluster_in
     assert "; 1 failed" in str(failure.value)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_the_report_separates_wrong_results_from_client_errors_and_shows_equal_failures_once(redis_server):
     def test():
         assert redis_server.client(**RETRY).incr("a") == 1
@@ -364,7 +364,7 @@ def test_try_faults_fails_if_none_of_the_chosen_faults_applies_to_any_request(re
     assert "None of these faults applies to any request: reshard." in report
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_hanging_run_is_stopped_by_the_time_limit(redis_server):
     def test():
         with contextlib.suppress(redis.ConnectionError):
@@ -434,8 +434,8 @@ def test_unmarked(client):
 """
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.long)])
+@pytest.mark.level(2)
+@pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.level(3))])
 def test_the_redis_faults_marker_reruns_sync_async_and_unittest_tests_with_faults(pytester, workers):
     pytester.makepyfile(test_shop=SUITE, test_then="def test_next(): pass")
     result = pytester.runpytest_subprocess(*OPTIONS, "-n", workers)
@@ -453,7 +453,7 @@ def test_the_redis_faults_marker_reruns_sync_async_and_unittest_tests_with_fault
     )
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_pytest_options_enable_faults_choose_their_kinds_replay_one_and_allow_errors(pytester):
     pytester.makepyfile(test_shop=SUITE)
 
@@ -494,7 +494,7 @@ def test_nothing():
 """
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_faults_are_injected_into_a_tests_own_servers_and_a_session_without_requests_fails(pytester):
     pytester.makepyfile(test_own=OWN_SERVERS)
     pytester.runpytest_inprocess(*OPTIONS, "--redis-faults").assert_outcomes(failed=2, passed=1)

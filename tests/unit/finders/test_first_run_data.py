@@ -4,7 +4,7 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 SUITE = """
 import os, uuid, pytest, {library}

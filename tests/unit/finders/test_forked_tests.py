@@ -9,9 +9,9 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="needs fork")]
+pytestmark = [pytest.mark.level(2), pytest.mark.skipif(sys.platform != "linux", reason="needs fork")]
 
-WITH_XDIST = pytest.param("-n1", marks=pytest.mark.long)
+WITH_XDIST = pytest.param("-n1", marks=pytest.mark.level(3))
 FORKING_PLUGIN = """
 import marshal, os, pytest
 from _pytest.runner import runtestprotocol

@@ -10,7 +10,7 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = [pytest.mark.slow, pytest.mark.long]
+pytestmark = pytest.mark.level(3)
 
 SHOP = """
 import os, redis.asyncio
@@ -163,6 +163,7 @@ WAYS = {
         "def test(name): assert not click.testing.CliRunner().invoke(view, [name]).exit_code",
     ),
 }
+SAMPLE = ("TestClient-async", "Django", "executor")
 
 
 @pytest.fixture
@@ -182,7 +183,9 @@ def search_through(pytester, monkeypatch):
     return run
 
 
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize(
+    "way", [pytest.param(way, marks=pytest.mark.level(2)) if way in SAMPLE else way for way in WAYS]
+)
 def test_search_finds_the_four_planted_bugs_through_each_framework(search_through, way):
     report = search_through(*WAYS[way])
     assert {(each["rule"], each["function"]) for each in report["findings"]} == BUGS

@@ -124,7 +124,7 @@ def test_using_sqlite_directly_is_a_side_effect_only_for_a_permanent_database_fi
     assert len(effects) == count
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 class TestSqlAlchemy:
     INSERT = "INSERT INTO orders VALUES (1)"
 

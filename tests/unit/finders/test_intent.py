@@ -8,7 +8,7 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 CRASH = "--redis-fault-kinds=app_crash"
 WORK = "def test_it(plain): app.work(plain)"

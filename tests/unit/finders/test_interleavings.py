@@ -59,7 +59,7 @@ def test_an_exception_listed_in_allow_errors_does_not_fail_try_interleavings(cli
     assert try_interleavings(count, count, check=check, allow_errors=redis.WatchError)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_try_interleavings_passes_if_a_push_wakes_a_blpop_and_fails_if_both_calls_block(client):
     take = partial(client.blpop, "jobs")
     assert try_interleavings(take, partial(client.rpush, "jobs", 1), check=all).startswith("2 orders")

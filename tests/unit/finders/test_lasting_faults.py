@@ -28,6 +28,8 @@ from pyredis_cluster.testing.finding.fault_block import inject_fault
 from tests.support.program import wait_until
 from tests.support.wire import ConnectionClosedError, RawClient
 
+pytestmark = pytest.mark.level(2)
+
 pytest_plugins = "pytester"
 
 NO_RETRY = {"retry": redis.retry.Retry(redis.backoff.NoBackoff(), 0)}
@@ -134,7 +136,7 @@ def test_acl_users_and_config_survive_a_restart_or_outage_fault(redis_server, ki
     assert redis_server.run("ACL", "USERS") == [b"default"]
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_race_fault_is_reported_as_not_reached_if_no_other_connection_uses_the_key_in_time(redis_server):
     def test():
         redis_server.client(socket_timeout=0.8, **NO_RETRY).set("a", 1)
@@ -144,7 +146,7 @@ def test_a_race_fault_is_reported_as_not_reached_if_no_other_connection_uses_the
         try_faults(test, "race")
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_the_time_limit_ends_a_run_whose_worker_thread_hangs_in_a_black_hole_fault(redis_server):
     def test():
         with ThreadPoolExecutor() as pool:
@@ -154,7 +156,7 @@ def test_the_time_limit_ends_a_run_whose_worker_thread_hangs_in_a_black_hole_fau
         try_faults(test, "black_hole", timeout_s=1)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_test_that_catches_the_time_limit_exception_is_still_reported_as_timed_out(redis_server):
     def test():
         with contextlib.suppress(BaseException):
@@ -187,7 +189,7 @@ def test_reply_and_disconnect_arrive_together_for_a_fault_between_requests(redis
 
 @pytest.mark.parametrize("kind", ["outage", "dead", "frozen", "black_hole", "late_reply"])
 @pytest.mark.parametrize("servers", [Cluster(), SentinelGroup(), SentinelGroup(**HOSTED)], ids=type)
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_servers_are_healthy_again_when_a_test_with_a_long_lasting_fault_ends(servers, kind):
     with servers as running:
         port = (running.node_for("a") if isinstance(servers, Cluster) else running.primary).port
@@ -212,14 +214,13 @@ def test_stopping_a_server_during_an_outage_does_not_wait_for_the_outage_to_end(
     assert time.monotonic() - began_s < 30
 
 
-@pytest.mark.slow
 def test_server_run_waits_until_an_outage_has_ended(redis_server):
     with at("outage:set:1:after", 0.05):
         redis_server.client().set("a", 1)
         assert redis_server.run("GET", "a") == b"1"
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_frozen_fault_leaks_no_socket_with_servers_in_the_tests_event_loop():
     async def work():
         async with SentinelGroup(**HOSTED) as group, group.client(socket_timeout=1) as client:
@@ -231,7 +232,6 @@ def test_a_frozen_fault_leaks_no_socket_with_servers_in_the_tests_event_loop():
 
 @on_linux
 @pytest.mark.parametrize(("kind", "error"), [("dead", ConnectionRefusedError), ("frozen", TimeoutError)])
-@pytest.mark.slow
 def test_after_a_dead_or_frozen_fault_the_old_primary_stays_unreachable_until_the_test_ends(
     redis_cluster, kind, error
 ):
@@ -357,7 +357,6 @@ def test_fault_kind_is_skipped_after_three_timeouts(redis_server):
     )
 
 
-@pytest.mark.slow
 def test_the_summary_names_the_fault_kinds_that_were_not_tried_and_what_they_require(
     redis_server, monkeypatch
 ):
@@ -384,7 +383,7 @@ def test_read(redis_server):
 """
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_the_marker_selects_the_outage_fault_and_the_replay_command_keeps_its_duration(pytester):
     pytester.makepyfile(test_shop=SUITE)
     options = ("-q", "-o", "asyncio_default_fixture_loop_scope=function", "--redis-fault-outage=0.5")

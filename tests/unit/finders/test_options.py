@@ -155,7 +155,7 @@ def test_the_help_of_up_and_run_lists_each_option_under_its_heading(command):
             assert option.opts[0] in section.split()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_pytest_without_bug_finder_options_imports_only_their_option_modules(pytester, monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     program = f"import pytest, sys; pytest.main([{PLUGIN!r}]); print(*sys.modules)"

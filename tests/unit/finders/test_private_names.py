@@ -21,7 +21,7 @@ SUITE = "import app\ndef test_it(redis_server): app.work(redis_server.client())"
 RACES = "--redis-fault-kinds=concurrent_call"
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_the_installed_dependencies_have_every_private_attribute_that_the_search_uses():
     program = f"""
 import {", ".join(name.module for name in INSTALLED)}
@@ -51,7 +51,7 @@ def test_a_private_attribute_is_reported_missing_only_if_its_package_is_imported
     assert bool(missing_names(Part.RUNS)) is is_missing
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(("part", "tried", "code"), [(Part.RUNS, 0, 1), (Part.RACES, 2, 0)])
 def test_the_report_names_a_missing_private_attribute_of_a_module_that_a_test_imports(
     search, monkeypatch, part, tried, code
@@ -63,7 +63,7 @@ def test_the_report_names_a_missing_private_attribute_of_a_module_that_a_test_im
     report["result"].stdout.fnmatch_lines(["*we rely on app._gone, which the installed version lacks*"])
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize("name", INSTALLED, ids=str)
 def test_the_search_skips_the_feature_that_needs_a_missing_private_attribute(name, tmp_path):
     for file, text in {"app.py": APP, "test_app.py": SUITE, "pytest.ini": ""}.items():

@@ -8,7 +8,7 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 KINDS = "--redis-fault-kinds=concurrent_call,app_crash"
 APP = """
@@ -69,7 +69,7 @@ def blocking(code):
 @pytest.mark.parametrize("form", [blocking, str])
 @pytest.mark.parametrize(
     ("servers", "client"),
-    [("redis_server", "Redis"), pytest.param("redis_cluster", "RedisCluster", marks=pytest.mark.long)],
+    [("redis_server", "Redis"), pytest.param("redis_cluster", "RedisCluster", marks=pytest.mark.level(3))],
 )
 def test_races_and_lost_data_are_reported_with_advice_but_the_fixed_functions_are_not(
     search, form, servers, client
@@ -105,7 +105,7 @@ def test_a_race_finding_names_the_function_that_sends_both_requests_and_can_be_r
     assert again | {"replay": finding["replay"]} == finding
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_replaying_a_race_with_pdb_opens_the_debugger_in_the_paused_call(pytester):
     pytester.makepyfile(
         "import app\ndef test_it(redis_server, capsys): app.view(redis_server.client())", app=COUNT
@@ -181,7 +181,7 @@ def test_a_call_that_leaves_a_background_task_running_is_not_checked_for_races(s
     assert report["not_reached"] == {"their calls leave background tasks that use Redis": 1}
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_two_calls_that_hang_when_run_concurrently_are_listed_as_not_checked(search):
     app = """
     def enter(r):

@@ -6,7 +6,7 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 PLUGIN = ("-p", "pyredis_cluster.testing.plugin")
 SEARCH = ("--redis-find-bugs-json=bugs.json", "--redis-fault-kinds=lost_request")

@@ -8,7 +8,7 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 ERRORS = "--redis-fail-on=error"
 WORK = "def test_it(plain): assert app.work(plain) or plain.llen('jobs')"
@@ -166,7 +166,7 @@ def test_with_keep_data_a_script_loaded_by_a_module_fixture_is_restored_for_each
     assert (report["rules"], report["unrepeatable"]) == (["lost_script"], [])
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_crashed_xdist_worker_fails_the_bug_search(search):
     suite = f"""
     {WORK}

@@ -188,7 +188,7 @@ def test_the_run_command_prints_its_progress_only_after_the_interval_has_passed(
     assert capsys.readouterr().err.startswith("2 of 5 points done after ")
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize("workers", ["-n0", "-n2"])
 def test_the_search_reports_progress_unused_comments_and_patterns_and_unchecked_functions(pytester, workers):
     pytester.makeconftest(f"import {progress_lines.__name__} as lines\nlines._INTERVAL_S = 0")
@@ -206,7 +206,7 @@ def test_the_search_reports_progress_unused_comments_and_patterns_and_unchecked_
     assert report["functions"]["not_checked"] == ["app.py::show"]
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_the_run_command_reports_unused_comments_and_patterns_and_checked_functions(pytester):
     suite = """
     import app, os, redis

@@ -44,7 +44,7 @@ def work(client, state):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(
     ("app", "kind"),
     [(SLOW_HANDLER, "lost_request"), (SLOW_SECOND_CALL, "lost_request"), (SLOW_PAIR, "concurrent_call")],
@@ -69,7 +69,7 @@ def test_it(plain, name):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(
     ("name", "value"),
     [
@@ -86,7 +86,7 @@ def test_a_used_up_share_drops_no_point_while_time_is_left(search, monkeypatch, 
     assert (report["points"], report["tried"], report["unchecked"]) == (3, 3, [])
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_each_function_gets_a_race_and_a_lost_reply_before_any_other_fault(search):
     kinds = "--redis-fault-kinds=lost_request,lost_reply,outage,concurrent_call"
     report = search(COUNTER_SUITE, kinds, "--redis-fault-budget=6", app=COUNTERS)
@@ -100,7 +100,7 @@ def test_unrepeatable_tests_fail_the_search_only_if_they_are_the_majority(tests,
     assert bool(results.errors) == is_error
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_race_is_still_reported_if_its_injection_point_then_runs_out_of_time(search, monkeypatch):
     clock = SimpleNamespace(monotonic=time.monotonic)
 
@@ -117,7 +117,7 @@ def test_a_race_is_still_reported_if_its_injection_point_then_runs_out_of_time(s
     assert [each["reason"] for each in report["unchecked"]] == [OUT_OF_SHARE.reason]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_try_interleavings_times_out_on_a_call_that_polls_with_blpop():
     with Server() as server:
         client = server.client()
@@ -140,7 +140,7 @@ def test_load_aware_timeout_waits_longer_when_the_process_gets_less_cpu_time(mon
     assert load_timeout.LoadAwareTimeout().is_exceeded(limit_s + 0.1, 1)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(
     "options",
     [

@@ -50,7 +50,7 @@ def effects(tmp_path):
         }
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize("trusted", TRUSTED)
 def test_a_library_that_a_trusted_package_calls_back_is_watched_like_any_other(effects, trusted):
     def call_all():

@@ -139,7 +139,7 @@ def sign_up(r):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(
     ("options", "rules", "reasons"),
     [
@@ -155,7 +155,7 @@ def test_a_library_that_only_a_repeated_call_uses_is_blocked_until_it_is_declare
     assert (report["rules"], [each["reason"] for each in report["unchecked"]]) == (rules, reasons)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_file_write_only_in_a_repeated_call_is_blocked_and_listed_as_not_checked(search, pytester):
     app = SIGN_UP.replace('click.unstyle("taken")', 'open("taken.txt", "w").close()')
     report = search("def test_it(plain): app.sign_up(plain)", "--redis-fault-kinds=concurrent_call", app=app)
@@ -165,7 +165,7 @@ def test_a_file_write_only_in_a_repeated_call_is_blocked_and_listed_as_not_check
     assert not (pytester.path / "taken.txt").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_the_report_names_a_harmless_packages_entry_that_is_not_installed(search):
     options = [f"--redis-harmless-packages={name}" for name in ("click", "clikc", "this")]
     suite = "def test_it(plain): app.sign_up(plain)"

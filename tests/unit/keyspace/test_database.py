@@ -50,7 +50,7 @@ def _check(db: Database) -> None:
 
 @settings(max_examples=50, deadline=None)
 @given(_steps)
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_indexes_agree_with_the_keys(steps: list[tuple[str, bytes, int]]) -> None:
     keyspace = _keyspace()
     db = keyspace.databases[0]

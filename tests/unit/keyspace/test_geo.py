@@ -50,7 +50,7 @@ def _index(chance: random.Random, count: int) -> SortedSet:
 
 
 @pytest.mark.parametrize("is_box", [False, True])
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_no_member_in_the_cells_is_left_out(is_box: bool) -> None:
     """A search finds the same members in the same order as a reference that checks every member."""
     chance = random.Random(2)

@@ -69,7 +69,7 @@ def test_runs_that_do_not_add_up_are_refused(runs: bytes) -> None:
             use(data)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_the_self_test_passes_and_finds_faults(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pyredis_cluster.keyspace.hyperloglog_check._MOST_ELEMENTS", 1000)
     check_hyperloglogs(random.Random(1), SPARSE_BYTES)

@@ -103,7 +103,7 @@ def flat(reply: Any) -> Any:
     return [flat(each) for each in reply] if isinstance(reply, list) else reply
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @given(replies)
 def test_clients_read_what_was_meant(reply: Any) -> None:
     assert read(encode(reply, 3)) == reply

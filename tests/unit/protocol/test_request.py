@@ -92,7 +92,7 @@ def mutate(data: bytes, changes: Iterable[tuple[int, int, str]]) -> bytes:
     return bytes(mutated)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @given(stream=streams, places=cuts, changes=mutations)
 @example(b"*2\r\n+$\r\n$1\r\na\r\n", [], [])
 @example(b"*2\r\n:5\r\n$1\r\n$\r\n", [], [])
@@ -117,7 +117,7 @@ def test_the_parsers_agree_on_clients_without_password(stream: bytes, places: li
     both(*cut(stream, places), authenticated=False)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @given(stream=streams, places=cuts, changes=mutations)
 def test_cuts_do_not_matter(stream: bytes, places: list[int], changes: list[tuple[int, int, str]]) -> None:
     """The result is the same whether the data arrives byte by byte, in pieces or at once."""
@@ -127,7 +127,7 @@ def test_cuts_do_not_matter(stream: bytes, places: list[int], changes: list[tupl
     assert strictly(bytes([byte]) for byte in data) == at_once
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @given(st.lists(st.lists(words, min_size=1, max_size=12), max_size=8), cuts)
 def test_what_is_sent_arrives(requests: list[Request], places: list[int]) -> None:
     """Any arguments, split in any way, are parsed correctly."""

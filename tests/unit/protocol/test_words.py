@@ -63,7 +63,7 @@ def test_quoted_words_come_back(words: list[bytes]) -> None:
 
 
 @given(st.text(alphabet="ab\"'\\ \t\v\0nx4", max_size=30))
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_any_line_gives_words_or_unbalanced(text: str) -> None:
     try:
         words = split_words(text.encode())

@@ -87,7 +87,7 @@ def test_pieces_are_shared_and_not_copied() -> None:
     assert first[0] is second[0] is piece
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_what_is_long_goes_bit_by_bit_too() -> None:
     backlog = fed(10 * CHUNK, 100 * CHUNK)
     assert 10 * CHUNK <= backlog.length <= 11 * CHUNK
@@ -102,7 +102,7 @@ def test_a_limit_ends_after_whole_pieces() -> None:
     assert text(backlog.since(3 * CHUNK + 1, 10 * CHUNK)) == numbered(3 * CHUNK + 1, CHUNK + 7)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @settings(max_examples=150, deadline=None)
 @given(
     size=st.integers(1, 5 * CHUNK),

@@ -72,7 +72,7 @@ def check(bench: Bench) -> None:
     assert [line for line in again.lines() if "current-epoch" not in line] == lines
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_damaged_hellos(bench: Bench) -> None:
     rng = random.Random(1)
     for number in range(MUTATIONS):
@@ -89,7 +89,7 @@ def test_damaged_hellos(bench: Bench) -> None:
     assert [each[b"port"] for each in fields] == [b"26399"]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(("port", "text"), [(6379, MASTER_INFO), (6380, REPLICA_INFO)])
 def test_damaged_info(bench: Bench, port: int, text: bytes) -> None:
     rng = random.Random(2)
@@ -125,7 +125,7 @@ def any_reply(rng: random.Random, depth: int = 0) -> object:
             return [any_reply(rng, depth + 1) for _ in range(rng.randrange(5))]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_replies_of_any_shape_at_any_time(bench: Bench) -> None:
     rng = random.Random(3)
     admin.debug(bench.state, [b"ping-period", b"100"])
@@ -143,7 +143,7 @@ def test_replies_of_any_shape_at_any_time(bench: Bench) -> None:
     check(bench)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_liars_do_not_keep_the_others_from_failing_over() -> None:
     world = World()
     master, replicas = world.group(3, 4)

@@ -57,7 +57,7 @@ class TestProtectedMode:
 
 class TestIdleClients:
     @pytest.mark.both_loops
-    @pytest.mark.slow
+    @pytest.mark.level(2)
     async def test_are_closed(self) -> None:
         async with (
             serving(timeout=60, loglevel="verbose", hz=100) as server,

@@ -10,6 +10,8 @@ from pyredis_cluster.protocol.slots import key_slot
 from tests.simulation.cluster import SimulatedCluster, core_of
 from tests.simulation.playing import play
 
+pytestmark = pytest.mark.level(2)
+
 SLOT = key_slot(b"b")  # of the source; `a` is a key of the target
 VALKEY = {"valkey_version": "9.1", "cluster_databases": "3"}
 REDIS = {"redis_version": "8.6"}
@@ -283,8 +285,6 @@ async def test_the_pause_has_a_limit_and_a_late_target_loses_the_writes_since(s)
 
 
 @scenario()
-@pytest.mark.slow
-@pytest.mark.slow
 async def test_the_pause_waits_until_little_is_unsent(s):
     lag = (
         "slot-migration-max-failover-repl-bytes"

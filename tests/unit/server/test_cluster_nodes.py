@@ -61,7 +61,7 @@ def error(reply: Any) -> str:
     return str(reply)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_two_nodes_redirect_publish_and_survive_a_restart(make: NodeFactory, tmp_path: Path) -> None:
     one, two = await pair(make)
     assert one.run("SET {a}x 1") == error_of_moved(two, "{a}x")
@@ -253,7 +253,7 @@ async def test_a_taken_bus_port_stops_the_start(make: NodeFactory) -> None:
         await make(cluster_port=node.port + 10000)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_file_that_cannot_be_saved_ends_the_server(
     make: NodeFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -305,7 +305,7 @@ async def test_a_fault_of_ours_is_logged_and_costs_the_link_alone(
     assert any("RuntimeError: a bug" in line for line in node.lines)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_frozen_node_is_silent_until_it_thaws(make: NodeFactory) -> None:
     one, two = await pair(make, cluster_node_timeout=300)
     one.server.freeze(60_000)
@@ -314,7 +314,7 @@ async def test_a_frozen_node_is_silent_until_it_thaws(make: NodeFactory) -> None
     await until(lambda: "fail" not in two.cluster.core.nodes_text())
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_peer_that_does_not_read_is_dropped_at_the_limit(make: NodeFactory) -> None:
     one, two = await pair(make, cluster_link_sendbuf_limit=1 << 20)
     two.server.freeze(60_000)
@@ -328,7 +328,7 @@ async def test_a_peer_that_does_not_read_is_dropped_at_the_limit(make: NodeFacto
     two.server.freezer.thaw()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_memory_of_links_includes_messages_of_a_transaction(make: NodeFactory) -> None:
     one, _ = await pair(make)
     for request in (("MULTI",), ("INFO", "memory"), ("PUBLISH", "ch", bytes(10_000)), ("INFO", "memory")):
@@ -340,7 +340,7 @@ async def test_memory_of_links_includes_messages_of_a_transaction(make: NodeFact
     assert after > before + 10_000
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_stranger_that_does_not_read_is_not_answered_for_ever(make: NodeFactory) -> None:
     node = await make()
     _, writer = await asyncio.open_connection("127.0.0.1", node.port + 10000)
@@ -379,7 +379,7 @@ async def test_links_that_debug_closes_are_opened_again(make: NodeFactory) -> No
     assert not before & {link.link_id for link in links(state)}
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_messages_that_debug_has_ignored(make: NodeFactory) -> None:
     one, two = await pair(make, enable_debug_command="yes")
     listener = one.connect()

@@ -68,7 +68,7 @@ def error(reply: Any) -> str:
     return str(reply)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_replica_gets_the_data_and_serves_reads(make: NodeFactory) -> None:
     primary, replica = await pair(make)
     moved = f"MOVED {primary.run('CLUSTER KEYSLOT key:1')} 127.0.0.1:{primary.port}"
@@ -95,7 +95,7 @@ async def test_a_replica_gets_the_data_and_serves_reads(make: NodeFactory) -> No
     assert error(replica.run("GET key:1")) == moved
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_reset_replica_is_a_primary_without_keys(make: NodeFactory) -> None:
     primary, replica = await pair(make)
     assert replica.run("DBSIZE") == 20
@@ -107,7 +107,7 @@ async def test_a_reset_replica_is_a_primary_without_keys(make: NodeFactory) -> N
     assert replica.run("CLUSTER RESET HARD") == b"OK"
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_restarted_replica_follows_again(make: NodeFactory) -> None:
     primary, replica = await pair(make)
     replica.server.shutdown(save=False, now=True, force=True)
@@ -120,7 +120,7 @@ async def test_a_restarted_replica_follows_again(make: NodeFactory) -> None:
     assert again.run("GET new") == b"1"
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_who_waits_for_keys_is_sent_away_when_the_node_becomes_a_replica(make: NodeFactory) -> None:
     primary, node = await make(), await make()
     primary.run("CLUSTER SET-CONFIG-EPOCH 1")
@@ -145,7 +145,7 @@ async def test_who_waits_for_keys_is_sent_away_when_the_node_becomes_a_replica(m
     await until(lambda: is_in_sync(primary, node))
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_what_is_published_in_a_shard_reaches_its_replica(make: NodeFactory) -> None:
     primary, replica = await pair(make)
     # SPUBLISH only counts subscribers of the node that gets the command. In the second round, that is the
@@ -158,7 +158,7 @@ async def test_what_is_published_in_a_shard_reaches_its_replica(make: NodeFactor
         assert listener.read_all() == [[b"smessage", b"ch", b"hello"]]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_replicas_of_a_new_cluster_are_spread_evenly() -> None:
     async with Cluster(primaries=2, replicas_per_primary=2) as cluster:
         ids = [node.node_id for node in cluster.primaries]

@@ -13,6 +13,8 @@ from pyredis_cluster.server.cluster.nodes_file import NodesFile
 from pyredis_cluster.testing.servers.cluster import Cluster
 from tests.support.clusters import until
 
+pytestmark = pytest.mark.level(2)
+
 SLOT = 3300
 """The slot of the key `b`, which the first primary owns."""
 VALKEY = {"valkey-version": "9.1", "cluster-databases": 3, "cluster-ping-interval": 100}
@@ -44,7 +46,6 @@ def marks(cluster):
     return [other and numbers[other.node_id] for other in others]
 
 
-@pytest.mark.slow
 async def test_fixtures_move_copy_and_reset_all_databases(cluster):
     snapshot = cluster.snapshot()
     await cluster.move_slots([SLOT], cluster.nodes[1])
@@ -65,7 +66,6 @@ async def test_keys_of_any_database_hold_a_slot_until_it_is_lost(cluster):
     await until(lambda: sizes(cluster) == [0] * 4)
 
 
-@pytest.mark.slow
 async def test_move_copy_and_flushslot_reach_the_replica(cluster):
     keyspace = cluster.nodes[2].server.state.keyspace
     for line, counts in (
@@ -99,7 +99,6 @@ async def test_setslot_changes_nothing_without_its_replicas(cluster):
 
 
 @pytest.mark.both_loops
-@pytest.mark.slow
 async def test_an_empty_shard_fails_over_and_a_shard_follows_its_last_slot(cluster):
     former = await cluster.add_node()
     primary = await cluster.add_node(replica_of=former)
@@ -121,7 +120,6 @@ async def test_a_replica_leaves_its_shard(cluster):
     assert not replica.is_replica
 
 
-@pytest.mark.slow
 async def test_a_signal_has_the_modifiers_of_its_directive(cluster):
     primary, replica = cluster.nodes[::2]
     primary.run("CONFIG", "SET", "shutdown-on-sigint", "safe now", "shutdown-on-sigterm", "failover")
@@ -155,7 +153,6 @@ async def test_clusterscan_finds_each_key_once_while_keys_are_deleted(cluster):
     assert (cursor, sorted(found)) == (b"0", keys)
 
 
-@pytest.mark.slow
 async def test_slot_statistics_start_again_in_a_slot_that_returns():
     config = {"redis-version": "8.6", "cluster-slot-stats-enabled": "yes"}
     async with Cluster(primaries=2, replicas_per_primary=0, config=config) as cluster:

@@ -289,7 +289,7 @@ async def test_small_packets_to_replicas_may_wait(is_disabled: bool) -> None:
         assert bool(connected.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)) is not is_disabled
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @effect_of("rdb-save-incremental-fsync", "aof-rewrite-incremental-fsync")
 @pytest.mark.parametrize(
     ("directive", "request_"),
@@ -355,7 +355,7 @@ async def test_growth_that_starts_a_rewrite(percentage: int, is_rewritten: bool)
         assert ("Starting automatic rewriting of AOF" in server.log_text()) is is_rewritten
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @effect_of("save")
 async def test_changes_that_make_a_snapshot() -> None:
     async with serving(save="1 3", hz=100) as server, peer(server) as client:

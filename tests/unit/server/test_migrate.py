@@ -114,7 +114,7 @@ async def test_one_that_the_other_side_has_closed_is_made_anew() -> None:
         assert await there.call("DBSIZE") == b":2\r\n"
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_nobody_is_served_until_the_time_is_up() -> None:
     async with serving() as source, peer(source) as here, peer(source) as bystander, target(never) as port:
         await here.call("SET", "k", "v")
@@ -168,7 +168,7 @@ async def test_a_second_attempt_is_made_while_nothing_was_acknowledged() -> None
     assert attempts[0] == attempts[1]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_an_other_side_that_does_not_read() -> None:
     ended = asyncio.Event()
 

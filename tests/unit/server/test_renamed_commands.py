@@ -67,7 +67,7 @@ async def test_impossible_names_stop_the_start(lines: bytes, reason: str) -> Non
     assert (await refused_start(lines=lines))[-1].endswith(reason)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_replicas_and_files_know_the_original_names() -> None:
     renamed = b'rename-command SET ""\nrename-command DEL ""\nrename-command CONFIG ""\n'
     async with (

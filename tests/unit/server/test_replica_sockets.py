@@ -40,9 +40,8 @@ async def read_whole(reader: asyncio.StreamReader, end: bytes) -> bytes:
     return bytes(data)
 
 
-@pytest.mark.slow
+@pytest.mark.level(3)
 @pytest.mark.parametrize("diskless", [True, False])
-@pytest.mark.long
 @pytest.mark.both_loops
 async def test_everything_arrives_in_order_whatever_the_pace(diskless: bool, tmp_path: Path) -> None:
     async with (

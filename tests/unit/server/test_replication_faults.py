@@ -134,8 +134,7 @@ async def scenario(world: World) -> None:
     assert partial
 
 
-@pytest.mark.slow
+@pytest.mark.level(3)
 @pytest.mark.parametrize("seed", range(12))
-@pytest.mark.long
 def test_all_have_the_same_in_the_end(seed: int) -> None:
     run(scenario, seed)

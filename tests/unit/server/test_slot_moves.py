@@ -15,7 +15,7 @@ from pyredis_cluster.protocol.command_stream import encode_requests
 from pyredis_cluster.server.net.network import Network
 from tests.support.clusters import LocalNode, until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 SLOT = 12182
 """The slot of `{foo}`."""

@@ -12,7 +12,7 @@ from pyredis_cluster.server.server import Server
 from pyredis_cluster.server.stalls import Stalls
 from pyredis_cluster.testing.simulation.loop import VirtualLoop
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 
 def stall(seconds: float) -> None:

@@ -44,7 +44,7 @@ def write_until(ended: threading.Event, cluster: BlockingCluster, key: str, coun
             counts[key] = client.incr(key)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_failovers_under_load_lose_no_acknowledged_write() -> None:
     with Cluster(primaries=3, replicas_per_primary=1, node_timeout_ms=500) as cluster:
         for number in range(FAILOVERS):

@@ -14,7 +14,7 @@ import pytest
 import pyredis_cluster.testing
 from pyredis_cluster import Cluster, SentinelGroup, Server
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 PAGE = Path(__file__).parents[3] / "docs/reference/api.md"
 INTERNAL = {"behind"}

@@ -8,7 +8,7 @@ import redis
 from pyredis_cluster import Cluster, Server
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_primary_crashed_by_debug_segfault_is_replaced_and_can_be_started_again() -> None:
     async with Cluster(node_timeout_ms=200) as cluster, cluster.client() as client:
         await client.set("key", "value")

@@ -161,7 +161,7 @@ def test_an_in_process_request_does_not_overtake_an_earlier_tcp_request(redis_se
             plain.read()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_the_server_drops_a_closed_or_garbage_collected_client(redis_server):
     with redis_server.client() as watcher:
         raw(redis_server).close()

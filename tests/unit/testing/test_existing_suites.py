@@ -11,7 +11,7 @@ from tests.support.ports import free_port
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 OPTIONS = ("-q", "-p", "no:asyncio")
 INI = """
@@ -107,7 +107,7 @@ def test_a_server_with_redis_server_port_also_listens_on_the_ipv6_loopback_addre
     assert pytester.runpytest_inprocess(*OPTIONS, f"--redis-server-port={port}").ret == 0
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_xdist_workers_share_the_server_on_a_fixed_port(pytester):
     port = free_port()
     pytester.makepyfile(f"""

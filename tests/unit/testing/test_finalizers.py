@@ -70,7 +70,7 @@ with Server() as server:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_collection_while_a_script_creates_its_greenlet_does_not_crash_python():
     pytest.importorskip("lupa")
     run_program(SCRIPTS_WITH_EAGER_COLLECTIONS)
@@ -109,12 +109,12 @@ assert not any(errors), errors
 """
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_thread_can_build_tuples_while_hooks_interrupt_a_collection_in_the_server_thread():
     run_program(TUPLES_DURING_COLLECTIONS)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_garbage_survives_inline_work_and_is_then_freed_by_automatic_collections(thread):
     heap, freed, freed_inline = [], [], []
 
@@ -131,7 +131,7 @@ def test_garbage_survives_inline_work_and_is_then_freed_by_automatic_collections
     wait_until(lambda: allocate() or freed)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize("thread", [0], indirect=True)
 def test_garbage_from_the_server_thread_is_freed_while_the_main_thread_waits(thread):
     freed = threading.Event()
@@ -167,7 +167,7 @@ def test_settings_that_change_during_inline_work_are_kept(thread):
     assert (gc.isenabled(), gc.get_threshold()[0]) == (False, 123)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_another_thread_can_collect_during_inline_work(thread):
     gc.disable()
     garbage = weakref.ref(Cycle())
@@ -176,7 +176,7 @@ def test_another_thread_can_collect_during_inline_work(thread):
     assert garbage() is None
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize("user_freezes", [False, True])
 def test_only_the_users_objects_stay_frozen_after_a_collection_in_the_server_thread(thread, user_freezes):
     gc.disable()
@@ -201,7 +201,7 @@ assert os.wait()[1] == 0
 """
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
 def test_a_forked_child_does_not_inherit_the_pause_of_the_collector():
     run_program(FORK_DURING_A_PAUSE)

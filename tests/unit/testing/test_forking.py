@@ -66,7 +66,7 @@ def test_a_forked_child_inherits_only_client_sockets(redis_server):
             assert len(open_sockets(process_id) - before) == 2
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_the_exit_of_a_forked_child_does_not_stop_the_parents_servers(pytester):
     script = pytester.makepyfile("""
         import os, sys
@@ -82,7 +82,7 @@ def test_the_exit_of_a_forked_child_does_not_stop_the_parents_servers(pytester):
     assert pytester.run(sys.executable, script, timeout=60).ret == 0
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_bug_finder_reruns_kill_leftover_child_processes_but_not_those_of_module_fixtures(pytester):
     pytester.makepyfile("""
         import os, subprocess, time, pytest, redis
@@ -124,7 +124,7 @@ def test_a_cluster_node_can_restart_because_a_forked_child_does_not_keep_nodes_c
         assert server.client().ping()
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_forked_tests_and_process_pool_workers_reach_an_empty_server_in_each_test(pytester):
     pytester.makeconftest("""
     import os

@@ -178,7 +178,7 @@ class Lock:
         self.replies.append(self.client.mget("debit", "credit"))
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize("by_url", [False, True])
 def test_a_command_from_a_finalizer_runs_after_the_transaction_in_which_a_collection_was_due(
     redis_server, midway, by_url
@@ -215,7 +215,7 @@ def test_garbage_from_the_server_thread_is_finalized_in_order_of_creation(redis_
     assert order == [0, 1, 2]
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize("place", [0, 1000], ids=["callback first", "callback last"])
 def test_finalizers_of_other_threads_run_in_those_threads_while_the_server_thread_collects_garbage(
     request, place

@@ -20,7 +20,7 @@ from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server as RunningServer
 from pyredis_cluster.testing.loop_thread import SHARED
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 
 @dataclass
@@ -148,7 +148,7 @@ def everything_is_gone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
 
 
 @pytest.mark.usefixtures("everything_is_gone")
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_two_hundred_starts_and_stops_leak_no_socket_file_thread_server_or_task() -> None:
     for start_and_stop, times in BLOCKING.items():
         for _ in range(times):

@@ -88,7 +88,7 @@ def use_servers_in_child(server: BlockingNode, results: Any) -> None:
 
 @pytest.mark.skipif("fork" not in multiprocessing.get_all_start_methods(), reason="no fork here")
 @pytest.mark.filterwarnings("ignore:This process .* is multi-threaded:DeprecationWarning")
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_forked_child_can_connect_to_the_parents_server_but_not_control_it() -> None:
     context = multiprocessing.get_context("fork")
     results = context.Queue()

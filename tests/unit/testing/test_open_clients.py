@@ -18,7 +18,7 @@ from pyredis_cluster import Cluster, ClusterCheck, SentinelGroup, Server
 from pyredis_cluster.testing.clients.open_clients import OpenClients
 
 pytest_plugins = "pytester"
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 
 def sockets(*clients) -> list[object]:

@@ -47,7 +47,7 @@ def test_a_running_server_accepts_clients_while_sockets_are_patched(redis_server
         assert client.recv(7) == b"+PONG\r\n"
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_mocks_active_during_the_first_import_do_not_affect_servers_or_their_clients(pytester):
     script = pytester.makepyfile("""
         import asyncio, socket, pytest

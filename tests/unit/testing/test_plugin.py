@@ -6,7 +6,7 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 OPTIONS = ("-q", "-W", "error", "-o", "asyncio_default_fixture_loop_scope=function")
 
@@ -16,7 +16,7 @@ def outcomes(pytester: pytest.Pytester, source: str, *options: str) -> pytest.Ru
     return pytester.runpytest_subprocess(*OPTIONS, *options)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_each_test_gets_servers_in_their_initial_state(pytester: pytest.Pytester) -> None:
     result = outcomes(
         pytester,
@@ -64,7 +64,7 @@ def test_each_test_gets_servers_in_their_initial_state(pytester: pytest.Pytester
     result.assert_outcomes(passed=10)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_async_fixtures_serve_clients_under_pytest_asyncio_and_asyncio_run(pytester: pytest.Pytester) -> None:
     result = outcomes(
         pytester,
@@ -99,7 +99,7 @@ def test_async_fixtures_serve_clients_under_pytest_asyncio_and_asyncio_run(pytes
     result.assert_outcomes(passed=4)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_the_report_of_a_failed_test_shows_the_events_log_and_state_of_its_cluster(
     pytester: pytest.Pytester,
 ) -> None:
@@ -140,7 +140,7 @@ def test_the_report_of_a_failed_test_shows_the_events_log_and_state_of_its_clust
     result.stdout.fnmatch_lines(["*test_fails_with_its_own*", "*- Cluster events -*", "*TRYAGAIN later*"])
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_tests_that_use_the_redis_cluster_fixture_pass_in_xdist_workers(pytester: pytest.Pytester) -> None:
     result = outcomes(
         pytester,
@@ -159,7 +159,7 @@ def test_tests_that_use_the_redis_cluster_fixture_pass_in_xdist_workers(pytester
     result.assert_outcomes(passed=4)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_invalid_marker_options_fail_with_a_short_message(pytester: pytest.Pytester) -> None:
     result = outcomes(
         pytester,
@@ -187,7 +187,6 @@ def test_invalid_marker_options_fail_with_a_short_message(pytester: pytest.Pytes
     assert "pool.py" not in result.stdout.str()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("marker", ["", "@pytest.mark.redis_faults(allow_errors=True)"])
 def test_pytest_names_the_fault_options_that_had_no_effect(pytester, marker):
     pytester.makepyfile(f"import pytest\n{marker}\ndef test_it(redis_server): redis_server.client().get('a')")

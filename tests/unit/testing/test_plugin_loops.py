@@ -6,12 +6,12 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 OPTIONS = ("-q", "-W", "error", "-p", "no:cacheprovider", "-o", "asyncio_default_fixture_loop_scope=function")
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_fixtures_and_servers_serve_clients_under_anyio_uvloop_pytest_asyncio_and_unittest(
     pytester: pytest.Pytester,
 ) -> None:
@@ -116,7 +116,7 @@ def test_fixtures_and_servers_serve_clients_under_anyio_uvloop_pytest_asyncio_an
     result.assert_outcomes(passed=12)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_the_test_after_a_broken_fixture_passes_and_ctrl_c_ends_the_run_without_warnings(
     pytester: pytest.Pytester,
 ) -> None:

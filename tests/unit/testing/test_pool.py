@@ -87,7 +87,7 @@ def test_the_pool_stops_idle_clusters_when_they_exceed_its_node_limit(pool: Pool
         assert not is_running(lent[-1])
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_the_pool_keeps_servers_that_hold_data_running_if_keep_data_is_set() -> None:
     with contextlib.closing(Pool(keeps_data=True)) as pool:
         lent = []

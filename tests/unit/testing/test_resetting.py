@@ -9,7 +9,7 @@ from pyredis_cluster.deployment import node as node_module
 from pyredis_cluster.testing.direct.network import DirectNetwork
 from pyredis_cluster.testing.fixtures.pool import Pool
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 _TRIES = 20
 """`run_inline` refuses while the loop has work of its own, such as gossip."""

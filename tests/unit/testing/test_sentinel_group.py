@@ -17,7 +17,7 @@ from pyredis_cluster.deployment.waiting import until
 DOWN_AFTER_MS = 5000
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @virtual_time
 async def test_client_finds_the_new_primary_after_the_old_one_was_killed() -> None:
     async with SentinelGroup(down_after_ms=DOWN_AFTER_MS) as group:
@@ -38,7 +38,7 @@ async def test_client_finds_the_new_primary_after_the_old_one_was_killed() -> No
             assert await client.get("key") is None
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_a_sentinel_group_fails_over_through_the_sync_api() -> None:
     with SentinelGroup(replicas=1, sentinels=1, quorum=1, master_name="other") as group:
         assert group.primary is group.servers[0]
@@ -57,7 +57,7 @@ def test_a_sentinel_group_fails_over_through_the_sync_api() -> None:
 
 
 @virtual_time
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_partitioned_primary_is_replaced_and_becomes_a_replica_after_the_partition_heals() -> None:
     async with SentinelGroup(down_after_ms=DOWN_AFTER_MS) as group:
         old = group.primary
@@ -97,7 +97,7 @@ def test_unknown_sentinel_directives_are_refused() -> None:
         SentinelGroup(sentinel_config={"no-such": 1}).__enter__()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(("down_after_ms", "least_s", "most_s"), [(500, 0.5, 1.4), (1000, 1.9, 2.8)])
 def test_a_sentinel_failover_takes_as_long_as_in_redis_if_down_after_is_at_least_a_second(
     down_after_ms: int, least_s: float, most_s: float

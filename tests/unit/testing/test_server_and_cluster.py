@@ -82,7 +82,7 @@ class TestServer:
             Server(config=config).__enter__()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 class TestCluster:
     async def test_a_client_reads_from_the_new_primary_after_a_failover_and_the_old_one_rejoins(self) -> None:
         async with Cluster(node_timeout_ms=NODE_TIMEOUT_MS) as cluster:

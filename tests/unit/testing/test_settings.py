@@ -79,7 +79,7 @@ async def test_clients_use_a_password_changed_by_config_set() -> None:
         assert server.password is None
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(
     ("config", "sentinel_config"),
     [
@@ -115,7 +115,7 @@ async def test_cluster_clients_and_urls_use_the_address_of_the_bind_directive(bi
         assert cluster.nodes[1].primary_id == cluster.nodes[0].node_id
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @needs_address("127.0.0.2")
 async def test_sentinels_fail_over_if_the_nodes_bind_to_another_loopback_address() -> None:
     config = {"bind": "127.0.0.2"}

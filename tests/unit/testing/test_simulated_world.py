@@ -9,7 +9,7 @@ import pytest
 from pyredis_cluster.testing.simulation.world import SimulatedWorld
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_keys_expire_in_virtual_time() -> None:
     with SimulatedWorld(1) as world:
         host = world.host()

@@ -10,7 +10,7 @@ from redis.backoff import NoBackoff
 
 from pyredis_cluster import Cluster, Server, virtual_time
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 
 async def test_a_tls_server_accepts_only_tls_clients() -> None:

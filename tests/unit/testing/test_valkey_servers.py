@@ -39,7 +39,7 @@ def test_unknown_or_conflicting_versions_are_refused(kind, options, reason):
         kind(**options)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @virtual_time
 async def test_a_coordinated_sentinel_failover_loses_no_acknowledged_write():
     options = {"primary-reboot-down-after-period": 0}

@@ -45,14 +45,13 @@ async def follow_a_failover() -> str:
         return cluster.log
 
 
-@pytest.mark.slow
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_a_client_reads_and_writes_after_a_failover_with_each_random_seed() -> None:
     for seed in range(SEEDS):
         virtual_time.run(follow_a_failover(), seed=seed)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_the_same_seed_gives_the_same_server_log_and_another_seed_a_different_one() -> None:
     timelines = [
         # The log contains the real process id, which has nothing to do with the seed.
@@ -87,7 +86,7 @@ async def failover_events() -> list[tuple[float, str, str]]:
         return [(event.time_s, event.node, event.what) for event in cluster.events]
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_runs_with_the_same_seed_have_the_same_events_at_the_same_times() -> None:
     runs = [virtual_time.run(failover_events(), seed=7, unix_time_s=10**9) for _ in range(10)]
     assert runs == runs[:1] * 10
@@ -117,7 +116,7 @@ def test_time_monotonic_returns_the_real_time_in_other_threads_and_is_restored_a
 
 
 @virtual_time
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_latency_and_pause_faults_run_on_virtual_time() -> None:
     async with Cluster(primaries=3, replicas_per_primary=0) as cluster:
         node = cluster.nodes[0]
@@ -137,7 +136,7 @@ async def test_latency_and_pause_faults_run_on_virtual_time() -> None:
 
 
 @virtual_time
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_partition_causes_a_failover_in_virtual_time() -> None:
     async with Cluster(primaries=3, replicas_per_primary=1) as cluster:
         minority = [cluster.nodes[0]]
@@ -153,7 +152,7 @@ async def test_a_partition_causes_a_failover_in_virtual_time() -> None:
 
 @pytest.mark.parametrize("seed", [1, 2])
 @virtual_time(seed=5)
-@pytest.mark.slow
+@pytest.mark.level(2)
 async def test_a_decorated_test_gets_pytest_fixtures_and_parameters(seed: int, tmp_path: object) -> None:
     await asyncio.sleep(100 * seed)
     assert tmp_path
@@ -228,7 +227,7 @@ def test_real_time_servers_cannot_be_used_in_virtual_time() -> None:
         pool.close()
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @virtual_time
 async def test_sentinels_fail_over_in_virtual_time() -> None:
     async with SentinelGroup(down_after_ms=10_000) as group, group.client() as client:

@@ -43,13 +43,13 @@ def config_of(options):
     return node_config(options, NodePlan(7000, str(Path.cwd()), ""))
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.parametrize(
     "version",
     [
         "",
-        *(pytest.param(f"--redis-version {name}", marks=pytest.mark.long) for name in NAMES),
-        *(pytest.param(f"--valkey-version {name}", marks=pytest.mark.long) for name in VALKEY_NAMES),
+        *(pytest.param(f"--redis-version {name}", marks=pytest.mark.level(3)) for name in NAMES),
+        *(pytest.param(f"--valkey-version {name}", marks=pytest.mark.level(3)) for name in VALKEY_NAMES),
     ],
 )
 def test_every_directive_and_alias_gives_a_node_the_value_that_it_gives_a_server(version):
@@ -139,7 +139,7 @@ def test_a_wrong_command_line_exits_with_2(line, message, capsys):
     assert message in capsys.readouterr().err
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_users_renamed_commands_and_modules_are_remembered_until_they_are_reset():
     settle("--USER app on >secret -flushall --rename-command KEYS '' --loadmodule /opt/rejson.so")
     options = settle("")

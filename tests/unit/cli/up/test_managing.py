@@ -7,7 +7,7 @@ import pytest
 from pyredis_cluster.cli.commands import run_subcommand
 from tests.support.project import listens, new_project
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
 
 @pytest.fixture

@@ -249,7 +249,7 @@ def test_replicas_get_the_password_of_the_given_masteruser(tmp_path: Path) -> No
         node_config(wanted, first(wanted, tmp_path))
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_up_fails_if_no_acl_user_has_the_permissions_that_replicas_or_sentinels_need(tmp_path: Path) -> None:
     conf = tmp_path / "redis.conf"
     conf.write_text("user default off\n" + APP)

@@ -28,7 +28,7 @@ _steps = st.lists(
 )
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @settings(deadline=None)
 @given(_fills, _steps)
 def test_behaves_as_a_python_list(fill: int, steps: list[tuple[str, list[bytes], int, int]]) -> None:

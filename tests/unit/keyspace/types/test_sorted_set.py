@@ -34,7 +34,7 @@ def _ordered(model: dict[bytes, float]) -> list[tuple[float, bytes]]:
     return sorted((score, member) for member, score in model.items())
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @given(_changes)
 def test_behaves_as_an_ordered_dict(changes: list[tuple[str, bytes, float, int]]) -> None:
     value = SortedSet()
@@ -66,7 +66,7 @@ def test_behaves_as_an_ordered_dict(changes: list[tuple[str, bytes, float, int]]
         value._check(LIMITS)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @given(st.dictionaries(_members, _scores, max_size=20), _scores, _scores, st.booleans(), st.booleans())
 def test_score_ranges_are_what_a_filter_finds(
     model: dict[bytes, float], low: float, high: float, above: bool, below: bool
@@ -84,7 +84,7 @@ def test_score_ranges_are_what_a_filter_finds(
 _bounds = st.one_of(st.none(), _members)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @given(st.sets(_members, max_size=20), _bounds, _bounds, st.booleans(), st.booleans(), st.booleans())
 def test_lex_ranges_are_what_a_filter_finds(
     members: set[bytes], low: bytes | None, high: bytes | None, above: bool, below: bool, reverse: bool

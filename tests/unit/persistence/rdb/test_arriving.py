@@ -36,7 +36,7 @@ class Arrival:
 
 
 @pytest.mark.parametrize("piece_bytes", [1, 7, 1000, 1 << 20])
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_pieces_of_any_size(piece_bytes: int) -> None:
     data = all_forms()
     arrival = Arrival()

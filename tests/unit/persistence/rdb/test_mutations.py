@@ -85,8 +85,7 @@ def tracing() -> Iterator[None]:
     tracemalloc.stop()
 
 
-@pytest.mark.slow
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_files() -> None:
     rng = random.Random(1)
     samples = [
@@ -110,7 +109,7 @@ def test_files() -> None:
     assert "ok" in outcomes
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_values() -> None:
     rng = random.Random(2)
     samples = [(form.kind, form.value, 11) for form in FORMS.values()]

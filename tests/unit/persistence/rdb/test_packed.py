@@ -40,7 +40,7 @@ def test_more_than_there_should_be_is_refused(decode: Callable[[bytes], object],
         decode(data + data[-1:])
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_numbers_of_elements_that_no_header_can_say() -> None:
     count = 70_000
     assert listpack_elements(listpack(*[1] * count)) == [b"1"] * count

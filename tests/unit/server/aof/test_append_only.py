@@ -281,7 +281,6 @@ class TestAlways:
 
 
 class TestErrors:
-    @pytest.mark.slow
     async def test_a_full_disk_stops_writes_and_nothing_is_lost(self, disk: SimulatedDisk) -> None:
         async with serving(disk=disk, appendonly=True, hz=100) as server, peer(server) as client:
             disk.failures["write"] = FULL
@@ -299,7 +298,6 @@ class TestErrors:
                 "AOF write error looks solved, Redis can write again.",
             ]
 
-    @pytest.mark.slow
     async def test_a_failing_sync_stops_writes(self, disk: SimulatedDisk) -> None:
         async with serving(disk=disk, appendonly=True, hz=100) as server, peer(server) as client:
             disk.failures["sync"] = BROKEN
@@ -584,7 +582,6 @@ class TestSwitching:
 
 
 class TestOffsets:
-    @pytest.mark.slow
     async def test_waitaof_waits_for_the_disk(self, disk: SimulatedDisk) -> None:
         async with (
             serving(disk=disk, appendonly=True, hz=100) as server,

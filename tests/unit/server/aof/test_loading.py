@@ -269,7 +269,6 @@ class TestSnapshotBase:
         assert lines[-1] == "Error reading the RDB base file a.1.base.aof, AOF loading aborted"
 
 
-@pytest.mark.slow
 async def test_clients_are_served_during_a_long_script(disk: SimulatedDisk) -> None:
     script = b"redis.call('SET', KEYS[1], 'v') for i = 1, 100000 do redis.call('PING') end"
     async with (
@@ -409,7 +408,6 @@ class TestMissingManifest:
 MUTATIONS = 300
 
 
-@pytest.mark.slow
 async def test_mutated_files_are_loaded_or_refused_and_never_worse(disk: SimulatedDisk) -> None:
     rng = random.Random(23)
     commands = [

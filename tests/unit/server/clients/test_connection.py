@@ -142,8 +142,7 @@ class TestOurFailures:
 
 
 class TestClientsThatDoNotRead:
-    @pytest.mark.slow
-    @pytest.mark.long
+    @pytest.mark.level(3)
     @pytest.mark.both_loops
     async def test_requests_without_reading_replies_wait_at_last(self) -> None:
         async with serving() as server, peer(server) as other:

@@ -16,8 +16,6 @@ from pyredis_cluster.version import directive_for
 from tests.support.inloop import until
 from tests.support.virtual import VirtualPeer
 
-pytestmark = pytest.mark.slow
-
 SLOT = key_slot(b"a")
 READ_GROUP = "XREADGROUP GROUP g c BLOCK 0 STREAMS {a}s >"
 READ = "XREAD BLOCK 0 STREAMS {a}s $"

@@ -10,8 +10,6 @@ import pytest
 from pyredis_cluster import virtual_time
 from tests.unit.server.cluster.test_blocked_clients import SLOT, begin_migration, outcome, sending, two_shards
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize(
     ("version", "error"),

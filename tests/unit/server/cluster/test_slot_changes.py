@@ -16,8 +16,6 @@ from tests.unit.server.cluster.test_blocked_clients import (
     two_shards,
 )
 
-pytestmark = pytest.mark.slow
-
 
 def replica_of(cluster, primary):
     return next(node for node in cluster.replicas if node.primary_id == primary.node_id)

@@ -204,7 +204,6 @@ async def test_bad_arguments(server: Node, arguments: str, message: str) -> None
     assert server.faults.active == {}
 
 
-@pytest.mark.slow
 class TestCluster:
     async def test_replication_held_back_leaves_a_replica_stale(self) -> None:
         async with Cluster(primaries=1) as cluster:

@@ -245,7 +245,6 @@ def holders_of(prefix: bytes) -> list[Database]:
     return [each for each in databases if any(key.startswith(prefix) for key in each.values)]
 
 
-@pytest.mark.slow
 def test_primary_waits_for_a_replica_that_loads_slowly() -> None:
     async def scenario(world: World) -> None:
         primary = Primary(world)

@@ -11,8 +11,6 @@ import pytest
 from pyredis_cluster.server.sentinel.programs import SystemProcess, SystemPrograms
 from tests.support.program import wait_until
 
-pytestmark = pytest.mark.slow
-
 
 def started(directory: Path, code: str, *arguments: str) -> SystemProcess:
     """Run Python code in a new process, in the same way as a sentinel's scripts."""

@@ -11,9 +11,9 @@ from redis import ResponseError
 from pyredis_cluster import Cluster, Server, virtual_time
 from pyredis_cluster.server.errors import StartError
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
-PAGE = Path(__file__).parent.parent / "docs/troubleshooting.md"
+PAGE = Path(__file__).parents[2] / "docs/troubleshooting.md"
 
 
 def is_quoted(start: str, message: object) -> bool:

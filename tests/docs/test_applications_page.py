@@ -6,7 +6,7 @@ import json
 import re
 from pathlib import Path
 
-ROOT = Path(__file__).parent.parent
+ROOT = Path(__file__).parents[2]
 APPLICATIONS = ROOT / "tests/applications"
 PACKAGES = {"channels_redis": "channels-redis", "redis-py": "redis", "spring data redis": "spring-data-redis"}
 FROM_DEBIAN = "sidekiq"

@@ -9,9 +9,9 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
-TASKS = Path(__file__).parent.parent / "docs/tasks"
+TASKS = Path(__file__).parents[2] / "docs/tasks"
 RACES = ["--redis-find-bugs", "--redis-fault-kinds=concurrent_call"]
 
 
@@ -24,13 +24,14 @@ def steady_lines(text: str) -> list[str]:
     ("page", "options"),
     [
         ("cluster-check.md", ["--redis-cluster-check"]),
-        ("hosted-redis.md", ["--redis-check-for", "elasticache-serverless"]),
-        ("faults-at-every-request.md", []),
+        pytest.param(
+            "hosted-redis.md", ["--redis-check-for", "elasticache-serverless"], marks=pytest.mark.level(3)
+        ),
+        pytest.param("faults-at-every-request.md", [], marks=pytest.mark.level(3)),
         ("finding-bugs.md", ["-oredis_server_env=REDIS_URL", *RACES]),
-        ("race-conditions.md", RACES),
+        pytest.param("race-conditions.md", RACES, marks=pytest.mark.level(3)),
     ],
 )
-@pytest.mark.long
 def test_the_report_and_the_examples(pytester: pytest.Pytester, page: str, options: list[str]) -> None:
     text = (TASKS / page).read_text("utf-8")
     for block in re.findall(r"```python\n(.*?)```", text, re.DOTALL):

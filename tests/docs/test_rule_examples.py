@@ -10,11 +10,12 @@ from docs.rules import entries
 
 pytest_plugins = "pytester"
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.long,
-    pytest.mark.parametrize("entry", list(entries()), ids=lambda entry: entry.name),
+SAMPLE = ("lost_ttl", "race_condition")
+ENTRIES = [
+    pytest.param(entry, marks=pytest.mark.level(2)) if entry.name in SAMPLE else entry for entry in entries()
 ]
+
+pytestmark = [pytest.mark.level(3), pytest.mark.parametrize("entry", ENTRIES, ids=lambda entry: entry.name)]
 
 APP = """
 import os, redis

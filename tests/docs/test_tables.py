@@ -30,7 +30,7 @@ def test_all_lines_of_sentinel_conf_are_told() -> None:
     assert lines == set(SENTINEL_LINES) | set(SENTINEL_STATE)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 def test_all_environment_variables_are_told() -> None:
     name = r'("\w+"|\w+)'
     reads = re.compile(
@@ -45,7 +45,7 @@ def test_all_environment_variables_are_told() -> None:
     assert found == set(VARIABLES)
 
 
-@pytest.mark.slow
+@pytest.mark.level(2)
 @pytest.mark.real_server
 @pytest.mark.parametrize("name", [REDIS_7_2, VALKEY_8_0])
 def test_facts_are_those_of_a_real_server(name: str) -> None:

@@ -18,9 +18,9 @@ import time_machine  # noqa: F401  # Version 2 crashes if `pytester` drops it an
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
-ROOT = Path(__file__).parent.parent
+ROOT = Path(__file__).parents[2]
 DOCUMENTS = (
     "README.md",
     "docs/getting-started.md",
@@ -49,7 +49,7 @@ _TESTS = re.compile(r"^ *(async )?def test_", re.MULTILINE)
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Unlike `params` of the fixture, this leaves out the recipes of unittest, which take no parameters."""
-    kinds = ["direct", pytest.param("tcp", marks=pytest.mark.long)]
+    kinds = ["direct", pytest.param("tcp", marks=pytest.mark.level(3))]
     metafunc.parametrize("_kind_of_connection", kinds, indirect=True)
 
 

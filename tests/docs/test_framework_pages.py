@@ -13,9 +13,9 @@ import pytest
 
 pytest_plugins = "pytester"
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.level(2)
 
-TASKS = Path(__file__).parent.parent / "docs/tasks"
+TASKS = Path(__file__).parents[2] / "docs/tasks"
 SEARCH = (
     "--redis-find-bugs-json=bugs.json",
     "--redis-fail-on=error",
@@ -68,7 +68,7 @@ def test_project_of_the_page_passes(pytester, framework, up_to, passed):
     run_project(pytester, framework).assert_outcomes(passed=passed)
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 @pytest.mark.parametrize(
     ("framework", "up_to"),
     [("fastapi", "## A failover"), ("fastapi", None), ("celery", None)],
@@ -82,7 +82,7 @@ def test_project_passes_the_search_and_its_page_names_each_warning(pytester, fra
         assert f"`{rule}`" in page
 
 
-@pytest.mark.long
+@pytest.mark.level(3)
 def test_django_project_passes_the_search_with_either_change_that_its_page_advises(pytester):
     write_project(pytester, "django", "## A failover")
     options = (*SEARCH, "--redis-fault-budget=50")

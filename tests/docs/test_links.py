@@ -12,12 +12,13 @@ import pytest
 
 from pyredis_cluster.finders.options import OPTIONS, FrontEnd
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 MANUAL = sorted(ROOT.glob("docs/**/*.md"))
 PAGES = [
     *sorted(ROOT.glob("*.md")),
     *MANUAL,
     ROOT / "benchmarks/README.md",
+    ROOT / "tests/README.md",
     *sorted(ROOT.glob("tests/*/README.md")),
 ]
 INTERNALS = [ROOT / "docs/architecture.md", *sorted(ROOT.glob("docs/internals/*.md"))]
