@@ -57,11 +57,5 @@ environment() {
     within 300 uv pip install -q -p .venv/bin/python "${@:3}"
 }
 
-# long_tests LEVEL: the tests that need PostgreSQL or strace have their own parts in `full`.
-long_tests() {
-    within 2700 .venv/bin/python -m pytest -q -n 4 --level "$1" -m long -k 'not (postgresql or strace)' --durations 10 \
-        || repeat_failed
-}
-
 # The steps without an environment of their own use this one.
 environment usual "$python" -e '.[test,dev]'

@@ -15,8 +15,7 @@ jobs:
       fail-fast: false
       matrix:
         parts:
-          - long
-          - versions
+          - long versions
           - oldest pythons loopback benchmarks
           - windows page
           - redis-suite redis-py known-bugs databases strace

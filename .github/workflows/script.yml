@@ -19,7 +19,7 @@ jobs:
     container:
       image: buildpack-deps:bookworm
       options: --init --privileged
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
