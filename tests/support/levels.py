@@ -106,7 +106,8 @@ class Levels:
     @pytest.hookimpl(tryfirst=True)
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
         """Deselect the tests of other levels, and put the longest files first."""
-        chosen, others = [], []
+        chosen: list[pytest.Item] = []
+        others: list[pytest.Item] = []
         for item in items:
             level = level_of(item)
             (chosen if self._level in (None, level) else others).append(item)
