@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack
 
+from pyredis_cluster.diagnosis.wording import did_you_mean
 from pyredis_cluster.execution.faults.replies import (
     ALL_SLOTS,
     Action,
@@ -157,6 +158,7 @@ class NodeFaults:
             raise TypeError(
                 f"a fault has no option {', '.join(unknown)}; choose from"
                 f" {', '.join(Requests.__annotations__)}"
+                + did_you_mean(min(unknown), Requests.__annotations__)
             )
         names = _to_lowercase_set(requests.get("commands", ()))
         _check_commands(names, self._server.state.table)
@@ -262,7 +264,7 @@ class NodeFaults:
         owners = tuple((slot_range, _parse_address(address)) for slot_range, address in (slots or {}).items())
         topology = FalseTopology(stale, owners, tuple(map(_parse_address, without)), no_hosts)
         if topology == FalseTopology():
-            raise ValueError("pass at least one of stale, slots, without and no_hosts")
+            raise ValueError("pass at least one of the arguments `stale`, `slots`, `without` and `no_hosts`")
         return self._begin_fault(TopologyFault(cluster, topology, times, probability))
 
     def notify(self, name: str, *arguments: str | int) -> int:

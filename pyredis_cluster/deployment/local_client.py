@@ -40,7 +40,7 @@ class LocalClient(NoConnection):
         self._send([word if isinstance(word, bytes) else str(word).encode() for word in words])
         reply = self._receive()
         if reply is False:
-            raise StateError(f"{words[0]!r} has no reply yet")
+            raise StateError(f"{words[0]!r} has no reply yet: send blocking commands with a client instead")
         if isinstance(reply, hiredis.ReplyError):
             raise reply
         return reply

@@ -202,7 +202,7 @@ class LocalNode(ABC):
         Raises RuntimeError if the server is already running, and ValueError for invalid directives.
         """
         if self.is_up:
-            raise StateError(f"the server on {self.address} is running")
+            raise StateError(f"the server on {self.address} is already running")
         server = self._server = self._latest = self._new_server()
         self._cancel_restart()
         self._is_prepared = True

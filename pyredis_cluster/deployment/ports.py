@@ -71,7 +71,7 @@ class PortReservation:
                     # Without free file descriptors or a loopback address, every other port would fail too.
                     if error.errno in (errno.EMFILE, errno.ENFILE, errno.EADDRNOTAVAIL):
                         self.close()
-                        raise StateError(f"no port of {_ADDRESS} can be opened: {error.strerror}") from error
+                        raise StateError(f"cannot open a port on {_ADDRESS}: {error.strerror}") from error
                     return False
             self._sockets.push(sockets.pop_all())
         return True

@@ -51,7 +51,7 @@ async def explain_why_not_ready(nodes: Sequence[Member], *, has_managed_failover
     if is_ready(await collect_states(nodes)):
         return []
     return await describe_problems(nodes, has_managed_failover=has_managed_failover) or [
-        "A node is starting, or has not heard of the present roles yet."
+        "A node is starting, or does not know the current roles yet."
     ]
 
 

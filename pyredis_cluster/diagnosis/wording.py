@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from pyredis_cluster.protocol.slot_ranges import Ranges, runs
 
@@ -37,6 +37,15 @@ def listed(names: Sequence[str]) -> str:
     if len(names) > _NAMES_TOLD:
         names = [*names[: _NAMES_TOLD - 1], f"{len(names) - _NAMES_TOLD + 1} more"]
     return " and ".join(filter(None, [", ".join(names[:-1]), *names[-1:]]))
+
+
+def did_you_mean(name: object, choices: Iterable[str]) -> str:
+    """The end of an error message, such as `. Did you mean 'seed'?`. Empty if no choice resembles `name`."""
+    from difflib import get_close_matches  # Imported here, as only errors need it.
+
+    word, names = str(name).lower(), list(choices)
+    similar = get_close_matches(word, names, 1, 0.7) or [each for each in names if each.startswith(word)]
+    return f". Did you mean {similar[0]!r}?" if word and similar else ""
 
 
 def seconds(duration_ms: float) -> str:

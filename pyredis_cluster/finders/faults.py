@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from enum import Enum, Flag, auto
 from typing import Final, NamedTuple
 
+from pyredis_cluster.diagnosis.wording import did_you_mean
+
 OUTAGE_S: Final = 10.0
 
 
@@ -74,7 +76,7 @@ _NEEDS_ENDPOINT: Final = Requirement(
 )
 IDEMPOTENT: Final = "Make the write idempotent, for example with an id for each operation."
 BROKEN: Final = "Let the connection error reach the caller, or retry until the work is done."
-_NEW_PRIMARY_ADVICE: Final = "Ask for the primary again after an error."
+_NEW_PRIMARY_ADVICE: Final = "Look up the primary's address again after an error."
 _REDIRECT_ADVICE: Final = "Declare all keys of a script. Send ASKING after ASK, and retry after TRYAGAIN."
 _DERIVED_TRAITS: Final = Trait.OF_SEARCH | Trait.OF_CALL | Trait.DERIVED
 _NODE_DOWN_TRAITS: Final = Trait.OF_NODES | Trait.ANY_TIME | Trait.CUTS
@@ -110,7 +112,7 @@ class Fault(Enum):
     LOST_REPLY = FaultDescription(
         text="the reply to {} is lost",
         traits=Trait.DEFAULT | Trait.CUTS | Trait.UNANSWERED,
-        advice="The request may have run, and a repetition gets another reply. " + IDEMPOTENT,
+        advice="The request may already have run, so a retry can get a different reply. " + IDEMPOTENT,
     )
     LOST_WRITE = FaultDescription(
         text="{} is acknowledged, but the primary dies before a replica has it",
@@ -164,7 +166,8 @@ class Fault(Enum):
     OUTAGE = FaultDescription(
         text="an outage begins {when} {}",
         traits=_NODE_DOWN_TRAITS | Trait.SLOW | Trait.TIMED,
-        advice="Retry for longer, in a worker forever. Treat LOADING like a lost connection.",
+        advice="Retry for longer; a background worker should retry forever. Treat LOADING like a lost"
+        " connection.",
     )
     DEAD = FaultDescription(
         text="the primary dies for good {when} {}",
@@ -275,7 +278,7 @@ def resolve_strict_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
     kinds = tuple(kinds)
     for kind in kinds:
         if kind in SEARCH_KINDS:
-            raise ValueError(f"only the bug search has the kind {kind}")
+            raise ValueError(f"the fault kind {kind} is only available in the bug search")
         _check_kind_exists(kind, ALL_KINDS)
     if "all" in kinds:
         return ALL_KINDS
@@ -286,7 +289,10 @@ def resolve_strict_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
 
 def _check_kind_exists(kind: str, valid_kinds: Sequence[str]) -> None:
     if kind not in (*valid_kinds, "all"):
-        raise ValueError(f"there is no kind of fault {kind!r}; choose from {', '.join(valid_kinds)}, or all")
+        raise ValueError(
+            f"there is no kind of fault {kind!r}; choose from {', '.join(valid_kinds)}, or all"
+            + did_you_mean(kind, valid_kinds)
+        )
 
 
 def resolve_search_kinds(names: Sequence[str]) -> tuple[str, ...]:

@@ -212,7 +212,7 @@ FIND_BUGS_TIME: Final = _declare(
         parse=_parse_finite_seconds,
         metavar="SECONDS",
         is_replayed=False,
-        pytest_note="Workers of xdist search side by side, each for this long.",
+        pytest_note="With xdist, each worker searches for this long.",
         ini_help="the default for --redis-find-bugs-time, in seconds",
     )
 )
@@ -252,8 +252,8 @@ HARMLESS_PACKAGES: Final = _declare(
     Option(
         "harmless-packages",
         Group.SEARCH,
-        "Tell --find-bugs that this package only computes, so that calls which use its compiled code may be"
-        " repeated. Can be repeated.",
+        "Tell --find-bugs that this package has no side effects, so it is safe to repeat calls that use its"
+        " compiled code. Can be repeated.",
         parse=_parse_package,
         metavar="NAME",
         is_repeatable=True,

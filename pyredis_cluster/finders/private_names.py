@@ -128,7 +128,7 @@ def missing_names(part: Part) -> list[PrivateName]:
 def describe_missing_names(part: Part) -> str:
     """Return a clause for the report that lists the missing names of a feature, or "" if none is missing."""
     names = ", ".join(map(str, missing_names(part)))
-    return f"we rely on {names}, which the installed version lacks" if names else ""
+    return f"pyredis-cluster needs {names}, which the installed version lacks" if names else ""
 
 
 def _is_missing(name: PrivateName) -> bool:

@@ -15,22 +15,22 @@ from pyredis_cluster.finders.record.runs import Call, PairEvidence, Run
 _CONFIRMATION_ROUNDS: Final = 3
 """A race must show this many times in a row. In fewer runs, a random value could look like a race."""
 NOT_SERIAL: Final = Obstacle(
-    "their two calls fail or hang even one after the other",
-    "They may depend on their thread, or on state outside Redis. Check them with try_interleavings.",
+    "the two calls fail or hang even one after the other",
+    "The calls may depend on their thread, or on state outside Redis. Use try_interleavings instead.",
 )
 _DIVERGED: Final = Obstacle(
-    "their calls no longer do the same when they are repeated",
-    "They may use up state outside Redis, such as a row. Check them with try_interleavings.",
+    "the calls behave differently when they are repeated",
+    "The calls may use up state outside Redis, such as a row. Use try_interleavings instead.",
 )
 _STUCK: Final = Obstacle(
-    "their two calls hang when they overlap", "This may be a deadlock. Check them with try_interleavings."
+    "the two calls hang when they overlap", "This may be a deadlock. Use try_interleavings instead."
 )
 _VALUE_IS_RANDOM: Final = Obstacle(
-    "all or most of a value that their calls overwrite varies between runs",
-    "A lost update would not show in it. Check them with try_interleavings.",
+    "the calls overwrite a value that varies between runs",
+    "The search cannot detect a lost update in such a value. Use try_interleavings instead.",
 )
 _LEAVES_BACKGROUND_TASKS: Final = Obstacle(
-    "their calls leave background tasks that use Redis", "Add a test that calls the task's function."
+    "the calls leave background tasks that use Redis", "Add a test that calls the task's function."
 )
 
 

@@ -71,9 +71,11 @@ class LoopThread:
         Raises RuntimeError if the loop does not run, and in a process that was forked after the loop started.
         """
         if self._is_inherited:
-            raise RuntimeError("this server runs in the process that this one was forked from")
+            raise RuntimeError(
+                "cannot control this server from a forked process: it runs in the parent process"
+            )
         if self._loop is None:
-            raise RuntimeError("the server has ended with its block or its test")
+            raise RuntimeError("the server has stopped, because its `with` block or its test has ended")
         return self._loop
 
     @property
@@ -180,7 +182,10 @@ class LoopThread:
         __tracebackhide__ = True
         if self._loop is not None and current_loop() is self._loop:
             work.close()
-            raise RuntimeError("this would wait for itself: use the asynchronous form here")
+            raise RuntimeError(
+                "a blocking call on the servers' own event loop would deadlock: use `async with` and"
+                " `await` here"
+            )
         future = self._submit(work)
         try:
             _wait_for(future)
@@ -299,8 +304,8 @@ def _refuse_in_virtual_time(work: Coroutine[Any, Any, object] | None = None) -> 
         if work is not None:
             work.close()
         raise RuntimeError(
-            "this server runs in real time, which a test in virtual time cannot wait for: "
-            "start it inside, with `async with`"
+            "cannot use a real-time server in virtual time: start the server inside the test, with `async"
+            " with`"
         )
 
 

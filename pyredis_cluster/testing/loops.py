@@ -21,7 +21,10 @@ def running_loop() -> asyncio.AbstractEventLoop:
     """Return the event loop that runs in this thread. Raises RuntimeError if there is none."""
     loop = current_loop()
     if loop is None:
-        raise RuntimeError("there is no running loop of asyncio: use `with`, and blocking forms in threads")
+        raise RuntimeError(
+            "no asyncio event loop is running: use `with` instead of `async with`, and call the blocking"
+            " methods from a thread"
+        )
     return loop
 
 

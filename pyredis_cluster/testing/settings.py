@@ -62,7 +62,7 @@ def with_version(
         if name in result and str(result[name]).lower() != "none":
             directive, number = _version_directive(name, result.pop(name))
             if result.setdefault(directive, number) != number:
-                raise ValueError("`config` has two versions: keep one of them")
+                raise ValueError("`config` sets two different server versions: keep one of them")
     for name, wanted in (("redis-version", redis_version), ("valkey-version", valkey_version)):
         if wanted is None:
             continue
@@ -74,7 +74,7 @@ def with_version(
     if modules is not None and result.setdefault("modules", modules) != modules:
         raise ValueError(f"modules is {modules!r}, but `config` has {result['modules']!r}")
     if "redis-version" in result and result.get("valkey-version", "none") != "none":
-        raise ValueError("redis_version and valkey_version exclude each other: keep one of them")
+        raise ValueError("redis_version and valkey_version cannot be used together: keep one of them")
     return result
 
 

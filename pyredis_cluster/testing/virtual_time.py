@@ -98,7 +98,7 @@ class VirtualTime:
         if current_loop() is not None:
             program.close()
             raise RuntimeError(
-                "virtual time has an event loop of its own: it cannot begin inside another one"
+                "cannot start virtual time inside a running event loop: call it from synchronous code"
             )
         try:
             refuse_file_as_seed(seed)

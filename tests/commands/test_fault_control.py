@@ -141,7 +141,9 @@ class TestMigrate:
         assert ask(ports[2], "TTL", "c") == b":-1\r\n"
 
     def test_refuses_what_is_impossible(self, ports: list[int], control: RawClient) -> None:
-        assert b"no primary runs on port" in control.call("FAULT", "MIGRATE", "KEY", "c", "TO", ports[3])
+        assert b"no primary is running on port" in control.call(
+            "FAULT", "MIGRATE", "KEY", "c", "TO", ports[3]
+        )
         for wrong in (["SLOT", 5], ["SLOT", 2, 1], ["KEY", "c", "TO"], ["KEY", "c", "SOON"], ["c", "c"]):
             assert control.call("FAULT", "MIGRATE", *wrong).startswith(b"-ERR")
         control.call("FAULT", "NODE", ports[1], "KILL")

@@ -77,7 +77,7 @@ async def test_partitions() -> None:
         ("PARTITION {port} 1", "there is no node on port 1"),
         ("NODE 1 REPLACE", "there is no node on port 1"),
         ("NODE {port} REMOVE", "the only server cannot be removed"),
-        ("ADD", "a single server gets no other nodes"),
+        ("ADD", "cannot add nodes to a single server"),
         ("ADD PRIMARY", "syntax error"),
         ("FAILOVER", "a single server has no replica"),
         ("PARTITION {port} FROM", "syntax error"),
@@ -121,7 +121,10 @@ async def test_time_is_moved() -> None:
             assert await client.call("SET", key, "value", "EX", "60") == b"+OK\r\n"
             advance = ("FAULT", "CLOCK", "ADVANCE", "60000")
             replies = await asyncio.gather(client.call(*advance), at_once.call(*advance))
-            assert sorted(replies) == [b"+OK\r\n", b"-ERR time is being moved already\r\n"]
+            assert sorted(replies) == [
+                b"+OK\r\n",
+                b"-ERR the clock is already being advanced: wait for that call to return\r\n",
+            ]
             assert await client.call("GET", key) == b"$-1\r\n"
         assert len(cluster.primaries) == 3
 

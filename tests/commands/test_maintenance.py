@@ -231,7 +231,7 @@ async def test_a_server_ends_during_its_replacement():
         replacement = asyncio.create_task(node.replace(pause_s=1))
         await notification(client)
         node.kill()
-        with pytest.raises(RuntimeError, match="ended during"):
+        with pytest.raises(RuntimeError, match="stopped while it was being replaced"):
             await replacement
 
 

@@ -117,7 +117,7 @@ FORMS = {
         {"1/dump.rdb": BOTH, "1/nodes.conf": make_nodes_conf("a", slots="1-16383")}
         | {"2/dump.rdb": dump(key("a", "old")), "2/nodes.conf": make_nodes_conf("b", slots="0")},
         [],
-        "in the slots of other nodes",
+        "whose slots belong to other nodes",
     ),
     "failover by sentinels": (
         {"1/dump.rdb": STALE, "2/dump.rdb": BOTH, "3/s.conf": b"sentinel monitor m 127.0.0.1 2 2\n"},

@@ -64,8 +64,8 @@ def test_a_failed_load_leaves_no_directory(tmp_path):
     done = run(OURS, *KEPT, "--load", "data.redis", "--load", "bad", directory=tmp_path)
     assert done == (
         1,
-        "Cannot load bad, line 1: ERR wrong number of arguments for 'set' command. To go on after failing"
-        " lines, use `--load-skip-errors`, or in tests load_skip_errors=True.\n",
+        "Cannot load bad, line 1: ERR wrong number of arguments for 'set' command. To skip failing"
+        " commands, use `--load-skip-errors`, or in tests load_skip_errors=True.\n",
     )
     assert not (tmp_path / "kept").exists()
 

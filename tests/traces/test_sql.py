@@ -8,7 +8,7 @@ pytestmark = pytest.mark.parametrize("database", ["sqlite", "postgresql"])
 
 RACE = (True, "")
 NO_RACE = (False, "")
-LEFT_OUT = (False, "their SQL writes may outlast the test")
+LEFT_OUT = (False, "SQL writes may remain after the test")
 
 
 @pytest.fixture

@@ -208,5 +208,5 @@ async def _await_callback(server: Server, begin: Callable[[Callable[[int], None]
     server.state.flush_outboxes()
     await until(lambda: bool(results) or server.stopped.is_set(), math.inf, "the operation has ended")
     if not results:
-        raise StateError("the server has ended during its replacement")
+        raise StateError("the server stopped while it was being replaced")
     return results[0]

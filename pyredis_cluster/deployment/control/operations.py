@@ -120,7 +120,7 @@ class FaultOperations:
 
     def _require_clock(self) -> Clock:
         if self._deployment.node_host.clock is None:
-            raise UnsupportedError("with --processes, the time of the nodes cannot be moved")
+            raise UnsupportedError("cannot change the nodes' clock with --processes")
         return self._deployment.node_host.clock
 
     async def _advance(self, duration_ms: int) -> None:
@@ -168,7 +168,7 @@ class FaultOperations:
         owners = await find_slot_owners(slots, primaries)
         target: Member | None = next((node for node in primaries if node.port == port), None)
         if port and target is None:
-            raise MissingError(f"no primary runs on port {port}")
+            raise MissingError(f"no primary is running on port {port}")
         target = target or await cluster.next_owner(slots[0])
         if part is None:
             await cluster.move_slots(slots, target, atomic=atomic)

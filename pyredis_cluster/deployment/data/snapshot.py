@@ -116,7 +116,7 @@ def restore_snapshot(server: Server, data: Data) -> None:
     Raises RuntimeError for a replica, and for a database number that the server does not have.
     """
     if server.replication_roles.primary is not None:
-        raise StateError("a replica has the data of its primary: restore that")
+        raise StateError("cannot restore a snapshot on a replica: restore it on the primary")
     server.state.update_time()
     now_ms = server.state.keyspace.now_ms
     requests = server.state.modules.clearing_requests()

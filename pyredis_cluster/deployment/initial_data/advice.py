@@ -18,9 +18,7 @@ CHOOSE_DATABASE: Final = "Choose one with `--load-db N`, or in tests with the op
 FRESH_TTLS: Final = (
     "To count TTLs from the time of the dump, use `--load-fresh-ttls`, or in tests load_fresh_ttls=True."
 )
-SKIP_ERRORS: Final = (
-    "To go on after failing lines, use `--load-skip-errors`, or in tests load_skip_errors=True."
-)
+SKIP_ERRORS: Final = "To skip failing commands, use `--load-skip-errors`, or in tests load_skip_errors=True."
 _ENABLE_MODULES: Final = "Enable modules with `--modules all`, or in tests with the option modules=all."
 _CHOOSE_VERSION: Final = (
     "Another version has this command: choose it with `--redis-version` or `--valkey-version`, or in tests"

@@ -96,7 +96,7 @@ def _read_manifest(path: str) -> Backup:
     except ManifestError as error:
         raise load_error(f"{path}, line {error.number}" if error.number else path, error.reason) from None
     if manifest.is_empty:
-        raise load_error(path, "the manifest names no file")
+        raise load_error(path, "the AOF manifest lists no files")
     paths = [os.path.join(os.path.dirname(path), file.name) for file in manifest.to_load()]
     return Backup(tuple(map(_find_plain_or_gzip, paths)), is_aof=True, manifest=path)
 
@@ -111,7 +111,9 @@ def _find_backups_in_folder(path: str, add_note: Callable[[str], None]) -> list[
     try:
         found = search_folder(Path(path))
         if not found.data_files:
-            raise load_error(path, "the folder has no .rdb file and no AOF. Name other files one by one.")
+            raise load_error(
+                path, "the folder has no .rdb file and no AOF. To load other files, pass their paths."
+            )
         roles = choose_servers(Path(path), found.servers, found.monitors)
         skip_reasons = dict.fromkeys(found.unused, "unless you name them")
         backups = []
@@ -179,7 +181,10 @@ def _read_aof(aof: Path) -> Backup:
     if not MANIFEST_NAME.fullmatch(aof.name):
         return Backup((str(aof),), is_aof=True)
     if not aof.exists():
-        cause = "the manifest of the AOF is missing. Name its base file, and then its incr files."
+        cause = (
+            "the manifest of the AOF is missing. Pass the path of its base file, followed by those of its"
+            " incr files."
+        )
         raise load_error(str(aof.parent), cause)
     return _read_manifest(str(aof))
 

@@ -77,7 +77,9 @@ def _normalize_text(content: bytes) -> bytes:
         try:
             content = content.decode("utf-16").encode()
         except UnicodeError:
-            raise LineError(1, "the file begins like UTF-16, but is not") from None
+            raise LineError(
+                1, "the file starts with a UTF-16 byte order mark, but is not valid UTF-16"
+            ) from None
     if b"\n" not in content:
         return content.replace(b"\r", b"\n")
     return content

@@ -141,7 +141,7 @@ class InitialDataReader:
         self._importing_slots = role.importing_slots
         if role.foreign_slots and (count := loader.delete_slots(role.foreign_slots)):
             self._notes.append(
-                f"Left out {counted(count, 'key')} of {backup.name} in the slots of other nodes."
+                f"Left out {counted(count, 'key')} of {backup.name} whose slots belong to other nodes."
             )
 
     async def _has_same_data(self, loader: Loader, backup: Backup) -> bool:
@@ -313,9 +313,9 @@ class InitialDataReader:
             lines.append(f"{counted(len(failures), 'command')} failed. The first: {failures[0].rstrip('.')}.")
         if keys := self._merger.repeated_keys:
             count = counted(len(keys), "key")
-            lines.append(f"Kept one copy of {count} that several files have, such as {_quote_name(keys[0])}.")
+            lines.append(f"Kept one copy of {count} found in several files, such as {_quote_name(keys[0])}.")
         for name in self._merger.conflicts:
-            lines.append(f"The files define {_quote_name(name)} differently, and the last one counts.")
+            lines.append(f"The files define {_quote_name(name)} differently, so the last definition is used.")
         return list(dict.fromkeys(lines + self._notes))
 
 

@@ -23,6 +23,7 @@ from pyredis_cluster.deployment.profiles.profile import (
     Rule,
     format_config_line,
 )
+from pyredis_cluster.diagnosis.wording import did_you_mean
 from pyredis_cluster.module_finder import optional_modules
 from pyredis_cluster.version import RELEASES, is_valkey
 
@@ -85,7 +86,10 @@ def load_profile(name: str) -> Profile:
         return load_profile(service).at_version(version)
     if name not in list_built_in_profiles():
         choices = ", ".join(list_built_in_profiles())
-        raise ProfileError(f"there is no profile {name!r}; choose from {choices}, or a {SUFFIX} file")
+        raise ProfileError(
+            f"there is no profile {name!r}; choose from {choices}, or a {SUFFIX} file"
+            + did_you_mean(service, list_built_in_profiles())
+        )
     # Skip the check of command names, which would import all handlers. The test suite checks these files.
     return _ProfileReader(DATA / f"{name}{SUFFIX}", lambda _: True).read_profile()
 
@@ -140,7 +144,9 @@ class _ProfileReader:
                 self._fail("rule", "each rule begins with the line [[rule]]")
             rules.append(self._parse_rule(table))
         if not (rules or base.rules):
-            self._fail("", "there is neither a [[rule]] nor `like`")
+            self._fail(
+                "", "the profile needs at least one [[rule]], or `like` with the name of another profile"
+            )
         return Profile(self._file.get("title", base.title), [*base.rules, *rules])
 
     def _parse_rule(self, table: dict[str, Any]) -> Rule:
@@ -157,7 +163,7 @@ class _ProfileReader:
             self._fail("", "a rule needs its `source`, and the `date` on which that was read")
         for key, allowed_kinds in (("but", ("one_slot",)), ("error", _KINDS_WITH_ERROR)):
             if key in table and kind not in allowed_kinds:
-                self._fail(key, f"`{key}` has no effect beside `{kind}`")
+                self._fail(key, f"`{key}` has no effect in a rule with `{kind}`")
         if "error" in table and not re.match(r"[A-Z]+ ", table["error"]):
             self._fail("error", "an error must begin with its code, such as ERR")
         for field in re.findall(r"\{(\w+)\}", table.get("error", "")):

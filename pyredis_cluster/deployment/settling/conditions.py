@@ -47,7 +47,7 @@ def find_disagreements(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
             yield from _compare_cluster_nodes(node, peer)
         elif node.is_sentinel and peer.is_sentinel:
             if node.epoch > peer.epoch:
-                yield Obstacle(node, f"has not told {peer.address} its epoch")
+                yield Obstacle(node, f"has not sent its config epoch to {peer.address}")
         elif node.is_sentinel and peer.run_id not in node.connected_ids:
             yield Obstacle(node, f"is not connected to {peer.address}")
 
@@ -57,7 +57,7 @@ def _compare_cluster_nodes(node: NodeStatus, peer: NodeStatus) -> Iterator[Obsta
     if peer_id not in node.connected_ids:
         yield from _report_missing_link(node, peer)
     elif node.state.view[peer_id] != peer.state.view[peer_id] or node.epoch < peer.epoch:
-        yield Obstacle(node, f"does not know the present role and slots of {peer.address}")
+        yield Obstacle(node, f"does not know the current role and slots of {peer.address}")
     elif peer_id in node.suspected_ids:
         yield Obstacle(node, f"still considers {peer.address} down")
 

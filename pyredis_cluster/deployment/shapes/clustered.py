@@ -120,7 +120,10 @@ class ClusterDeployment(Deployment[MemberT]):
         Raises RuntimeError if a node is down or the cluster is not ready.
         """
         if not await self._is_up_and_ready():
-            raise StateError("there is no snapshot of a cluster that is not whole: wait until it is ready")
+            raise StateError(
+                "cannot take a snapshot while a node is down or the cluster is not ready: start all nodes"
+                " and wait until it is ready"
+            )
         ports = tuple(node.port for node in self.nodes)
         nodes_conf = tuple(await self._call_each(self.nodes, _render_nodes_conf))
         data: list[Data | None] = []
@@ -136,12 +139,15 @@ class ClusterDeployment(Deployment[MemberT]):
         await self.heal()
         if not await self._has_topology_of(snapshot):
             self._require_temporary_nodes(
-                "cannot return to other roles or slots, because that would delete their files"
+                "cannot restore a snapshot with different roles or slots, because that would delete their"
+                " files"
             )
             if self._nodes_by_port.keys() >= set(snapshot.ports):
                 await self._set_nodes([self._nodes_by_port[port] for port in snapshot.ports])
             elif (count := len(snapshot.ports)) != len(self.nodes):  # The snapshot is of another cluster.
-                raise UnsupportedError(f"a cluster of {count} nodes cannot be had on {len(self.nodes)}")
+                raise UnsupportedError(
+                    f"cannot restore a snapshot of {count} nodes on a cluster of {len(self.nodes)}"
+                )
             nodes_conf = snapshot.nodes_conf_at([node.port for node in self.nodes])
             await self._start_all(partial(self._launch, nodes_conf), forget=True)
         await promotion.allow_elections(self.nodes)
@@ -199,7 +205,7 @@ class ClusterDeployment(Deployment[MemberT]):
             others = [other for other in await self._settler.find_reachable() if other is not node]
             records = list(filter(None, await self._call_each(others, _look_up_node, node.port)))
             if not records:
-                raise UnsupportedError("no other node runs that knows this one")
+                raise UnsupportedError("cannot remove the node: no other running node knows it")
             if any(record.is_needed for record in records):
                 raise UnsupportedError("a primary with slots or replicas cannot be removed: move these first")
             await self._kill_and_remove(node)
@@ -212,7 +218,7 @@ class ClusterDeployment(Deployment[MemberT]):
         if the node or its primary is unreachable.
         """
         self._require_temporary_nodes(
-            "cannot be added or replaced, because it remembers the ports of the nodes"
+            "cannot be added or replaced, because the directory stores a fixed list of ports"
         )
         if self.endpoint is None:
             await node.call(membership.require_notifications)
@@ -232,7 +238,7 @@ class ClusterDeployment(Deployment[MemberT]):
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:
         """Promote `replica` with CLUSTER FAILOVER, and wait until the reachable nodes know the new roles."""
         if replica is None:
-            raise UnsupportedError("in a cluster, a failover needs the replica that is to take over")
+            raise UnsupportedError("to fail over in a cluster, specify the replica to promote")
         async with self._explaining_timeouts():
             await promotion.promote(replica, force=force, limit_s=limit_s, nodes=self.nodes)
 

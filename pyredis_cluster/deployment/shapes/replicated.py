@@ -145,7 +145,7 @@ class ReplicatedDeployment(Deployment[MemberT]):
         `hiredis.ReplyError` if a node refuses.
         """
         if replica is not None or force:
-            raise UnsupportedError("outside a cluster, a failover takes neither a replica nor force")
+            raise UnsupportedError("only a cluster failover accepts a replica or `force`")
         deadline = Deadline(limit_s)
         async with self._explaining_timeouts():
             if await self.primary() in await self._settler.find_reachable():
@@ -167,7 +167,7 @@ class ReplicatedDeployment(Deployment[MemberT]):
         reachable = await self._settler.find_reachable()
         replicas = [node for node in reachable if node is not old_primary]
         if not replicas:
-            raise MissingError("no replica runs")
+            raise MissingError("no replica is running")
         new_primary = min(
             replicas, key=lambda node: (not reachable[node].is_link_up, reachable[node].receive_delay)
         )

@@ -23,7 +23,7 @@ async def fail_over_with_sentinel(settler: Settler[MemberT], old_port: int, dead
         reachable = await settler.find_reachable()
         sentinels = [node for node, status in reachable.items() if status.is_sentinel]
         if not sentinels:
-            raise MissingError("no sentinel runs")
+            raise MissingError("no sentinel is running")
         # In TILT mode, a sentinel accepts the command, but does nothing for half a minute.
         leader = min(sentinels, key=lambda node: reachable[node].is_tilted)
         await leader.call(_begin_failover, {node.port for node in reachable})

@@ -262,7 +262,11 @@ class Deployment(Generic[MemberT]):
     async def _cancel_operations(self) -> None:
         """Cancel the operations in `run_unless_reset`, and wait until they have ended."""
         self._operations |= {task: task.cancel() for task in self._operations}
-        await until(lambda: not any(self._operations.values()), STEP_LIMIT_S, "FAULT has ended")
+        await until(
+            lambda: not any(self._operations.values()),
+            STEP_LIMIT_S,
+            "the running FAULT commands are cancelled",
+        )
 
     async def reset(self) -> None:
         """Return all nodes to the state that they had just after the start. Raises StartError.
@@ -270,7 +274,7 @@ class Deployment(Generic[MemberT]):
         If `clear` can do that while the nodes run, clients stay connected. Otherwise all nodes are killed,
         their files are deleted, and they are started again.
         """
-        self._require_temporary_nodes("are not reset, because that would delete the data that it keeps")
+        self._require_temporary_nodes("are not reset, because that would delete the data in the directory")
         if not await self.clear():
             await self._cancel_operations()
             await self._set_nodes(self._initial_nodes)
@@ -375,12 +379,12 @@ class Deployment(Generic[MemberT]):
 
     async def add_node(self, primary: MemberT | None = None) -> MemberT:
         """Start another node, as a replica of `primary` if that is given. Raises StartError."""
-        raise UnsupportedError("a single server gets no other nodes: start it with a replica")
+        raise UnsupportedError("cannot add nodes to a single server: start it with a replica")
 
     async def _start_new_node(self, neighbor: MemberT) -> MemberT:
         """Add a node on the same side of any partition as `neighbor`, and start it. Raises StartError."""
         self._require_temporary_nodes(
-            "cannot be added or replaced, because it remembers the ports of the nodes"
+            "cannot be added or replaced, because the directory stores a fixed list of ports"
         )
         node = self.node_host.new_node()
         self.nodes.append(node)
@@ -398,7 +402,7 @@ class Deployment(Generic[MemberT]):
         raise UnsupportedError("the only server cannot be removed")
 
     async def _kill_and_remove(self, node: MemberT) -> None:
-        self._require_temporary_nodes("cannot be removed, because it remembers the ports of the nodes")
+        self._require_temporary_nodes("cannot be removed, because the directory stores a fixed list of ports")
         await self._set_nodes([other for other in self.nodes if other is not node])
 
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:

@@ -103,7 +103,9 @@ class Clock:
         """
         delay_s = seconds + 60 * (minutes + 60 * (hours + 24 * days))
         if not 0 <= delay_s < math.inf:
-            raise ValueError(f"time can be moved on by some seconds, not by {delay_s}")
+            raise ValueError(
+                f"cannot advance the clock by {delay_s} s: the duration must be finite and not negative"
+            )
         time = self._time
         margin_s = 0 if time.is_stopped else _EXPIRY_MARGIN_S
         with time.moving():
@@ -113,8 +115,8 @@ class Clock:
             while end_s - time.time() > _FINAL_STEPWISE_S + _BETWEEN_JUMPS_S:
                 if jumps == _MOST_JUMPS:
                     raise StateError(
-                        f"after {delay_s - (end_s - time.time()):.0f} s time was moved no further: a short"
-                        " timer keeps repeating; advance in smaller steps"
+                        f"the clock stopped advancing after {delay_s - (end_s - time.time()):.0f} s, because"
+                        " a short timer keeps repeating; advance in smaller steps"
                     )
                 jumps += 1
                 latest_target_s = end_s - _FINAL_STEPWISE_S - _BETWEEN_JUMPS_S

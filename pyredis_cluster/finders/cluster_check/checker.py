@@ -324,5 +324,8 @@ def _merge_violations(
 
 def _downgrade_to_set_up_warning(rule: rules.Rule) -> rules.Rule:
     """Turn a service's rule into the warning `set_up`, for a request that test code sends itself."""
-    problem = f"{rule.problem}. The suite itself sends it, so this matters only if the suite is to run there"
+    problem = (
+        f"{rule.problem}. The test code sends it, so this matters only if you run the tests against the"
+        " service"
+    )
     return replace(rule, name=rules.SET_UP.name, is_error=False, problem=problem)

@@ -31,13 +31,13 @@ _SERVICE_PROBLEMS: Final = {
 """The problem texts that name the service, for those rules whose own text is about a cluster."""
 _ADVICE_BY_COMMAND: Final = {
     "keys": "Use SCAN with MATCH: in redis-py, scan_iter().",
-    "config": "Change settings in the service's console or API. Let the application go on without CONFIG, or "
-    "look for an option of the library that leaves it out.",
-    "client|setname": "Give connections no name, or take a version of the library that goes on without one.",
-    "client|list": "Look for an option or a newer version of the library that does without it.",
+    "config": "Change settings in the service's console or API. Make the application work without CONFIG,"
+    " or look for a library option that disables it.",
+    "client|setname": "Do not set a client name, or use a library version that ignores this error.",
+    "client|list": "Look for an option or a newer version of the library that avoids this command.",
     "client|tracking": "Turn client-side caching off.",
     "psubscribe": "Subscribe to each channel by its name, with SUBSCRIBE or SSUBSCRIBE.",
-    "wait": "Leave WAIT out, and do not count on a write having reached a replica.",
+    "wait": "Remove WAIT, and do not assume that a write has reached a replica.",
     "function": "Use EVAL or EVALSHA.",
     "fcall": "Use EVAL or EVALSHA.",
 }

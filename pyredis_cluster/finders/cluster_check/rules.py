@@ -39,7 +39,8 @@ TRANSACTION: Final = Rule(
     "For a plain pipeline(), redis-py's cluster client silently leaves out MULTI, so that it is not atomic",
     "Give the keys one hash tag. If the commands need not be atomic, send them without MULTI: in redis-py, "
     "pipeline(transaction=False).",
-    details="Watched keys count, although a cluster accepts them if they are on the same node.",
+    details="Watched keys in different slots are reported too, although a cluster accepts them if they are on"
+    " the same node.",
 )
 UNDECLARED_KEY: Final = Rule(
     "undeclared_key",
@@ -111,14 +112,14 @@ REFUSED_COMMAND: Final = Rule(
     "refused_command",
     True,
     "is a command that {service} refuses",
-    "Do without it. If a library sends it, look for an option that turns that off.",
+    "Avoid this command. If a library sends it, look for an option that turns that off.",
     details="CLIENT SETINFO is never reported, because client libraries ignore the error.",
 )
 REFUSED_IN_SCRIPT: Final = Rule(
     "refused_in_script",
     True,
     "is called by a script, and {service} refuses it there",
-    "Change the script to do without it. The application can pass values such as the time in ARGV.",
+    "Remove this command from the script. The application can pass values such as the time in ARGV.",
 )
 NEWER_COMMAND: Final = Rule(
     "newer_command",
@@ -146,7 +147,10 @@ TOO_MANY_ARGUMENTS: Final = Rule(
     "Divide it into several requests.",
 )
 FIXED_SETTING: Final = Rule(
-    "fixed_setting", True, "changes a setting that is fixed on {service}", "Do without that setting."
+    "fixed_setting",
+    True,
+    "changes a setting that is fixed on {service}",
+    "Do not change that setting from the application.",
 )
 NO_KEYSPACE_EVENTS: Final = Rule(
     "no_keyspace_events",

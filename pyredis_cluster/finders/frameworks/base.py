@@ -14,7 +14,7 @@ CallOutcome = tuple[Value, BaseException | None]
 ThreadSetUp = Callable[[], contextlib.AbstractContextManager[object]]
 """Returns a context manager that prepares a new thread to run one of the overlapping calls."""
 NO_ROW_LOCKS: Final = Obstacle(
-    "their row locks have no effect in this test",
+    "row locks have no effect in this test",
     "Use Django's TransactionTestCase and a database with select_for_update, or try_interleavings.",
 )
 

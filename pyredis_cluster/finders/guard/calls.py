@@ -128,7 +128,9 @@ class CallWatch:
     def _stop_if_abandoned(self, frame: FrameType) -> None:
         """Abort a repeated call that had hung, and that wakes up during the rest of the test."""
         if self._policy.phase is not Phase.EXTRA_CALLS and is_in_extra_call():
-            raise SideEffectRefused("the pair is over")
+            raise SideEffectRefused(
+                "the bug search stopped this repeated call, because its race check has ended"
+            )
 
     def _check_reachable_code(self, frame: FrameType) -> None:
         """Check the compiled code that a function can reach. A library's function must pass only once."""
@@ -187,7 +189,7 @@ def _stop_or_release_thread(frame: FrameType) -> None:
     if not is_in_extra_call():
         sys.setprofile(None)
     elif PROJECT.file_of(frame).is_project_code:
-        raise SideEffectRefused("the pair is over")
+        raise SideEffectRefused("the bug search stopped this repeated call, because its race check has ended")
 
 
 def _keep_profile_function(frame: FrameType) -> None:

@@ -30,8 +30,8 @@ _ORMS: Final = ("django.db", "django.contrib.postgres", "django.contrib.gis.db",
 _CALLBACK_RUNNERS: Final = ("on_commit", "run_and_clear_commit_hooks")
 """The functions of Django that run the application's callbacks."""
 DIRECT_DRIVER_USE: Final = Obstacle(
-    "their tests use a SQL driver directly",
-    "Let the test use SQLite in memory or in tmp_path, or check them with try_interleavings.",
+    "the tests use a SQL driver directly",
+    "Let the test use SQLite in memory or in tmp_path, or use try_interleavings.",
 )
 
 

@@ -23,8 +23,8 @@ from pyredis_cluster.finders.points import Obstacle
 
 WRITING_METHODS: Final = frozenset({"write", "writelines", "truncate", "writerow", "writerows"})
 
-PROCESSES: Final = Obstacle("their tests start or use other processes", MOCK_IT)
-_USE_TMP_PATH: Final = "Let the test put these files in tmp_path, or check them with try_interleavings."
+PROCESSES: Final = Obstacle("the tests start or use other processes", MOCK_IT)
+_USE_TMP_PATH: Final = "Let the test put these files in tmp_path, or use try_interleavings."
 _WRITING_FLAGS: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 _PROCESS_EVENTS: Final = (
     *("subprocess.Popen", "os.system", "os.fork", "os.forkpty", "os.exec", "os.spawn", "os.posix_spawn"),
@@ -96,7 +96,7 @@ class FileWatch:
         """Report a call of `os.write`, unless our servers or `tempfile` make it."""
         # A profile function does not get the arguments of `os.write`, so it could write to any file.
         if not is_called_by("pyredis_cluster.server", "tempfile"):
-            reason = f"their tests write to a descriptor with os.write, in {calling_package()}"
+            reason = f"the tests write to a descriptor with os.write, in {calling_package()}"
             self._policy.report_effect(Obstacle(reason, MOCK_IT))
 
     def _check_open(self, path: Any, mode: object, flags: int) -> None:
@@ -159,7 +159,7 @@ class FileWatch:
             if self._policy.is_temporary(name):
                 return
         if not is_called_by("logging", "pyredis_cluster.server", "pyredis_cluster.deployment.ports"):
-            reason = f"their tests change files that are not temporary, such as {os.path.basename(name)}"
+            reason = f"the tests change files that are not temporary, such as {os.path.basename(name)}"
             self._policy.report_effect(Obstacle(reason, _USE_TMP_PATH))
 
     def _check_signal(self, pid: int, signal_number: int) -> None:

@@ -33,7 +33,7 @@ from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT, Role, pac
 from pyredis_cluster.finders.senders import frames_from
 
 BACKGROUND: Final = Obstacle(
-    "their calls leave work running in the background", "Call the background job directly from a test."
+    "the calls leave work running in the background", "Call the background job directly from a test."
 )
 HANDOVERS: Final = frozenset(
     {
@@ -45,7 +45,7 @@ HANDOVERS: Final = frozenset(
 )
 """The qualified names of the standard library's functions that accept work for later."""
 _OUTLIVES_TEST: Final = Obstacle(
-    "their calls hand work to a thread or queue that outlives the test",
+    "the calls hand work to a thread or queue that outlives the test",
     "Replace it with a mock, or let a fixture start and stop it for each test.",
 )
 _QUEUE_CLASSES: Final = (queue.Queue, queue.SimpleQueue, asyncio.Queue)
@@ -138,7 +138,7 @@ class HandoverWatch:
         """Report a log handler that may buffer a record, and send it after the test."""
         names = [f"{base.__module__}.{base.__qualname__}" for base in type(handler).__mro__]
         if harmless.LOG_HANDLERS.isdisjoint(names) and not _discards_records(handler):
-            reason = f"their tests log to a {type(handler).__name__}, which may send its records elsewhere"
+            reason = f"the tests log to a {type(handler).__name__}, which may send its records elsewhere"
             self._policy.report_effect(Obstacle(reason, "Remove that log handler in the tests."))
 
     def check_leftovers(self) -> None:

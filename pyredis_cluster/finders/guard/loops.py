@@ -58,7 +58,7 @@ class LoopWatch:
                 return PROCESSES
             if issubclass(cls, transport_class) and not instance.is_closing() and self._is_external(instance):
                 return Obstacle(
-                    "uvloop has a connection or pipe to the outside, whose use cannot be seen",
+                    "uvloop has an external connection or pipe that cannot be monitored",
                     "Replace it with a mock in the test, or run the test on asyncio's own loop.",
                 )
         return None
@@ -118,7 +118,7 @@ class LoopWatch:
     def _report_datagram_endpoint(self, *_: object, **options: object) -> None:
         if self._policy.sees_effects:
             advice = "Replace that with a mock in the test, or run the test on asyncio's own loop."
-            self._policy.report_effect(Obstacle("their tests send datagrams with uvloop", advice))
+            self._policy.report_effect(Obstacle("the tests send datagrams with uvloop", advice))
 
     def _check_send(self, sock: Any, *_: object, **options: object) -> None:
         """Report data that is sent to a pipe, or to a socket outside this process."""

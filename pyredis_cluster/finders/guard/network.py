@@ -88,7 +88,7 @@ class NetworkWatch:
                 self._database_sockets.add(sock)
         elif not is_called_by("pyredis_cluster.server"):
             self._policy.report_effect(
-                Obstacle(f"their tests use the server at {_format_address(address)}", MOCK_IT)
+                Obstacle(f"the tests use the server at {_format_address(address)}", MOCK_IT)
             )
 
     def is_own_address(self, address: Any) -> bool:

@@ -19,7 +19,7 @@ from pyredis_cluster.finders.inject.schedule import CallAborted
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT
 
-MOCK_IT: Final = "Replace that with a mock in the test, or check them with try_interleavings."
+MOCK_IT: Final = "Replace that with a mock in the test, or use try_interleavings."
 """The usual advice in the report, when a side effect keeps calls from being repeated."""
 _is_named_by_tempfile = re.compile(r"tmp[a-z0-9_]{8}").match
 

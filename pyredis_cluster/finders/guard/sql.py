@@ -10,8 +10,8 @@ from pyredis_cluster.finders.guard.policy import SideEffectPolicy
 from pyredis_cluster.finders.points import Obstacle
 
 NOT_ROLLED_BACK: Final = Obstacle(
-    "their SQL writes may outlast the test",
-    "Write in a transaction that the test rolls back, or check them with try_interleavings.",
+    "SQL writes may remain after the test",
+    "Write in a transaction that the test rolls back, or use try_interleavings.",
 )
 _FIRST_WORD: Final = re.compile(r"(?:[\s(]|/\*.*?\*/|--[^\n]*\n)*+(\w*)", re.DOTALL)
 """Captures the first word after any white space, opening parentheses and comments."""

@@ -29,7 +29,7 @@ _WATCHED_LOOPS: Final = frozenset({"uvloop", "_overlapped"})
 _CALLED_BY_PYTHON: Final = ("__del__", "find_spec")
 """Python itself runs the finalizers and import hooks of any library, even if the application does not."""
 _CFFI: Final = ("_cffi_backend", "cffi")
-_MOCK_IT: Final = "Mock the code that uses it, or check them with try_interleavings."
+_MOCK_IT: Final = "Mock the code that uses it, or use try_interleavings."
 
 
 class UnseenWatch:
@@ -109,7 +109,7 @@ class UnseenWatch:
         caller = sys._getframe(1)
         if event != "import":
             self._report(
-                package, caller, f"their tests cause the audit event {event}, which may have effects"
+                package, caller, f"the tests cause the audit event {event}, which may have side effects"
             )
             return
         module_name = arguments[0]
@@ -133,7 +133,7 @@ class UnseenWatch:
         if is_repeated and not _is_called_by_python(frame) and not _is_needed_by_orm(package):
             self._policy.report_effect(
                 Obstacle(
-                    f"an extra call would enter {package}, which their tests do not use",
+                    f"a repeated call would enter {package}, which the tests do not use",
                     f"Let the test reach that branch. {_harmless_package_hint(package)}",
                 )
             )
@@ -166,7 +166,7 @@ class UnseenWatch:
             return True
         if not _is_needed_by_orm(package):
             self._report(
-                package, frame, f"their tests use {name or package}, whose compiled code cannot be watched"
+                package, frame, f"the tests use {name or package}, whose compiled code cannot be watched"
             )
         return False
 
@@ -206,4 +206,4 @@ def _is_standard(module: str) -> bool:
 
 
 def _harmless_package_hint(package: str) -> str:
-    return f"If {package} only computes, pass --redis-harmless-packages={package}."
+    return f"If {package} has no side effects, pass --redis-harmless-packages={package}."

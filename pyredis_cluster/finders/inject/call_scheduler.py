@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 _POLL_S: Final = 0.02
 _TASK_POLL_S: Final = 0.001
 _SHARED_BLOCKED_LOOP: Final = Obstacle(
-    "their calls use a blocking client in one event loop",
+    "the calls use a blocking client in one event loop",
     "Give each call its own loop, or use an asyncio client.",
 )
 

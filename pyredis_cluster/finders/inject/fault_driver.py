@@ -190,6 +190,6 @@ class FaultDriver:
 def _obstacle_from_error(error: Exception) -> Obstacle:
     """Return the reason, for the report, why a fault could not be injected, and whether it is our bug."""
     if isinstance(error, MissingError):
-        return Obstacle(f"the servers could not take the fault ({error})")
+        return Obstacle(f"the fault could not be injected ({error})")
     reason = f"pyredis-cluster failed to cause the fault ({type(error).__name__}: {error})"
     return Obstacle(reason, is_our_failure=True)

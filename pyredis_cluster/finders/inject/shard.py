@@ -127,7 +127,7 @@ class Shard:
         fault.
         """
         if not is_ready(_read_states(self._running_nodes())):
-            raise MissingError("they had another fault")
+            raise MissingError("another fault was still affecting the servers")
         nodes = [self.node, *self._replicas]
         await until(
             lambda: are_caught_up(_read_states(nodes)), _CATCH_UP_TIMEOUT_S, "the replicas have caught up"
@@ -328,7 +328,7 @@ class Shard:
     def require_running(self) -> None:
         """Raise MissingError if the test has stopped the servers, or has removed the node."""
         if self.deployment.has_ended or self.node not in self.deployment.nodes:
-            raise MissingError("the servers have ended")
+            raise MissingError("the servers have stopped")
 
     async def _advance_clock_until(self, condition: Callable[[], bool]) -> None:
         """Advance the servers' clock in small steps until `condition` returns true.
@@ -342,7 +342,7 @@ class Shard:
                 return
             await self._clock.advance(_CLOCK_STEP_S)
             await asyncio.sleep(0)
-        raise TimeoutError("the nodes did not get ready")
+        raise TimeoutError("the nodes did not become ready")
 
 
 def find_shard(session: Session, deployments: Iterable[Deployment[Any]]) -> Shard:
@@ -354,7 +354,7 @@ def find_shard(session: Session, deployments: Iterable[Deployment[Any]]) -> Shar
         for node in deployment.nodes:
             if node.is_up and node.server.state is session.server:
                 return Shard(deployment, node)
-    raise LookupError("the request has come to a node of no known deployment")
+    raise LookupError("the request reached a node that the bug search does not control")
 
 
 def _read_states(nodes: Sequence[LocalNode]) -> list[NodeState]:

@@ -9,9 +9,7 @@ from pyredis_cluster.finders.faults import BROKEN, Fault
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.record.last_error import mentions_connection_error
 
-_EXPIRED_LOCK_ADVICE: Final = (
-    "Give the lock a lease that outlasts a failover, and expect to lose it all the same."
-)
+_EXPIRED_LOCK_ADVICE: Final = "Give the lock a TTL longer than a failover, and handle losing the lock anyway."
 _REPEATED_TRANSACTION_ADVICE: Final = (
     "The transaction ran twice. A WATCH loop also retries if the reply to EXEC is lost, so store an id for"
     " the operation in the transaction, and check it first."
@@ -24,7 +22,8 @@ _ADVICE_BY_ERROR: Final = {
         " loaded. If the script is a library's, repeat the call."
     ),
     "AskError": "Follow MOVED and ASK: send the request with the cluster client, not to one node.",
-    "LockNotOwnedError": "A repeated release finds the lock gone, so catch this error there.",
+    "LockNotOwnedError": "A retried release fails because the lock is already gone."
+    " Catch this error where you release the lock.",
     "ReadOnlyError": Fault.READONLY.advice,
 }
 _IDLE_CONNECTION_ADVICE: Final = (

@@ -41,7 +41,7 @@ def _suggest_single_command(read: SentRequest, write: SentRequest) -> str:
     if write.command in DELETES and read.command in ("get", "exists") and read.reply:
         return "Use GETDEL."
     if write.command in _COUNTING_WRITES and write.reply == 0:
-        return f"Go on only if {write.command.upper()} returns 1."
+        return f"Continue only if {write.command.upper()} returns 1."
     return ""
 
 

@@ -17,14 +17,14 @@ from pyredis_cluster.finders.record.runs import Call, Run, filter_reads, keys_of
 
 _MAX_SIMILAR: Final = 3
 _MAX_SIMILAR_WITH_ITSELF: Final = 6
-_CHECK_BY_HAND: Final = "Check them with try_interleavings."
-_EXEMPT_BY_MARKER: Final = Obstacle("their tests have the marker redis_no_concurrent_calls", _CHECK_BY_HAND)
-_GENERATOR: Final = Obstacle("they are generators or context managers", _CHECK_BY_HAND)
+_CHECK_BY_HAND: Final = "Use try_interleavings instead."
+_EXEMPT_BY_MARKER: Final = Obstacle("the tests have the marker redis_no_concurrent_calls", _CHECK_BY_HAND)
+_GENERATOR: Final = Obstacle("generators and context managers cannot be repeated", _CHECK_BY_HAND)
 _RUNS_CONCURRENTLY: Final = Obstacle(
-    "they run in the background, or overlap with other calls", "Add a test that calls them directly."
+    "the calls run in the background, or overlap with others", "Add a test that calls each function directly."
 )
 _NOT_TRACED: Final = Obstacle(
-    "their calls cannot be followed", "Call them in the test's process, with redis-py or valkey-py."
+    "the calls cannot be traced", "Make the calls in the test's process, with redis-py or valkey-py."
 )
 
 

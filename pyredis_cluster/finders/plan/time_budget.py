@@ -23,7 +23,7 @@ OUT_OF_TIME: Final = Obstacle(
     "beyond the time limit", "Set a higher find-bugs-time, or search fewer tests at a time."
 )
 OUT_OF_SHARE: Final = Obstacle(
-    "they need more than their share of the time", "Set a fault budget to lift this limit."
+    "the check used up its share of the time limit", "Set a fault budget to lift this limit."
 )
 _MAX_SHARE_COUNT: Final = 12
 """With many steps, each gets a twelfth of the time. With its fixtures' teardown, that is under a tenth."""
@@ -165,7 +165,11 @@ class TimeBudget:
             return OUT_OF_TIME
         max_hangs = 1 if self._is_hurried else _MAX_HANGS
         if hangs >= max_hangs:
-            return Obstacle("after a similar hang", "Fix that hang first.")
+            kind = step.point.fault.kind
+            return Obstacle(
+                f"because an earlier {kind} fault caused a hang",
+                f"Fix the hang that follows the {kind} fault, and search again.",
+            )
         if self._is_hurried and wait_key(step) in self._long_wait_keys:
             return Obstacle("because they would repeat a long wait", _HOW_TO_LIFT_LIMIT)
         return None

@@ -51,7 +51,12 @@ def _omission_notes(results: Results, style: TextOptions) -> Iterator[str]:
     if style.is_verbose or not results.tried:
         yield from _impossible_kinds_notes(results, style)
         reasons = results.not_reached.most_common()
-        yield from style.abridge([f"{count} not reached, because {reason}." for reason, count in reasons])
+        yield from style.abridge(
+            [
+                f"{counted(count, 'injection point')} not reached, because {reason}."
+                for reason, count in reasons
+            ]
+        )
 
 
 def _verbose_notes(results: Results, findings: SearchFindings, style: TextOptions) -> Iterator[str]:
@@ -101,7 +106,7 @@ def _dismissed_note(findings: SearchFindings) -> str:
     """Return a line that counts, by rule, the test failures that were expected results of their fault."""
     counts = Counter(matched.rule for matched in findings.dismissed_runs)
     listing = ", ".join(f"{count} {rule}" for rule, count in counts.most_common())
-    return f"Dismissed as expected: {listing}."
+    return f"Expected failures that are not reported: {listing}."
 
 
 def ineffective_declarations(results: Results) -> list[str]:

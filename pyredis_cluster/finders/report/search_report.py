@@ -86,7 +86,7 @@ class SearchReport:
             if baseline.updates and self._results.tried:
                 self._update_baseline(baseline)
         except OSError as error:
-            self._file_messages.append(f"A file was not written: {error}")
+            self._file_messages.append(f"Cannot write a file: {error}")
             self.failures["a file was not written"] = str(error)
 
     def _write_json(self, path: Path) -> None:

@@ -25,7 +25,7 @@ def summary_lines(results: Results, findings: SearchFindings, style: TextOptions
             label = f"{topic.name.capitalize()}:"
             yield label.ljust(_LABEL_WIDTH) + _topic_text(topic, results, style)
     elif results.tried:
-        yield f"Only the fault of {style.option_prefix}fault-at was tried."
+        yield f"Only the fault selected by {style.option_prefix}fault-at was tried."
     if not results.is_interrupted:
         yield from suggestion_lines(results, style)
 

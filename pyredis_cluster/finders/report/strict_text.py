@@ -56,10 +56,10 @@ def strict_summary(results: StrictResults) -> str:
     if results.allowed_count:
         parts.append(f"{results.allowed_count} ended with an allowed error")
     for reason, count in results.not_reached.items():
-        parts.append(f"{count} not reached, because {reason}")
+        parts.append(f"{counted(count, 'point')} not reached, because {reason}")
     if results.control_failure is None:  # Otherwise timeouts are not the reason for leaving points out.
         for kind, count in results.left_out.items():
-            parts.append(f"{count} of {kind} left out after {results.max_hangs} timeouts")
+            parts.append(f"{counted(count, kind + ' fault')} left out after {results.max_hangs} timeouts")
     return "; ".join(parts)
 
 

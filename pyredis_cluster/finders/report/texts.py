@@ -84,7 +84,7 @@ def describe_fault(run: Run, *, with_line: bool = True) -> str:
     point = run.injection.point
     faulted_request = run.faulted_request
     if point is None or faulted_request is None:
-        return f"although the fault {point} has not happened"
+        return f"although the fault {point} was not injected"
     request = f"request {faulted_request.number}, `{sent_text(faulted_request)}`"
     if with_line and faulted_request.caller.line:
         request += f" ({faulted_request.caller.line})"

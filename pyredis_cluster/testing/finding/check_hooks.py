@@ -49,7 +49,9 @@ class CheckHooks:
         self._report: Report | None = None
         self._failures: FailureReports | None = None
         self._notes = list(self._baseline.problems)
-        self._forked = ForkedTests(config, "Not fully checked, because their forked process sent no results:")
+        self._forked = ForkedTests(
+            config, "These tests were not fully checked, because their forked process sent no results:"
+        )
         checking = contextlib.ExitStack()
         checking.enter_context(EVERYWHERE.intercept_with(self._checker))
         config.add_cleanup(checking.close)
@@ -121,7 +123,7 @@ class CheckHooks:
             if updates_baseline:
                 self._notes.append(self._baseline.save(report.entries))
         except OSError as error:
-            self._notes.append(f"A file was not written: {error}")
+            self._notes.append(f"Cannot write a file: {error}")
             _fail_session(session, pytest.ExitCode.USAGE_ERROR)
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:

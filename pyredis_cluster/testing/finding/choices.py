@@ -94,4 +94,4 @@ def fakeredis_hint(config: pytest.Config) -> list[str]:
     """
     if "fakeredis" not in sys.modules or config.option.redis_replace_fakeredis:
         return []
-    return ["The tests import fakeredis: add --redis-replace-fakeredis to run them on our server."]
+    return ["The tests import fakeredis: add --redis-replace-fakeredis to run them on pyredis-cluster."]

@@ -47,11 +47,11 @@ from pyredis_cluster.testing.servers.interception import EVERYWHERE
 _TIMEOUT_S: Final = 1.5
 """How long two concurrent calls may make no progress before they are aborted. Slow calls get more time."""
 OTHER_PATCHES: Final = Obstacle(
-    "the test changes patches, settings or contexts between their calls",
+    "the test changes patches, settings or contexts between the calls",
     "Add a test that makes both calls under the same conditions.",
 )
 _DECORATED: Final = Obstacle(
-    "they cannot be repeated with their decorators", "Check them with try_interleavings."
+    "the calls cannot be repeated with their decorators", "Use try_interleavings instead."
 )
 
 

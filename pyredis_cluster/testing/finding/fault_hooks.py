@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import pytest
 
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.diagnosis.wording import counted
+from pyredis_cluster.diagnosis.wording import counted, did_you_mean
 from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.faults import Trait
 from pyredis_cluster.finders.from_options import build_choice, choice_overrides
@@ -173,7 +173,10 @@ class FaultHooks:
         options = dict(marker.kwargs) if marker is not None else {}
         for name in options:
             if name not in _MARKER_OPTIONS:
-                raise ValueError(f"there is no option {name!r}; choose from {', '.join(_MARKER_OPTIONS)}")
+                raise ValueError(
+                    f"there is no option {name!r}; choose from {', '.join(_MARKER_OPTIONS)}"
+                    + did_you_mean(name, _MARKER_OPTIONS)
+                )
         allowed = options.pop("allow_errors", import_allowed_errors(self._options))
         _check_allowed_errors(allowed)
         if options.get("budget") != 0:  # The command line does not override a marker's `budget=0`.
@@ -213,7 +216,7 @@ def _check_allowed_errors(allowed: object) -> None:
         return
     if isinstance(allowed, tuple) and all(isinstance(member, type) for member in allowed):
         return
-    raise ValueError(f"allow_errors {allowed!r}: must be True, a class of exceptions, or a tuple of them")
+    raise ValueError(f"allow_errors {allowed!r}: must be True, an exception class, or a tuple of them")
 
 
 def _read_summary(report: pytest.TestReport) -> _TestSummary:

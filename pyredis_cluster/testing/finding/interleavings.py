@@ -84,7 +84,7 @@ class _Expectation(NamedTuple):
         False.
         """
         if scheduled.is_stuck:
-            return TimeoutError("the calls wait without making progress")
+            return TimeoutError("the calls hang: all of them wait without making progress")
         results = [call.value if call.error is None else call.error for call in scheduled.scheduled_calls]
         if not is_async:
             _refuse_coroutines(results)

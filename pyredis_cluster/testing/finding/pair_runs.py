@@ -30,8 +30,8 @@ from pyredis_cluster.testing.finding.django_tests import flushes_database
 from pyredis_cluster.testing.finding.item_runner import ActiveRun, Watch
 
 _NOT_REHEARSED: Final = Obstacle(
-    "their tests fail while the search watches their effects",
-    "They may depend on timing. Check them with try_interleavings.",
+    "the tests fail while the search monitors side effects",
+    "The tests may depend on timing. Use try_interleavings instead.",
 )
 
 
@@ -154,11 +154,11 @@ class PairRuns:
 
 
 def _reword_as_refusal(effect: Obstacle) -> Obstacle:
-    """Change the subject of a side effect's description from "their tests" to "an extra call".
+    """Change the subject of a side effect's description from "the tests" to "a repeated call".
 
     The side effect came only from a call that the search repeated, so the user would not find it in the test.
     """
-    return effect._replace(reason=re.sub("^their tests ", "an extra call would ", effect.reason))
+    return effect._replace(reason=re.sub("^the tests ", "a repeated call would ", effect.reason))
 
 
 def _build_guarded_run(spec: RunSpec, watch: Watch, guard: Guard) -> ActiveRun:
@@ -182,7 +182,7 @@ def _debug(config: pytest.Config, text: str, abort_error: BaseException) -> None
     _cut_off_client_frames(abort_error.__traceback__)
     capture = config.pluginmanager.get_plugin("capturemanager")
     with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
-        config.get_terminal_writer().line(f"\n{text}\n\nB has run, and A is about to go on:")
+        config.get_terminal_writer().line(f"\n{text}\n\nCall B has run, and call A is about to continue:")
     pytest_internals.post_mortem(abort_error.__traceback__)
 
 

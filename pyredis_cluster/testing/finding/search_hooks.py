@@ -232,7 +232,7 @@ class SearchHooks:
             hints = [] if self._results.requests else fakeredis_hint(self._config)
             for part in (Part.PAUSES, Part.DISPLAY):
                 if reason := describe_missing_names(part):
-                    hints.append(f"Left out: {part.value}, because {reason}.")
+                    hints.append(f"Disabled {part.value}, because {reason}.")
             terminalreporter.line("\n".join([*hints, str(self._report)]))
             FailureReports(_TOOL, self._report.failures).add_to_summary(terminalreporter)
 

@@ -41,7 +41,7 @@ _PAUSES_BEFORE_CALLS_S: Final = (0, 0, 1.2)
 The first attempt may still get a broken connection. The second may be too early for a client that looks for a
 new primary at most once a second, such as the cluster client of redis-py.
 """
-_SLOW_FIXTURE: Final = Obstacle("the time limit ended the setup of their test", "Set a higher fault timeout.")
+_SLOW_FIXTURE: Final = Obstacle("the test timed out during its setup", "Set a higher fault timeout.")
 
 
 class SearchRuns:

@@ -122,7 +122,7 @@ class _Alarm:
     def __init__(self, limit_s: float, error: type[TookTooLong]) -> None:
         self._limit_s = limit_s
         self._error = error
-        self._text = f"the run has not ended within {limit_s:.3g} s"
+        self._text = f"the test timed out after {limit_s:.3g} s"
         self._last_event = ""
         self.has_run_ended = threading.Event()
         self.signal_count = 0

@@ -131,7 +131,9 @@ class ServerGroup(ABC, Generic[_NodeT]):
     ) -> None:
         refuse_file_as_seed(seed)
         if profile is not None and endpoint is not False:
-            raise ValueError("`hosted` has an endpoint already, which behaves as that of the service")
+            raise ValueError(
+                "`endpoint` cannot be used with `hosted`, which already provides the service's endpoint"
+            )
         if ports is not None and len(ports) != count:
             raise ValueError(f"{count} ports are needed, one per server, not {len(ports)}")
         self._count = count
@@ -171,7 +173,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
     def deployment(self) -> Deployment[_NodeT]:
         """The object that starts, resets and stops these servers. Raises RuntimeError before the start."""
         if self._deployment is None:
-            raise RuntimeError("the servers are not started")
+            raise RuntimeError("the servers are not started: use `with` or `async with`")
         return self._deployment
 
     @property
@@ -293,7 +295,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         Raises RuntimeError before the start.
         """
         if self._surroundings is None:
-            raise RuntimeError("the servers are not started")
+            raise RuntimeError("the servers are not started: use `with` or `async with`")
         return self._surroundings
 
     @property

@@ -6,7 +6,7 @@ import inspect
 import os
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from functools import cache
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, SupportsIndex, cast
 
 from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owner
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot
@@ -17,6 +17,7 @@ from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.testing.handles.blocking import BlockingCluster
 from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, slot_of
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
 _FORBIDDEN_DIRECTIVES = {
     "dir": "its files are in memory",
     "port": "use the `ports` argument",
-    "cluster-enabled": "it is one",
+    "cluster-enabled": "cluster mode is always on",
 }
 """The directives that `config` must not contain, each with the explanation for the error message."""
 _REFRESH_INTERVAL_OPTION = "topology_refresh_min_interval"
@@ -98,6 +99,7 @@ class Cluster(ServerGroup[ClusterNode]):
     A `seed` that names a file raises TypeError: use `load`.
     """
 
+    @checks_option_names
     def __init__(
         self,
         *,
@@ -119,6 +121,9 @@ class Cluster(ServerGroup[ClusterNode]):
         load_skip_errors: bool = False,
     ) -> None:
         profile = load_hosted_profile(hosted)
+        for name, number in (("primaries", primaries), ("replicas_per_primary", replicas_per_primary)):
+            if not isinstance(number, SupportsIndex | None):
+                raise TypeError(f"{name} must be an integer, not {number!r}")
         primaries, replicas_per_primary = resolve_cluster_size(primaries, replicas_per_primary, profile)
         if primaries < 1 or replicas_per_primary < 0:
             raise ValueError(

@@ -77,7 +77,7 @@ def slot_of(key: str | bytes | int) -> int:
     """
     if isinstance(key, int):
         if key not in range(SLOT_COUNT):
-            raise ValueError(f"there is no slot {key}: they are 0 to {SLOT_COUNT - 1}")
+            raise ValueError(f"there is no slot {key}: slots range from 0 to {SLOT_COUNT - 1}")
         return key
     return key_slot(key.encode() if isinstance(key, str) else key)
 

@@ -15,6 +15,7 @@ from pyredis_cluster.protocol.words import quote_word
 from pyredis_cluster.sentinel.initial_config import known_lines
 from pyredis_cluster.testing.handles.blocking import BlockingSentinelGroup
 from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.configured_node import ConfiguredNode, SentinelNode
 from pyredis_cluster.testing.servers.node import Node
@@ -116,6 +117,7 @@ class SentinelGroup(ServerGroup[Node]):
     A `seed` that names a file raises TypeError: use `load`.
     """
 
+    @checks_option_names
     def __init__(
         self,
         *,

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.testing.handles.blocking import BlockingServer
 from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.settings import DirectiveValue, with_version
@@ -80,6 +82,7 @@ class Server(ServerGroup[ServerNode]):
     server cannot start. A `seed` that names a file raises TypeError: use `load`.
     """
 
+    @checks_option_names
     def __init__(
         self,
         *,
@@ -143,6 +146,15 @@ class Server(ServerGroup[ServerNode]):
 
     def _new_node(self, port: int) -> ServerNode:
         return ServerNode(self.surroundings, port, self._directives)
+
+    if not TYPE_CHECKING:  # Type checkers would otherwise accept any attribute.
+
+        def __getattr__(self, name: str) -> object:
+            """Explain that attributes such as `url` belong to the object that `with` returns."""
+            message = f"{type(self).__name__!r} object has no attribute {name!r}"
+            if not name.startswith("_") and hasattr(BlockingServer, name):
+                message += f": write `with Server() as server:`, and use `server.{name}`"
+            raise AttributeError(message)
 
     async def __aenter__(self) -> ServerNode:
         await self.start()

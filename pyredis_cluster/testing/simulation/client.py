@@ -49,7 +49,7 @@ class SimulatedClient(asyncio.Protocol):
         self._transport = None
         for future in self._pending_replies:
             if not future.done():
-                future.set_exception(ConnectionResetError("the connection is gone"))
+                future.set_exception(ConnectionResetError("the connection is closed"))
         self._pending_replies.clear()
 
     @property
@@ -63,7 +63,7 @@ class SimulatedClient(asyncio.Protocol):
         Raises ConnectionError, and TimeoutError after `timeout_s`.
         """
         if self._transport is None:
-            raise ConnectionResetError("the connection is gone")
+            raise ConnectionResetError("the connection is closed")
         future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
         self._pending_replies.append(future)
         self._transport.write(encode_requests([[_encode_word(word) for word in words]]))

@@ -120,18 +120,16 @@ class VirtualLoop(asyncio.BaseEventLoop):
         while timers and timers[0][_HANDLE].cancelled():
             heapq.heappop(timers)
         if not timers:
-            raise self._deadlock_error("nothing is left to do, and nothing will happen any more")
+            raise self._deadlock_error("Deadlock: every task is waiting, and no timer is pending")
         due_s = timers[0][_DUE_S]
         if due_s > self.limit_s:
-            raise self._deadlock_error(
-                f"this has not ended within limit_s={self.limit_s:g} s of virtual time"
-            )
+            raise self._deadlock_error(f"Timed out after limit_s={self.limit_s:g} s of virtual time")
         self._now_s = max(self._now_s, due_s)
 
     def _deadlock_error(self, reason: str) -> DeadlockError:
         """Return an error whose message gives `reason` and lists the waiting tasks."""
         waiting = who_waits(self)
-        return DeadlockError(f"{reason}. Who waits:\n{waiting}" if waiting else reason)
+        return DeadlockError(f"{reason}. Waiting tasks:\n{waiting}" if waiting else reason)
 
     def _write_to_self(self) -> None:
         """Called by asyncio to wake the loop from another thread. Does nothing: no other thread uses it."""

@@ -110,7 +110,7 @@ class ProgramLoop(VirtualLoop):
         Raises RuntimeError if another such block is active.
         """
         if self._is_moving:
-            raise StateError("time is being moved already")
+            raise StateError("the clock is already being advanced: wait for that call to return")
         self._is_moving = True
         try:
             yield
@@ -135,7 +135,7 @@ class ProgramLoop(VirtualLoop):
 
     def stand_still(self) -> None:
         """Raise RuntimeError: a test cannot stop virtual time, which passes only while the program waits."""
-        raise StateError("virtual time needs no freezing: it only passes while everyone waits")
+        raise StateError("virtual time cannot be frozen: it only passes while all tasks are waiting")
 
     go_on = stand_still
 
@@ -162,7 +162,7 @@ class ProgramLoop(VirtualLoop):
         given.
         """
         if sock is not None:
-            raise RuntimeError("in virtual time connections have no sockets of their own")
+            raise RuntimeError("in virtual time `sock` is not supported: pass a host and a port")
         address_infos = await self.getaddrinfo(host, port)
         _, _, _, _, (address, port_number) = address_infos[0]
         protocol = protocol_factory()
@@ -188,8 +188,8 @@ class ProgramLoop(VirtualLoop):
         except ConnectionRefusedError as error:
             raise ConnectionRefusedError(
                 error.errno,
-                f"no server listens on {address}:{port_number} in this virtual time; those of fixtures, "
-                "threads and other processes are outside of it",
+                f"no server listens on {address}:{port_number} in this virtual time; servers of fixtures,"
+                " threads and other processes cannot be reached from it",
             ) from None
 
     async def getaddrinfo(  # type: ignore[override]
@@ -201,7 +201,7 @@ class ProgramLoop(VirtualLoop):
             address = _HOST if name == "localhost" else str(ipaddress.IPv4Address(name))
         except ValueError:
             raise socket.gaierror(
-                socket.EAI_NONAME, f"virtual time knows no host {name!r}, only localhost"
+                socket.EAI_NONAME, f"cannot resolve {name!r}: virtual time supports only localhost"
             ) from None
         return [(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", (address, int(port or 0)))]
 
@@ -227,5 +227,5 @@ class ProgramLoop(VirtualLoop):
     sock_recv = sock_recv_into = sock_recvfrom = sock_recvfrom_into = _make_refusing_method(_NO_SOCKETS)
     sock_sendall = sock_sendto = sock_connect = sock_accept = _make_refusing_method(_NO_SOCKETS)
     sendfile = sock_sendfile = connect_read_pipe = connect_write_pipe = _make_refusing_method(_NO_SOCKETS)
-    subprocess_exec = subprocess_shell = _make_refusing_method("there are no other processes")
-    add_signal_handler = remove_signal_handler = _make_refusing_method("there are no signals")
+    subprocess_exec = subprocess_shell = _make_refusing_method("subprocesses are not supported")
+    add_signal_handler = remove_signal_handler = _make_refusing_method("signal handlers are not supported")

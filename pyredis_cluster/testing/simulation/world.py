@@ -65,7 +65,7 @@ class SimulatedHost:
 
     async def start(self) -> Server:
         """Start the server with the files on the disk. Raises StartError."""
-        assert not self.is_up, "it runs already"
+        assert not self.is_up, "the server is already running"
         world = self._world
         config = self._config()
         self.disk.begin_process()
@@ -267,5 +267,5 @@ class SimulatedWorld:
             if result:
                 return
             if self.now_s >= end_s:
-                raise TimeoutError(f"not within {limit_s} s (seed {self.seed})")
+                raise TimeoutError(f"the condition was still false after {limit_s} s (seed {self.seed})")
             await asyncio.sleep(poll_s)

@@ -95,11 +95,11 @@ class TestServer:
     async def test_advance_refuses_invalid_durations_and_concurrent_calls(self) -> None:
         async with Server() as server:
             for seconds in (-1, float("nan"), float("inf")):
-                with pytest.raises(ValueError, match="time can be moved on by some seconds"):
+                with pytest.raises(ValueError, match="must be finite and not negative"):
                     await server.clock.advance(seconds)
             first = asyncio.create_task(server.clock.advance(60))
             await asyncio.sleep(0)
-            with pytest.raises(RuntimeError, match="being moved already"):
+            with pytest.raises(RuntimeError, match="already being advanced"):
                 await server.clock.advance(60)
             await first
 
@@ -113,7 +113,7 @@ class TestServer:
                 server.server.call_later(5000, again)
 
             again()
-            with pytest.raises(RuntimeError, match=r"time was moved no further.*keeps repeating"):
+            with pytest.raises(RuntimeError, match=r"the clock stopped advancing.*keeps repeating"):
                 await server.clock.advance(days=365)
 
     def test_the_clock_can_be_advanced_and_frozen_through_the_blocking_api(self) -> None:
@@ -308,5 +308,5 @@ class TestVirtualTime:
         async with Server() as server:
             calls: list[Callable[[], None]] = [server.clock.freeze, server.clock.unfreeze]
             for call in calls:
-                with pytest.raises(RuntimeError, match="needs no freezing"):
+                with pytest.raises(RuntimeError, match="cannot be frozen"):
                     call()

@@ -116,7 +116,7 @@ async def test_the_clock_cannot_be_advanced_frozen_or_unfrozen_while_it_is_advan
     loop = make_movable_loop()
     with loop.moving():
         for call in (loop.moving().__enter__, loop.stand_still, loop.go_on):
-            with pytest.raises(RuntimeError, match="being moved already"):
+            with pytest.raises(RuntimeError, match="already being advanced"):
                 call()
 
 

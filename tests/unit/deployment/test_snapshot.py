@@ -88,7 +88,7 @@ async def test_a_snapshot_can_be_restored_into_another_cluster_only_with_the_sam
         one.nodes[1].run("SET", "k596", "value")
         await one.wait_ready()
         snapshot = one.snapshot()
-        with pytest.raises(ValueError, match="a cluster of 2 nodes cannot be had on 4"):
+        with pytest.raises(ValueError, match="a snapshot of 2 nodes on a cluster of 4"):
             await larger.restore(snapshot)
         async with Cluster(primaries=2, replicas_per_primary=0) as other, other.client() as client:
             await other.restore(snapshot)
@@ -101,10 +101,10 @@ async def test_restoring_a_replica_or_snapshotting_a_cluster_with_a_dead_primary
     async with Cluster(primaries=1, node_timeout_ms=1000) as cluster:
         primary, replica = cluster.nodes
         snapshot = primary.snapshot()
-        with pytest.raises(RuntimeError, match="a replica has the data of its primary"):
+        with pytest.raises(RuntimeError, match="cannot restore a snapshot on a replica"):
             replica.restore(snapshot)
         primary.kill()
-        with pytest.raises(RuntimeError, match="not whole"):
+        with pytest.raises(RuntimeError, match="cannot take a snapshot"):
             cluster.snapshot()
 
 

@@ -138,7 +138,7 @@ def test_the_same_lost_script_error_at_several_lines_is_reported_as_one_finding(
     ("work", "point", "advice"),
     [
         ('client.get_node_from_key("a").redis_connection.get("a")', "failover:get:1", "Follow MOVED"),
-        ('with client.lock("a", timeout=5): client.get("a")', "kill:get:1", "Give the lock a lease"),
+        ('with client.lock("a", timeout=5): client.get("a")', "kill:get:1", "Give the lock a TTL longer"),
     ],
 )
 def test_the_advice_after_a_failover_differs_for_a_moved_error_and_an_expired_lock(

@@ -296,7 +296,10 @@ def test_the_search_skips_similar_faults_after_a_client_without_timeout_hangs_on
     suite = "def test_it(redis_server):\n    app.count(redis_server.client(**dict.fromkeys(OFF)))"
     suite += "\nOFF = 'socket_timeout', 'socket_keepalive'"
     report = search(suite, "--redis-fault-kinds=black_hole", "--redis-fail-on=error", app=COUNT)
-    assert (report["tried"], report["left_out"]) == (1, {"after a similar hang": 2})
+    assert (report["tried"], report["left_out"]) == (
+        1,
+        {"because an earlier black_hole fault caused a hang": 2},
+    )
     assert report["rules"] == ["no_timeout"]
 
 

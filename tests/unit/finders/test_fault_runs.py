@@ -289,7 +289,7 @@ def test_the_summary_names_the_sample_seed_and_the_injection_points_not_reached(
     assert report.startswith("No fault was tried. Does the test send its requests only the first time?")
     assert report.endswith(
         "0 of 18 points tried in 9 requests (a sample of 3 with seed 7); 0 failed; "
-        "3 not reached, because the requests differ from run to run"
+        "3 points not reached, because the requests differ from run to run"
     )
 
 
@@ -373,7 +373,7 @@ def test_hanging_run_is_stopped_by_the_time_limit(redis_server):
 
     report = report_of(redis_server, test, "lost_request", timeout_s=0.5)
     assert "timeout at" in report
-    assert "has not ended within 0.5 s" in report
+    assert "timed out after 0.5 s" in report
 
 
 SUITE = """

@@ -196,4 +196,4 @@ def test_search_finds_the_four_planted_bugs_through_each_framework(search_throug
 def test_row_lock_disabled_by_a_test_transaction_is_not_reported_as_a_race(search_through):
     report = search_through(DJANGO.replace(".all()", ".select_for_update()"), DJANGO_TEST)
     assert {each["rule"] for each in report["findings"]} == {"lost_ttl", "lost_data"}
-    assert {each["reason"] for each in report["unchecked"]} == {"their row locks have no effect in this test"}
+    assert {each["reason"] for each in report["unchecked"]} == {"row locks have no effect in this test"}

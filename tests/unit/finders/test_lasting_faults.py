@@ -142,7 +142,9 @@ def test_a_race_fault_is_reported_as_not_reached_if_no_other_connection_uses_the
         redis_server.client(socket_timeout=0.8, **NO_RETRY).set("a", 1)
         redis_server.client().get("a")
 
-    with pytest.raises(AssertionError, match="0 failed; 1 not reached, because no other connection used"):
+    with pytest.raises(
+        AssertionError, match="0 failed; 1 point not reached, because no other connection used"
+    ):
         try_faults(test, "race")
 
 
@@ -162,7 +164,7 @@ def test_a_test_that_catches_the_time_limit_exception_is_still_reported_as_timed
         with contextlib.suppress(BaseException):
             redis_server.client(socket_timeout=None, **NO_RETRY).get("a")
 
-    with pytest.raises(AssertionError, match=r"timeout:\n +the run has not ended within 1 s"):
+    with pytest.raises(AssertionError, match=r"timeout:\n +the test timed out after 1 s"):
         try_faults(test, "black_hole", timeout_s=1)
 
 
@@ -353,7 +355,7 @@ def test_fault_kind_is_skipped_after_three_timeouts(redis_server):
 
     asyncio.run(runs.work(hang))
     assert runs.summary() == (
-        "8 of 14 points tried in 5 requests; 8 failed; 6 of restart left out after 3 timeouts"
+        "8 of 14 points tried in 5 requests; 8 failed; 6 restart faults left out after 3 timeouts"
     )
 
 

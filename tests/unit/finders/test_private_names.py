@@ -60,7 +60,9 @@ def test_the_report_names_a_missing_private_attribute_of_a_module_that_a_test_im
     options = [f"{RACES},lost_request", "--redis-fail-on=error", "-vv"]
     report = search("def test_it(plain): app.work(plain)", *options, app=APP)
     assert (report["tried"], report["result"].ret) == (tried, code)
-    report["result"].stdout.fnmatch_lines(["*we rely on app._gone, which the installed version lacks*"])
+    report["result"].stdout.fnmatch_lines(
+        ["*pyredis-cluster needs app._gone, which the installed version lacks*"]
+    )
 
 
 @pytest.mark.level(3)

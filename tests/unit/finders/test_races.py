@@ -112,7 +112,9 @@ def test_replaying_a_race_with_pdb_opens_the_debugger_in_the_paused_call(pyteste
     )
     command = (*pytester._getpytestargs(), "--pdb", "--redis-fault-at=concurrent_call:get:1")
     result = pytester.run(*command, stdin=b"p 'seen', n, r.get('n')\nc\n", timeout=120)
-    result.stdout.fnmatch_lines(["B has run*", "*write()", "*('seen', 1, b'1')", "error race_condition*"])
+    result.stdout.fnmatch_lines(
+        ["Call B has run*", "*write()", "*('seen', 1, b'1')", "error race_condition*"]
+    )
 
 
 @pytest.mark.parametrize(
@@ -178,7 +180,7 @@ def test_a_call_that_leaves_a_background_task_running_is_not_checked_for_races(s
         asyncio.run(main())
     """
     report = search(suite, "--redis-fault-kinds=concurrent_call", app=app)
-    assert report["not_reached"] == {"their calls leave background tasks that use Redis": 1}
+    assert report["not_reached"] == {"the calls leave background tasks that use Redis": 1}
 
 
 @pytest.mark.level(3)
@@ -191,7 +193,7 @@ def test_two_calls_that_hang_when_run_concurrently_are_listed_as_not_checked(sea
             time.sleep(0.01)
     """
     report = search("def test_it(plain): app.enter(plain)", "--redis-fault-kinds=concurrent_call", app=app)
-    assert [each["reason"] for each in report["unchecked"]] == ["their two calls hang when they overlap"]
+    assert [each["reason"] for each in report["unchecked"]] == ["the two calls hang when they overlap"]
 
 
 def test_thread_bound_calls_and_tests_marked_no_concurrent_calls_are_not_checked_for_races(search):
@@ -320,7 +322,7 @@ def test_calls_that_behave_differently_when_repeated_are_listed_as_not_checked(s
     """
     report = search(suite, "--redis-fault-kinds=concurrent_call", app=app)
     assert [(each["function"], each["reason"]) for each in report["unchecked"]] == [
-        ("app.py::pay with app.py::pay", "their calls no longer do the same when they are repeated")
+        ("app.py::pay with app.py::pay", "the calls behave differently when they are repeated")
     ]
 
 

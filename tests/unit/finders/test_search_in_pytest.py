@@ -32,7 +32,7 @@ def test_a_warning_fails_the_run_with_fail_on_warning_but_not_with_fail_on_error
 
 def test_very_verbose_output_lists_each_dismissed_failure_and_their_number_per_rule(search):
     lines = ["dismissed error_reported at app.py:3; replay: pytest *"] * 2
-    search(WORK, "-vv", app=READ)["result"].stdout.fnmatch_lines([*lines, "Dismissed *: 2 error_reported."])
+    search(WORK, "-vv", app=READ)["result"].stdout.fnmatch_lines([*lines, "Expected *: 2 error_reported."])
 
 
 def test_skipped_injection_points_do_not_use_up_the_fault_budget(search):
@@ -42,7 +42,7 @@ def test_skipped_injection_points_do_not_use_up_the_fault_budget(search):
     def test_write(retrying): [retrying.set("a", 1) for _ in range(4)]
     """
     report = search(suite, "--redis-fault-kinds=lost_reply", "--redis-fault-budget=5", app=READ)
-    assert (report["tried"], report["left_out"]) == (5, {"because they repeat a settled case": 2})
+    assert (report["tried"], report["left_out"]) == (5, {"because an equivalent fault was already tried": 2})
 
 
 @pytest.mark.parametrize(

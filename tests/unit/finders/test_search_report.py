@@ -154,7 +154,7 @@ def test_the_summary_names_kinds_that_were_not_selected_or_need_other_servers(re
 
 def test_a_replay_counts_no_functions(results):
     results.chosen = []
-    assert lines_of(results)[1:] == ["Only the fault of --redis-fault-at was tried."]
+    assert lines_of(results)[1:] == ["Only the fault selected by --redis-fault-at was tried."]
 
 
 def test_unrepeatable_tests_are_counted_and_are_listed_if_the_search_fails(results):

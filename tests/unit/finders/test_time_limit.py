@@ -65,7 +65,7 @@ def test_the_time_limit_stops_even_code_that_catches_everything_and_restores_the
     with pytest.raises(TookTooLong), time_limit.raise_after(0.05, texts.append):
         run()
     assert sys.exception() is None
-    assert (texts, sys.gettrace()) == (["the run has not ended within 0.05 s"], tracer)
+    assert (texts, sys.gettrace()) == (["the test timed out after 0.05 s"], tracer)
 
 
 def test_a_task_stopped_by_the_time_limit_logs_no_never_retrieved_message(caplog):

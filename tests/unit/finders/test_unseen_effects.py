@@ -143,7 +143,7 @@ def sign_up(r):
 @pytest.mark.parametrize(
     ("options", "rules", "reasons"),
     [
-        ([], [], ["an extra call would enter click, which their tests do not use"]),
+        ([], [], ["a repeated call would enter click, which the tests do not use"]),
         (["--redis-harmless-packages=click"], ["race_condition"], []),
     ],
 )
@@ -160,7 +160,7 @@ def test_a_file_write_only_in_a_repeated_call_is_blocked_and_listed_as_not_check
     app = SIGN_UP.replace('click.unstyle("taken")', 'open("taken.txt", "w").close()')
     report = search("def test_it(plain): app.sign_up(plain)", "--redis-fault-kinds=concurrent_call", app=app)
     assert [each["reason"] for each in report["unchecked"]] == [
-        "an extra call would change files that are not temporary, such as taken.txt"
+        "a repeated call would change files that are not temporary, such as taken.txt"
     ]
     assert not (pytester.path / "taken.txt").exists()
 

@@ -114,7 +114,7 @@ def test_each_call_of_os_abort_is_recorded_as_a_side_effect_but_harmless_built_i
     assert effects == []
     for _ in range(2):
         watch.check_built_in_call(os.abort, sys._getframe())
-    assert effects == 2 * [f"their tests use {os.name}.abort, whose compiled code cannot be watched"]
+    assert effects == 2 * [f"the tests use {os.name}.abort, whose compiled code cannot be watched"]
 
 
 def test_passing_or_returning_a_ctypes_object_is_recorded_as_a_side_effect(boundary, effects):
@@ -142,7 +142,7 @@ def test_passing_or_returning_a_ctypes_object_is_recorded_as_a_side_effect(bound
         ("shop.charge", (), "shop.charge"),
         ("import", ("shop", None), ""),
         ("import", ("zlib", "zlib.so"), ""),
-        ("import", ("shop", "shop.so"), "their tests use shop"),
+        ("import", ("shop", "shop.so"), "the tests use shop"),
     ],
 )
 def test_unknown_audit_events_and_imports_of_unknown_c_extensions_are_side_effects(

@@ -35,7 +35,7 @@ def test_the_event_loop_thread_stops_when_its_last_server_stops() -> None:
 def test_using_a_server_after_its_with_block_raises_runtime_error() -> None:
     with Server() as server:
         pass
-    with pytest.raises(RuntimeError, match="ended with its block"):
+    with pytest.raises(RuntimeError, match="block or its test has ended"):
         server.run("PING")
 
 
@@ -66,7 +66,7 @@ def test_ctrl_c_during_the_start_of_a_cluster_stops_the_event_loop_thread(
 def test_awaiting_work_of_the_server_thread_without_an_asyncio_loop_raises_runtime_error() -> None:
     with Server() as server:
         work = SHARED.wait(asyncio.sleep(0))
-        with pytest.raises(RuntimeError, match="no running loop of asyncio"):
+        with pytest.raises(RuntimeError, match="no asyncio event loop is running"):
             work.send(None)
         assert server.client().ping()
 

@@ -56,9 +56,9 @@ def test_fixtures_and_servers_serve_clients_under_anyio_uvloop_pytest_asyncio_an
             await trio.to_thread.run_sync(redis_cluster.wait_ready)
 
         async def test_what_needs_asyncio_says_so(async_redis_cluster):
-            with pytest.raises(RuntimeError, match="no running loop of asyncio"):
+            with pytest.raises(RuntimeError, match="no asyncio event loop is running"):
                 await async_redis_cluster.wait_ready()
-            with pytest.raises(RuntimeError, match="no running loop of asyncio"):
+            with pytest.raises(RuntimeError, match="no asyncio event loop is running"):
                 async with Server():
                     pass
         """,

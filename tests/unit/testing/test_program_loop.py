@@ -82,8 +82,8 @@ _REFUSED: list[tuple[Callable[[], Any], str]] = [
         lambda: asyncio.get_running_loop().create_unix_connection(asyncio.Protocol, "/tmp/socket"),
         "create_connection or open_connection only",
     ),
-    (lambda: asyncio.open_connection(sock=object()), "no sockets of their own"),
-    (lambda: asyncio.create_subprocess_exec("true"), "no other processes"),
+    (lambda: asyncio.open_connection(sock=object()), "`sock` is not supported"),
+    (lambda: asyncio.create_subprocess_exec("true"), "subprocesses are not supported"),
     (lambda: asyncio.get_running_loop().add_reader(0, print), "no real sockets"),
 ]
 

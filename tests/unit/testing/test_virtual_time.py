@@ -184,7 +184,7 @@ def test_deadlock_error_names_the_waiting_task() -> None:
             await client.blpop(["list"], 0)
 
     with pytest.raises(
-        DeadlockError, match=r"(?s)limit_s=30 s of virtual time.*Who waits:\n  .*wait \(.*parse_response"
+        DeadlockError, match=r"(?s)limit_s=30 s of virtual time.*Waiting tasks:\n  .*wait \(.*parse_response"
     ) as caught:
         virtual_time.run(wait(), seed=4, limit_s=30.0)
     assert any("seed=4" in note for note in caught.value.__notes__)
@@ -199,16 +199,16 @@ def test_virtual_time_refuses_a_sync_server_the_dir_directive_and_a_non_async_fu
         async with Server(config={"dir": "/tmp"}):
             pass
 
-    with pytest.raises(RuntimeError, match="runs in real time, which a test in virtual time cannot wait for"):
+    with pytest.raises(RuntimeError, match="cannot use a real-time server in virtual time"):
         virtual_time.run(use_a_thread())
-    with pytest.raises(ValueError, match="in virtual time files are in memory"):
+    with pytest.raises(ValueError, match="cannot set `dir` in virtual time"):
         virtual_time.run(use_files())
     with pytest.raises(TypeError, match="for coroutine functions"):
         virtual_time(lambda: None)  # type: ignore[arg-type, return-value]
 
 
 async def test_virtual_time_cannot_start_inside_a_running_loop() -> None:
-    with pytest.raises(RuntimeError, match="cannot begin inside another one"):
+    with pytest.raises(RuntimeError, match="inside a running event loop"):
         virtual_time.run(asyncio.sleep(1))
 
 
@@ -221,7 +221,7 @@ def test_real_time_servers_cannot_be_used_in_virtual_time() -> None:
             async def wait() -> None:
                 await restart()
 
-            with pytest.raises(RuntimeError, match="runs in real time"):
+            with pytest.raises(RuntimeError, match="real-time server"):
                 virtual_time.run(wait())
     finally:
         pool.close()

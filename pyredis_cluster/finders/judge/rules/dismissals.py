@@ -33,7 +33,7 @@ def slow_listener(evidence: Evidence) -> bool:
     return any(listener.is_subscriber or listener.is_absent for listener in evidence.run.injection.listeners)
 
 
-@rule(Level.DISMISSED, "the application did without its cache")
+@rule(Level.DISMISSED, "the application continued without its cache")
 def degraded(evidence: Evidence) -> bool:
     """A call handles a connection error, and loses no data except cached values."""
     calls = [connection_failure.call for connection_failure in swallowed_errors(evidence)]

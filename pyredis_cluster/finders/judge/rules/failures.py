@@ -32,7 +32,7 @@ def unexpected_error(evidence: Evidence) -> Match | None:
 @rule(
     Level.WARNING,
     "the test hangs",
-    advice="Put a limit on each wait, and handle the fault as the report suggests.",
+    advice="Set a timeout for each wait, and handle the fault as the report suggests.",
 )
 def hang(evidence: Evidence) -> Match | None:
     """The run exceeds its time limit."""
@@ -44,7 +44,7 @@ def hang(evidence: Evidence) -> Match | None:
 @rule(
     Level.WARNING,
     "the command fails",
-    advice="Check whether the test has only met the injected error.",
+    advice="Check whether the test fails only because it does not expect the injected error.",
     is_general=True,
     is_routine=True,
 )

@@ -91,7 +91,7 @@ def client_retry(evidence: Evidence) -> Match | bool:
     if is_first_write_kept and evidence.is_applied_twice(evidence.client_repeats):
         return Match("the request came again, and changed the data again")
     if _has_locked_itself_out(evidence):
-        return Match("the request came again, and was refused by the lock that it had taken itself")
+        return Match("the request was retried, and found the lock held by its own first attempt")
     if evidence.failure is None:
         return False
     if evidence.run.injection.listeners:

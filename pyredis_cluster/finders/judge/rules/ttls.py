@@ -274,7 +274,7 @@ def _is_partial_write(evidence: Evidence, check: SentRequest, key: bytes) -> boo
 
 @rule(
     Level.WARNING,
-    "a lock stays taken",
+    "a lock is never released",
     advice="Give the lock a TTL in the same command: SET NX EX.",
     outcome="lock_left",
     shows_in_test=False,
@@ -291,7 +291,7 @@ def stuck_lock(evidence: Evidence) -> Match | None:
             continue
         for key in lock_request.after:
             if _is_permanent(evidence.call.after[key]) and evidence.counterpart_key(key) in normally_released:
-                return Match("{} stays taken forever", (key,)).blame_requests(lock_request, lock_request)
+                return Match("{} is never released", (key,)).blame_requests(lock_request, lock_request)
     return None
 
 

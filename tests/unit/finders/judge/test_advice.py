@@ -16,9 +16,9 @@ def advice_on(*scripts, **fields):
     return choose_advice(faulted(*scripts, **{"failure": WRONG, **fields}))
 
 
-def test_the_advice_mentions_the_lease_if_a_lock_expired_during_the_fault():
+def test_the_advice_mentions_the_ttl_if_a_lock_expired_during_the_fault():
     locked = partial(advice_on, "kill", "SET lock 1 NX EX 9")
-    assert "lease" in locked(expired={b"lock"})
+    assert "lock a TTL" in locked(expired={b"lock"})
     assert "after NOSCRIPT" in locked(expired={b"lock"}, failure=NOSCRIPT)
     assert locked() == Fault.KILL.advice
 
@@ -69,7 +69,7 @@ def fix_of(script, pattern=Pattern.STALE_WRITE):
         ("GET text; DEL text", "Use GETDEL"),
         ("LINDEX list 0; LPOP list", "Take the element"),
         ("LINDEX list 0; SET new a", "Take the element"),
-        ("SCARD set; SADD set a", "Go on only if SADD returns 1"),
+        ("SCARD set; SADD set a", "Continue only if SADD returns 1"),
     ],
 )
 def test_race_advice_names_the_atomic_command_that_replaces_the_read_and_the_write(script, beginning):
