@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import request_text, word_text
 from pyredis_cluster.finders.baseline import Baseline
@@ -37,6 +37,14 @@ class _RankedMatch(NamedTuple):
     def rank(self) -> tuple[bool, bool, bool]:
         """A sort key that puts new matches before accepted ones, and then errors before warnings."""
         return self.is_ignored, self.is_listed, self.rule.level_of(self.match) is not Level.ERROR
+
+
+_OUTCOMES: Final = {
+    Verdict.WRONG_RESULT: "wrong_result",
+    Verdict.NO_END: "no_end",
+    Verdict.EXIT_CODE: "exit_code",
+    Verdict.CLIENT_ERROR: "error",
+}
 
 
 class MatchedRunBuilder:
@@ -178,6 +186,4 @@ def _default_outcome(evidence: Evidence) -> str:
     if not evidence.ends_with(Verdict.WRONG_RESULT) and evidence.is_applied_twice(evidence.client_repeats):
         return "applied_twice"
     failure = evidence.run.failure
-    if failure is None or failure.verdict is Verdict.CLIENT_ERROR:
-        return "error"
-    return failure.verdict.name.lower()
+    return "error" if failure is None else _OUTCOMES[failure.verdict]

@@ -76,7 +76,7 @@ def _rank(gap: CoverageGap) -> int:
 
 def _gap_sentence(gap: CoverageGap) -> str:
     """Return a sentence that says why faults were skipped, and in how many functions."""
-    label = "Races skipped" if gap.kinds == RACES.kinds else "Faults skipped"
+    label = "Not checked for races" if gap.kinds == RACES.kinds else "Faults skipped"
     return f"{label} in {count_names(gap.names)}: {gap.reason}."
 
 

@@ -211,7 +211,7 @@ def test_thread_bound_calls_and_tests_marked_no_concurrent_calls_are_not_checked
     assert {each["function"] for each in report["unchecked"]} == {"app.py::read", "app.py::write"}
     lines = [
         "Races: * 0 of 2 functions checked",
-        "Races skipped in 2 functions: * marker *",
+        "Not checked for races in 2 functions: * marker *",
     ]
     report["result"].stdout.fnmatch_lines(lines)
 

@@ -127,13 +127,13 @@ def test_a_skipped_pair_makes_its_function_partly_checked(results):
     results.skip(["a.py::f with a.py::view"], "concurrent_call", Obstacle("they hang", "Fix it."))
     lines = lines_of(results)
     assert lines[1].endswith("1 of 1 function checked (1 only partly); nothing to try in 2 more")
-    assert lines[-1] == "Races skipped in 1 pair: they hang. Fix it."
+    assert lines[-1] == "Not checked for races in 1 pair: they hang. Fix it."
 
 
 def test_the_first_suggestion_concerns_the_functions_that_the_summary_counts(results):
     results.skip(["GET a", "GET b", "GET c"], "concurrent_call", Obstacle("they fork", "Do not."))
     results.skip(["a.py::g", "PING"], "concurrent_call", Obstacle("they hang", "Fix it."))
-    assert lines_of(results)[4] == "Races skipped in 1 function: they hang. Fix it."
+    assert lines_of(results)[4] == "Not checked for races in 1 function: they hang. Fix it."
 
 
 def test_an_interrupted_search_does_not_claim_that_there_was_nothing_to_try(results):
@@ -173,7 +173,7 @@ def test_of_many_long_reasons_the_summary_shows_the_main_one_and_verbose_shows_a
     results.skip(["a.py::g", "a.py::h"], "concurrent_call", obstacle)
 
     reason, advice = lines_of(results)[4:]
-    assert reason.startswith("Races skipped in 2 functions: they write /deep")
+    assert reason.startswith("Not checked for races in 2 functions: they write /deep")
     assert reason.endswith("/out.txt.")
     assert advice == "Mock it."
     details = {"  a.py::h", "  Use ours.", "4 of 9 points tried in 2 tests; 20 not reached."}
