@@ -63,7 +63,7 @@ def _move_all(environment: Environment, source: Link, cluster: LiveCluster, requ
     others = [database for database in keys_by_database(information) if database]
     taken = [database for database in others if _has_database(cluster, database)]
     if left := ", ".join(str(database) for database in others if database not in taken):
-        environment.console.warning(f"*** Keys in other databases of the source stay there: DB {left}")
+        environment.console.warning(f"*** Keys in these source databases are not imported: DB {left}")
     return sum(_move_database(environment, source, cluster, request, database) for database in (0, *taken))
 
 

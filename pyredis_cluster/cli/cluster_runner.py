@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 
 PASSWORD_VARIABLE = "REDISCLI_AUTH"
 _INTERRUPTED_TEXT = (
-    "Interrupted. Completed steps are not undone. If a slot was being moved, run `fix` to close it."
+    "Interrupted. Completed steps are not undone. If a slot was being moved, run"
+    " `pyredis-cluster cluster fix` to repair it."
 )
 
 

@@ -74,8 +74,8 @@ class _UpCommand(DirectivesCommand):
     "-d",
     heading=Heading.COMMON,
     is_flag=True,
-    help="Run in the background, and return once the nodes are ready. Stop them with `down`. If they already"
-    " run, start those that have ended.",
+    help="Run in the background, and return once the nodes are ready. Stop them with `down`. If the cluster"
+    " is already running, restart its stopped nodes.",
 )
 @grouped_option(
     "--name",
@@ -145,15 +145,23 @@ def _parent_pid(*, detach: bool) -> int:
     from pyredis_cluster.cli.parent import is_input_a_pipe
 
     if detach:
-        raise click.UsageError("--end-with-parent cannot be used with --detach, which outlives its parent.")
+        raise click.UsageError(
+            "--end-with-parent cannot be used with --detach, which keeps the nodes running after the"
+            " parent process exits."
+        )
     # Watching the process id is not enough if the direct parent is a launcher such as `uvx`. The cluster
     # would then keep running, without a warning, after the program that started the launcher has exited.
     if not is_input_a_pipe():
-        raise click.UsageError("--end-with-parent needs a pipe as standard input. The parent keeps it open.")
+        raise click.UsageError(
+            "--end-with-parent needs a pipe as standard input. Start this command with a pipe, and keep"
+            " the pipe open for as long as the nodes should run."
+        )
     return os.getppid()
 
 
-_name_option = click.option("--name", metavar="NAME", help="The same as the argument NAME.")
+_name_option = click.option(
+    "--name", metavar="NAME", help="Choose the cluster with this name, like the argument NAME."
+)
 _directory_option = click.option(
     "--dir", "directory", metavar="DIR", help="Choose the cluster that was started with this --dir."
 )
@@ -203,7 +211,7 @@ def down(argument: str | None, name: str | None, directory: str | None, stops_al
 def ps(is_json: bool) -> int:
     """List the deployments that you have started with `up`, detached or not.
 
-    Shows the name, shape, ports, health and project folder of each. `status` shows the roles of the nodes.
+    Shows the name, topology, ports, health and project folder of each. `status` shows the roles of the nodes.
     """
     from pyredis_cluster.cli.up.background.listing import list_deployments
 
@@ -214,13 +222,15 @@ def ps(is_json: bool) -> int:
 @program.command(no_args_is_help=True)
 @click.argument("action", type=click.Choice(["stop", "kill", "start", "restart", "pause", "resume"]))
 @click.argument("ports", nargs=-1, required=True, type=int, metavar="PORT...")
-@click.option("--name", metavar="NAME", default="", help="Look for the ports only in this deployment.")
+@click.option(
+    "--name", metavar="NAME", default="", help="Choose the deployment by name, if several use the same port."
+)
 def node(action: str, ports: tuple[int, ...], name: str) -> int:
     """Stop, start or pause nodes of a running `up`, detached or not.
 
-    `stop` shuts a node down, which saves its data if you used `up --dir`. `kill` ends it without saving, as a
-    crash does. `start` starts it from its files, and `restart` stops it first. `pause` suspends it with its
-    connections open, until `resume`.
+    `stop` shuts a node down, which saves its data if you used `up --dir`. `kill` stops it without saving, as
+    a crash does. `start` starts it again with its saved data, and `restart` is `stop` followed by `start`.
+    `pause` suspends it with its connections open, until `resume`.
 
     To see a failover, kill a primary, as in `node kill 7000`, and run `status --watch`. In a cluster, it
     begins after 15 seconds, unless you give `up` a shorter --cluster-node-timeout.
@@ -261,7 +271,10 @@ class _RunCommand(DirectivesCommand):
         except click.exceptions.Exit:
             # The help was printed. Exit code 0 would tell a script that its command has passed.
             if command or not args[0].startswith("-"):
-                raise click.UsageError("The command was not run, because of -h or --help.") from None
+                raise click.UsageError(
+                    "The command was not run, because -h or --help shows the help. Put your command and"
+                    " its options after `--`."
+                ) from None
             raise
         if not command:
             raise click.UsageError(f"Give a command after `--`, as in: {ctx.command_path} -- pytest", ctx)

@@ -45,7 +45,7 @@ def check(processes: Mapping[int, Sequence[str]]) -> int:
     """
     ports = _listening_ports(processes)
     if not ports:
-        print("no node listens")
+        print("no node is listening on a port")
         return 1
     # Use the command line of the oldest process: the other processes of `up --processes` are its children,
     # and get their options from it.
@@ -55,7 +55,7 @@ def check(processes: Mapping[int, Sequence[str]]) -> int:
         # Leave out the ports of the cluster bus, each of which is `bus_offset` above a node's port.
         ports = [port for port in ports if port - settings.bus_offset not in ports]
     problems = [f"port {port}: {problem}" for port in ports if (problem := _check_node(port, settings))]
-    print("\n".join(problems) or f"ports that serve: {', '.join(map(str, ports))}")
+    print("\n".join(problems) or f"healthy ports: {', '.join(map(str, ports))}")
     return 1 if problems else 0
 
 

@@ -80,7 +80,7 @@ def _parse_node_url(url: str, given: Credentials) -> tuple[Address, Credentials]
     except ValueError:
         parts = None
     if parts is None or not parts.host:
-        raise UsageError("A URL is redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss://… for TLS.")
+        raise UsageError("Invalid URL. Use redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss://… for TLS.")
     user = parts.login[0] if parts.login else ""
     password = parts.login[1] if len(parts.login) == 2 else ""
     port = parts.port or _DEFAULT_URL_PORT

@@ -19,6 +19,7 @@ from pyredis_cluster.cli.preload import preload_soon
 from pyredis_cluster.cli.texts import HELP, NO_MEMORY_TEST, SYSTEM_IS_FINE, VERSION, version_line
 from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.config import Config
+from pyredis_cluster.config.directives import find
 from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError
 from pyredis_cluster.config.plain_text import odd_option
 from pyredis_cluster.server.errors import StartError
@@ -80,7 +81,7 @@ def _serve(command_line: CommandLine, program: str, start_again: Callable[[float
     except StartError:
         return 1
     except ConfigFileError as error:
-        sys.stderr.write(str(error))
+        sys.stderr.write(f"{error}{_suggest_up(error)}")
         return 1
     except ConfigFileUnreadableError as error:
         log.warning(str(error))
@@ -106,6 +107,20 @@ def _serve(command_line: CommandLine, program: str, start_again: Callable[[float
     if exit_code < 0:  # A negative code is the number of the signal by which the process has to exit.
         exit_by_signal(-exit_code)
     return exit_code
+
+
+def _suggest_up(error: ConfigFileError) -> str:
+    """Return a line that suggests `up` if the refused option belongs to that subcommand; else empty."""
+    if error.line is None or error.line.source != "the command line":
+        return ""
+    # Imported here, because a server that starts needs no subcommands.
+    from pyredis_cluster.cli.commands import up
+
+    name = error.line.text.partition(b" ")[0]
+    option = f"--{name.decode(errors='replace')}"
+    if find(name) is None and any(option in parameter.opts for parameter in up.params):
+        return f"{option} is an option of the subcommand `up`. Run `pyredis-cluster up` with your options.\n"
+    return ""
 
 
 def _load_config_and_open_log(command_line: CommandLine, log: Log) -> Config:

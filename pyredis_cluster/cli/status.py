@@ -100,7 +100,7 @@ def show_page(address: Address, credentials: Credentials, *, interval_s: float, 
             startup_address = _find_announced_address(observer, address)
         except AdminError as error:
             return _report_error(error, is_json=is_json)
-    note = f"Read-only: the nodes are polled every {interval_s:g} s, so their messages are not shown."
+    note = f"Read-only: the nodes are polled every {interval_s:g} s, so messages between nodes are not shown."
     watched = WatchedNodes(
         lambda _: credentials, [startup_address], is_read_only=True, note=note, poll_s=interval_s
     )
@@ -247,7 +247,7 @@ def _draw_error(message: str, last_status_lines: Sequence[Line], width: int) -> 
 
 def _fit_to_screen(lines: Sequence[Line], height: int, interval_s: float) -> list[Line]:
     """Shorten the output to the height of the screen, and add a line that says how to quit."""
-    hint: Line = [Span(f"every {interval_s:g} s; q ends", "dim")]
+    hint: Line = [Span(f"every {interval_s:g} s; q to quit", "dim")]
     free_rows = max(height - 2, 1)
     if len(lines) <= free_rows:
         return [*lines, [], hint]

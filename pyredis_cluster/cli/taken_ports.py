@@ -62,7 +62,7 @@ def describe_taken(
     for port in ports:
         port_label = f"Port {port}"
         if port in bus_ports:
-            port_label += f" (the bus of node {port - bus_offset})"
+            port_label += f" (the cluster bus port of node {port - bus_offset})"
         if _try_to_listen(address, port) == errno.EACCES:
             lines.append(f"{port_label} cannot be used: access denied.")
             if sys.platform == "win32":

@@ -68,4 +68,4 @@ Examples:
 
 NO_MEMORY_TEST = "--test-memory is not supported: use a tool that tests memory, such as memtester."
 
-SYSTEM_IS_FINE = "Nothing to check: no setting of the system is needed."
+SYSTEM_IS_FINE = "Nothing to check: pyredis-cluster needs no special system settings."

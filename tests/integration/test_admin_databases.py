@@ -80,5 +80,5 @@ def test_keys_of_all_databases_are_kept(name):
                 with redis.Redis(port=source.port, db=database) as client:
                     client.set("imported", "v")
             printed = ours("import", addresses[0], "--cluster-from", f"127.0.0.1:{source.port}")
-        assert "stay there: DB 9" in printed.out
+        assert "are not imported: DB 9" in printed.out
         assert found(cluster) == expected | {3: [*expected[3], "imported"]}

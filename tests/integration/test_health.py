@@ -61,7 +61,7 @@ def test_health_check_passes_only_while_the_nodes_serve(
             while health.check(family_of(process.pid)):
                 assert time.monotonic() < deadline, capsys.readouterr().out
                 time.sleep(0.05)
-            assert capsys.readouterr().out.endswith(f"ports that serve: {port}\n")
+            assert capsys.readouterr().out.endswith(f"healthy ports: {port}\n")
             if "--tls" in arguments:
                 return
             host = "127.0.0.2" if "127.0.0.2" in arguments else "127.0.0.1"
@@ -101,7 +101,7 @@ def test_health_check_passes_for_a_sentinel_group(
         try:
             assert b'"url"' in process.stdout.readline()
             assert health.check(family_of(process.pid)) == 0
-            assert capsys.readouterr().out == f"ports that serve: {port}, {sentinel_port}\n"
+            assert capsys.readouterr().out == f"healthy ports: {port}, {sentinel_port}\n"
         finally:
             process.terminate()
 

@@ -240,7 +240,7 @@ def test_no_fault_is_tried_if_the_normal_run_fails(tmp_path):
     ("options", "message"),
     [
         ("--faults --cluster-check", "cannot be used with --faults"),
-        ("--faults --processes", "not --processes"),
+        ("--faults --processes", "cannot be used with --processes"),
         ("--faults --dir data", "cannot be used with --dir"),
         ("--fault-jobs 2 --port 7000", "each run needs ports of its own"),
         ("--find-bugs --faults", "cannot be used with --faults"),

@@ -202,7 +202,8 @@ class TestUp:
         assert code == 1
         assert output == (
             f"Port {port + 1} is taken{f' by {owner}' if owner else ''}.\n"
-            "Nothing was started. `--port auto` finds free ports, `--port N` names others.\n"
+            "Nothing was started. Use `--port auto` to find free ports,"
+            " or `--port N` to choose the first port.\n"
         )
 
     def test_directory_accepts_other_ports_after_a_failed_start(self, tmp_path: Path, port: int) -> None:

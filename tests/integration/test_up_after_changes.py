@@ -536,7 +536,7 @@ def test_a_key_that_the_new_owner_lacks_is_reported_with_a_copy(laptop):
     laptop.ask(1, "SAVE")
     kill_and_restart(laptop)
     assert laptop.ask(1, "MGET", "{b}kept", "{b}changed") == ["1", None]
-    assert "has dropped 1 key of slots that have moved" in laptop.process.text()
+    assert "has dropped 1 key from slots that now belong to another node" in laptop.process.text()
     laptop.stop()
     (copy,) = laptop.folder(0).glob("dropped-keys-*")
     laptop.up("--dir", "other", "--standalone", "--load", copy)

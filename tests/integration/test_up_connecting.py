@@ -40,7 +40,8 @@ def test_printed_commands_connect_with_a_password_and_a_configured_address(tmp_p
     with started(OURS, *options, directory=tmp_path) as process:
         process.wait_for("Ctrl-C ends it.")
         assert (
-            f"Not taken from {conf}, as each node has its own value: dir, pidfile, port.\n" in process.text()
+            f"Ignored these directives in {conf}, because they are set for each node automatically:"
+            " dir, pidfile, port.\n" in process.text()
         )
         rows = dict(line.split(None, 1) for line in process.text().split("\n\n")[2].splitlines())
         assert " 127.0.0.2:" in rows["status"]

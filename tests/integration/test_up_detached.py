@@ -62,7 +62,7 @@ def test_detached_cluster_starts_once_and_is_found_by_status_and_down(
     assert (other.returncode, "with other options" in other.stderr) == (1, True)
     assert "No cluster that was started from this directory" in call("down", directory="other").stderr
     assert listens(told["nodes"][0]["port"])
-    assert call("down").stdout == "The cluster has ended.\n"
+    assert call("down").stdout == "Stopped 3 nodes.\n"
     assert not any(listens(node["port"]) for node in told["nodes"])
 
 
@@ -114,7 +114,7 @@ def test_logs_follow_says_at_once_that_the_log_is_empty(call: Call) -> None:
         finally:
             call("down", "cache")
         assert first_line.startswith("Nothing has been logged yet.")
-        assert logs.stderr.read() == "The cluster named cache has ended.\n"
+        assert logs.stderr.read() == "The cluster named cache has stopped.\n"
 
 
 @pytest.mark.skipif(os.name != "posix", reason="Windows reports a closed pipe differently")
@@ -150,7 +150,9 @@ def test_down_does_not_signal_a_reused_pid_after_a_crash(call: Call, tmp_path: P
         ready.write_text(json.dumps(json.loads(ready.read_text()) | {"pid": stranger.pid}))
         done = call("down", "old")
         assert done.returncode == 0
-        assert done.stderr.startswith("No cluster named old is running.\nThe last one did not end cleanly.")
+        assert done.stderr.startswith(
+            "No cluster named old is running.\nThe last cluster did not shut down cleanly."
+        )
         stranger.communicate(b"\n")
     assert stranger.returncode == 0
     assert call(*DETACH, "--standalone", "--name", "old").stderr == ""
@@ -176,7 +178,7 @@ def test_down_ends_a_cluster_whose_files_were_lost(call: Call, tmp_path: Path, l
         else:
             (home.path / loss).unlink()
         done = call("down", "lost")
-        assert (done.returncode, done.stdout) == (0, "The cluster has ended.\n"), done.stderr
+        assert (done.returncode, done.stdout) == (0, "Stopped 1 node.\n"), done.stderr
     finally:
         if is_left := listens(json.loads(first)["nodes"][0]["port"]):
             os.kill(pid, KILL)
@@ -245,7 +247,7 @@ def test_down_fails_if_a_dead_node_leaves_no_primary(call: Call, role: str, exit
     options = ("--standalone", "--replicas", "1", "--processes", "--dir", "kept", "--name", "pair", "--json")
     [node] = [each for each in json.loads(call(*DETACH, *options).stdout)["nodes"] if each["role"] == role]
     os.kill(node["pid"], KILL)
-    wait_until(lambda: "has ended" in StateDirectory.for_name("pair").log.read_text())
+    wait_until(lambda: "has exited" in StateDirectory.for_name("pair").log.read_text())
     assert call("down", "pair").returncode == exit_code
 
 
@@ -253,8 +255,8 @@ def test_taken_port_message_names_the_detached_cluster(call: Call, tmp_path: Pat
     port = json.loads(call(*DETACH, "--replicas", "0", "--processes", "--json").stdout)["nodes"][0]["port"]
     failed = call("up", "--replicas", "0", "--port", str(port), directory="other")
     assert failed.stderr.splitlines()[:2] == [
-        f"Port {port} is taken by the cluster that was detached in {tmp_path / 'project'},"
-        " along with 5 more of the ports.",
+        f"Port {port} is taken by the detached cluster started in {tmp_path / 'project'},"
+        " along with 5 more of the required ports.",
         "`pyredis-cluster down` in that directory stops it.",
     ]
     assert call("down").returncode == 0
@@ -302,7 +304,7 @@ def test_a_failed_start_says_why(call: Call) -> None:
         (["up", "--detach", "--nothing", "1"], 2, "No such option or directive: --nothing"),
         (["up", "--name", "a"], 2, "--name needs --detach"),
         (["down", "../a"], 1, "is not a valid cluster name"),
-        (["status", "http://127.0.0.1:1"], 2, "A URL is redis://"),
+        (["status", "http://127.0.0.1:1"], 2, "Invalid URL. Use redis://"),
         (["status", "a", "--name", "b"], 2, "Give only one of NAME, --name and --dir"),
         (["stauts"], 1, "Did you mean `pyredis-cluster status`?"),
         (["stop"], 1, "Did you mean `pyredis-cluster down`?"),
@@ -313,3 +315,14 @@ def test_invalid_command_line_fails_and_names_the_cause(
 ) -> None:
     done = call(*words)
     assert (done.returncode, message in done.stderr) == (exit_code, True), done.stderr
+
+
+def test_data_of_a_newer_version_is_refused_with_advice(call: Call) -> None:
+    options = (*DETACH, "--standalone", "--replicas", "1", "--dir", "kept", "--redis-version")
+    assert call(*options, "8.8").returncode == 0
+    assert call("down").stdout == "Stopped 2 nodes.\n"
+    refused = call(*options, "7.2")
+    assert refused.returncode == 1
+    assert "Use the --redis-version or --valkey-version that saved it" in refused.stderr
+    assert call(*options, "8.8").returncode == 0
+    assert call("down").returncode == 0

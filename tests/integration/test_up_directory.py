@@ -67,7 +67,10 @@ def test_options_are_remembered_and_passwords_apply(tmp_path: Path, port: int) -
         assert client.call("PING").startswith(b"-NOAUTH")
         code, output = run(OURS, "up", "--dir", "kept", directory=tmp_path)
         assert code == 1
-        assert output.endswith("Nothing was started. The nodes in kept need the ports of their last start.\n")
+        assert output.endswith(
+            "Nothing was started. The nodes in kept must use the same ports as before."
+            " Free those ports, or use another --dir.\n"
+        )
         assert client.call("AUTH", "s:1") == b"+OK\r\n"
         assert b"\r\n8388608\r\n" in client.call("CONFIG", "GET", "maxmemory")
         end(process)
@@ -79,7 +82,7 @@ def test_options_are_remembered_and_passwords_apply(tmp_path: Path, port: int) -
     code, output = run(OURS, "up", "--dir", "kept", "--bind", "127.0.0.3", directory=tmp_path)
     assert code == 1
     assert output.startswith(
-        "The nodes in the directory know each other at 127.0.0.1: give that address to --bind"
+        "The nodes in the directory connect to each other at 127.0.0.1. Add that address to --bind"
     )
 
 

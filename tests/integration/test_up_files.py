@@ -65,9 +65,9 @@ def test_per_node_directives_in_the_config_file_are_ignored(tmp_path, shape):
 @pytest.mark.parametrize(
     ("line", "mode", "causes"),
     [
-        ("tls-replication yes", (), ["Give --tls"]),
+        ("tls-replication yes", (), ["Use --tls"]),
         ("repl-diskless-sync-delay 100", (), ["waits only 60 s"]),
-        ("cluster-config-file {}/nodes.conf", (), ["each node needs its own"]),
+        ("cluster-config-file {}/nodes.conf", (), ["the nodes cannot share one file"]),
         ("maxmemory.policy allkeys-lru", (), ["redis.conf, line 1", "Did you mean maxmemory-policy?"]),
         ("requirepass a\nmasterauth b", (), ["Node 127.0.0.1:", "cannot replicate", "WRONGPASS"]),
         (
@@ -93,7 +93,7 @@ def test_a_stored_directive_that_the_version_lacks_is_dropped(tmp_path):
     stored["options"]["directives"] += '\nlocale-collate "" '
     path.write_text(json.dumps(stored))
     with up(tmp_path, "--dir", "kept") as process:
-        assert "Dropped from the options of the last start: --locale-collate" in process.text()
+        assert "saved by the last start, because it is no longer valid: --locale-collate" in process.text()
     assert "locale" not in path.read_text()
     assert run(OURS, "up", "--dir", "kept", "--locale-collate", "C", directory=tmp_path)[0] == 1
 

@@ -57,7 +57,7 @@ def test_nodes_end_with_the_process_that_started_them(tmp_path: Path) -> None:
             (node["port"], node["role"] == "replica") for node in told["nodes"]
         }
         os.kill(pids[-1], signal.SIGKILL)
-        process.wait_for("has ended: signal 9.")
+        process.wait_for("has exited: signal 9.")
         process.process.kill()
         wait_until(lambda: not any(map(is_running, pids)))
 
@@ -83,7 +83,7 @@ def test_a_node_applies_directives_about_its_process(tmp_path: Path) -> None:
         ]
         assert scores[1] == min(scores[0] + 10, 1000)
         os.kill(node["pid"], signal.SIGABRT)
-        process.wait_for("has ended: signal 6.")
+        process.wait_for("has exited: signal 6.")
         logs = [path.read_text() for path in (tmp_path / "kept").glob("*/*.log")]
         assert ["crashed by signal: 6" in log for log in logs] == [True]
 
@@ -111,7 +111,7 @@ def test_a_node_that_has_died_earlier_does_not_fail_the_shutdown(tmp_path: Path)
     with started(OURS, *options, directory=tmp_path) as process:
         process.wait_for("\n")
         os.kill(json.loads(process.text())["nodes"][1]["pid"], signal.SIGKILL)
-        process.wait_for("has ended: signal 9.")
+        process.wait_for("has exited: signal 9.")
         process.signal(signal.SIGINT)
         assert process.wait() == 0
 

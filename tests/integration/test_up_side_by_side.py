@@ -109,4 +109,4 @@ def test_a_taken_bus_port_names_its_node(call, rows):
     port, bus = rows
     with socket.create_server(("127.0.0.1", bus + 1)):
         failed = call(*SMALL, "--port", str(port), "--cluster-port", str(bus))
-    assert f"Port {bus + 1} (the bus of node {port + 1}) is taken" in failed.stderr
+    assert f"Port {bus + 1} (the cluster bus port of node {port + 1}) is taken" in failed.stderr

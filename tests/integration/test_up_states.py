@@ -84,7 +84,7 @@ def test_commands_tell_the_present_state(project, shape, state):
     if state == "process killed":
         assert not project.json("status --dir data", code=1)["ok"]
         assert project.json("ps") == []
-        assert "did not end cleanly" in project.run("down").stderr
+        assert "did not shut down cleanly" in project.run("down").stderr
     else:
         status = project.json("status", code=1 if down else 0)
         assert ports_of(status) == ports_of(started)
@@ -110,7 +110,7 @@ def test_a_second_checkout_neither_gets_nor_stops_the_server_of_the_first(projec
     up = f"up -d --standalone --port {project.port} --name server --dir data"
     project.run(up)
     second = Project(tmp_path / "second", project.port)
-    assert f"taken by a cluster of {project.folder}" in second.run(up, code=1).stderr
+    assert f"taken by a cluster that was started in {project.folder}" in second.run(up, code=1).stderr
     assert f"belongs to {project.folder}" in second.run("down server").stderr
     assert listens(project.port)
     Project(tmp_path / "elsewhere", project.port).run("down server")

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 
 MARKUP = "<img src=x onerror=alert(1)>"
-ONLY_OWN_ADDRESS = "This page answers only under its own address."
+ONLY_OWN_ADDRESS = "Wrong host or origin. Open the exact URL that pyredis-cluster printed."
 RECORDER = """() => {
     window.seen = new Set();
     new MutationObserver(() => {

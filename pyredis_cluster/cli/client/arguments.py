@@ -99,7 +99,11 @@ def run_client(words: Sequence[str], program: str) -> int:
 @click.option("-4", "prefers_ipv4", is_flag=True, help="Try the host's IPv4 addresses first.")
 @click.option("-6", "prefers_ipv6", is_flag=True, help="Try the host's IPv6 addresses first.")
 @click.option(
-    "-a", "--pass", "password", metavar="PASSWORD", help=f"The password. {PASSWORD_VARIABLE} is safer."
+    "-a",
+    "--pass",
+    "password",
+    metavar="PASSWORD",
+    help=f"The password. It is safer to set the {PASSWORD_VARIABLE} environment variable.",
 )
 @user_option
 @askpass_option
@@ -119,8 +123,9 @@ def run_client(words: Sequence[str], program: str) -> int:
     type=click.FloatRange(0, 1e6),
     default=0,
     metavar="SECONDS",
-    help="Pause after each request, or after 100 SCAN calls when looking for big or hot keys. "
-    "Also the period of --stat and --latency (default: 1) and of --latency-history (15).",
+    help="Seconds to wait after each request, or after 100 SCAN calls when looking for big or hot keys."
+    " Also sets the reporting interval of --stat and --latency (default: 1) and of --latency-history"
+    " (15).",
 )
 @click.option("-x", "reads_last_word", is_flag=True, help="Read the last argument from standard input.")
 @click.option("-X", "tag", metavar="TAG", help="Replace the argument TAG with standard input.")
@@ -183,7 +188,11 @@ def run_client(words: Sequence[str], program: str) -> int:
     is_flag=True,
     help="Time PING in milliseconds until Ctrl-C. With --raw, --csv or --json, print one line and exit.",
 )
-@click.option("--latency-history", is_flag=True, help="Like --latency, but start afresh after each period.")
+@click.option(
+    "--latency-history",
+    is_flag=True,
+    help="Like --latency, but reset the statistics after each interval (see -i).",
+)
 @click.option("--rdb", metavar="FILE", help="Download a snapshot to FILE, or to standard output with `-`.")
 @click.option("--functions-rdb", metavar="FILE", help="Like --rdb, but with only the functions and no keys.")
 @click.option("--pipe", "pipes", is_flag=True, help="Send raw Redis protocol from standard input.")

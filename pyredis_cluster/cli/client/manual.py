@@ -11,8 +11,8 @@ from pyredis_cluster.cli.client.output import decode_text
 from pyredis_cluster.cli.client.replies import Kind, Reply, read_reply
 
 _GENERAL_HELP: Final = """\
-  help COMMAND   the grammar and the summary of a command
-  help @GROUP    those of all commands of a group: {groups}
+  help COMMAND   shows the syntax and summary of a command
+  help @GROUP    shows help for all commands in a group: {groups}
   Tab            completes commands and their options; arrow keys and Ctrl-R find earlier lines
   5 COMMAND      runs a command five times
   connect HOST PORT, clear, quit"""

@@ -52,7 +52,7 @@ class LastOptionWins(click.Command):
             if error.option_name not in LACKING.split():
                 raise
             raise click.UsageError(
-                f"This program lacks redis-cli's option {error.option_name}.", ctx
+                f"The redis-cli option {error.option_name} is not supported.", ctx
             ) from None
         rest = super().parse_args(ctx, args)
         options = ctx.params
@@ -97,7 +97,7 @@ def _parse_url_options(text: str) -> dict[str, Any]:
     try:
         url = split_url(text)
         if url.port == 0:
-            raise ValueError(f"its port is not from 1 to {HIGHEST_PORT}")
+            raise ValueError(f"its port must be from 1 to {HIGHEST_PORT}")
         if url.database and not url.database.isdecimal():
             raise ValueError("its database is not a valid integer")
     except ValueError as error:

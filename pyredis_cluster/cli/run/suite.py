@@ -116,7 +116,8 @@ def run_suite(
                 return -command.interrupted_by
             if nodes.fleet.problems:
                 raise UpError(
-                    f"{not_ready_message(nodes.options, nodes.fleet.problems)}\nRepair it under `up`."
+                    f"{not_ready_message(nodes.options, nodes.fleet.problems)}\nStart the nodes with"
+                    " `pyredis-cluster up` and the same --dir, and fix these problems first."
                 )
             for note in ignored_line_notes(nodes.options) + nodes.load_notes:
                 complain(note)

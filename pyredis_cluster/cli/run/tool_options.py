@@ -65,7 +65,7 @@ def _job_count(values: OptionValues) -> int:
 def _refuse_processes(option: str, arguments: dict[str, Any]) -> None:
     """Raise ValueError if --processes is given. `option` is the option that conflicts with it."""
     if arguments["processes"]:
-        raise ValueError(f"{option} needs all nodes in one process, not --processes.")
+        raise ValueError(f"{option} cannot be used with --processes: it needs all nodes in one process.")
 
 
 def _refuse_conflicts_with_faults(values: OptionValues, arguments: dict[str, Any]) -> None:
@@ -116,7 +116,7 @@ def _make_fault_tool(values: OptionValues) -> Tool:
     json_path = values.get(options.FAULTS_JSON)
     point = values.get(options.FAULT_AT)
     if point is not None and json_path is not None:
-        complain(f"A replay leaves {json_path} as it is.")
+        complain(f"{json_path} is not written, because --fault-at replays only one fault.")
         json_path = None
     if values.is_search:
         request = build_search_request(values)

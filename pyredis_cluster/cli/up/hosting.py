@@ -275,15 +275,18 @@ def _explain_failed_start(failure: str, options: UpOptions, directory: str) -> s
         taken_ports = taken(host, needed_ports)
         if not taken_ports:
             continue
-        advice = "`--port auto` finds free ports, `--port N` names others."
+        advice = "Use `--port auto` to find free ports, or `--port N` to choose the first port."
         if set(taken_ports).issubset(shape.bus_ports):
-            advice = "`--cluster-port N` names other ports for the cluster bus."
+            advice = "Use `--cluster-port N` to choose other ports for the cluster bus."
         elif not set(taken_ports).isdisjoint(shape.bus_ports) and shape.cluster_port:
             advice += " The cluster bus needs another `--cluster-port`, too."
         if shape.sentinel_port and not set(taken_ports).isdisjoint(shape.sentinel_ports):
-            advice = "`--sentinel-port N` names other ports for the sentinels."
+            advice = "Use `--sentinel-port N` to choose other ports for the sentinels."
         if read_last_start(options.directory) is not None:
-            advice = f"The nodes in {options.directory} need the ports of their last start."
+            advice = (
+                f"The nodes in {options.directory} must use the same ports as before. Free those ports, or"
+                " use another --dir."
+            )
         texts, foreign_ports = describe_own_ports(taken_ports)
         if foreign_ports:
             texts.append(describe_taken(foreign_ports, shape.bus_ports, host, shape.bus_offset))

@@ -115,7 +115,10 @@ class Presence:
                     return await self._start_ended_nodes()
                 case ["node", str(action), int(port)]:
                     return await act_on_node(self._fleet, action, port)
-        raise UpError("The deployment was started by another version, which does not know this request.")
+        raise UpError(
+            "The deployment was started by another version of pyredis-cluster, which does not support this"
+            " request. Restart it with `down` and `up`."
+        )
 
     async def _start_ended_nodes(self) -> list[str]:
         """Start the nodes that have ended, and wait until all are ready. Return a sentence about each."""
@@ -169,7 +172,7 @@ class Presence:
         return NodeView(member.host, member.port, role, "paused" if member.is_up else "down")
 
     def _describe_cluster(self, reports: Sequence[NodeReport], problems: Sequence[str]) -> DetachedCluster:
-        note = f"The events of the nodes are in {self._state_dir.log}."
+        note = f"Node events are logged to {self._state_dir.log}."
         end = f"`{down_command(self._name)}`"
         return DetachedCluster(
             self._name,

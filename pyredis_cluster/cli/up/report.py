@@ -96,7 +96,8 @@ def cannot_save_message(host: str, port: int, reasons: Sequence[str]) -> str:
         [
             f"Node {host}:{port} cannot save its data, so it keeps running.",
             *reasons,
-            "Remove the cause, and press Ctrl-C again. The node then tries once more, and stops in any case.",
+            "Fix the problem, and press Ctrl-C again. The node will try to save once more, and stop even if"
+            " that fails.",
         ]
     )
 
@@ -228,11 +229,9 @@ def format_table(
 
 
 def not_ready_message(options: UpOptions, problems: Sequence[str]) -> str:
-    """Return the message for nodes that have started but are not ready, with `problems` as the reasons."""
+    """Return the message for nodes that are not ready, with `problems` as the reasons."""
     subject = "cluster" if options.shape.is_cluster else "group"
-    return "\n! ".join(
-        [f"The nodes have started, but the {subject} is not complete:", *map(printable, problems)]
-    )
+    return "\n! ".join([f"The {subject} is not ready:", *map(printable, problems)])
 
 
 def _headline(options: UpOptions, reports: Sequence[NodeReport]) -> str:
@@ -281,9 +280,11 @@ def _node_table_lines(options: UpOptions, reports: Sequence[NodeReport], *, show
         lines.append(f"  and {hidden_count} more")
     if options.shape.endpoint:
         target = "a running node" if options.shape.is_cluster else "the primary"
-        lines += ["", f"  The endpoint {host}:{options.shape.port} always leads to {target}."]
+        lines += ["", f"  The endpoint {host}:{options.shape.port} forwards connections to {target}."]
     if (profile := options.shape.profile()) is not None:
-        lines.append(f"  The nodes refuse what {profile.title} is documented to refuse.")
+        lines.append(
+            f"  The nodes reject the commands that {profile.title} disables, according to its documentation."
+        )
     sentinels = [label(report) for report in reports if report.role == SENTINEL]
     if sentinels:
         lines += [

@@ -31,14 +31,14 @@ def serve_page(nodes: PreparedNodes) -> AbstractAsyncContextManager[str]:
     )
     if not fleet.is_local:
         startup_addresses = [Address(options.host, node.port, 0) for node in fleet.deployment.nodes]
-        note = "With --processes, nodes are polled. Kill or pause them with signals to their processes."
+        note = "With --processes, this page cannot kill or pause nodes. Use `pyredis-cluster node` instead."
         return serve_live_page(replace(watched, startup_addresses=startup_addresses, note=note))
     keeps_data = options.directory is not None
     note = ""
     if fleet.clock is None:
-        note = "Most actions need FAULT, which these nodes do not allow."
+        note = "Most actions need the FAULT command, which is disabled on these nodes."
     elif keeps_data:
-        note = "With --dir, the nodes and their data stay: there is no reset, and no new node."
+        note = "With --dir, this page cannot reset the data or add nodes."
     return serve_live_page(
         replace(
             watched,

@@ -89,7 +89,9 @@ class Actions:
         name = str(fields.get("action"))
         action = self._parse_request(fields)
         if name not in allowed_actions(self._watched) or name not in (*_PLANS, "step", "add"):
-            raise RefusalError(f"This page has no action {name}. {self._watched.note}".rstrip())
+            raise RefusalError(
+                f"The action {name} is not available on this page. {self._watched.note}".rstrip()
+            )
         if name == "step":
             return await plan_next_step(
                 action, self._client, self._watched.credentials(action.node("to").address)
@@ -135,7 +137,9 @@ class Actions:
             async with asyncio.timeout(_JOIN_LIMIT_S):
                 member = await self._watched.add_node()
         except TimeoutError:
-            raise RefusalError("The new node has not met all others yet. It keeps trying.") from None
+            raise RefusalError(
+                "The new node has not connected to all other nodes yet. It keeps trying."
+            ) from None
         except (OSError, RuntimeError) as error:
             raise RefusalError(f"The node cannot be started: {error}") from None
         step = Step(f"{member.host}:{member.port}", ("CLUSTER", "REPLICATE", primary_id))

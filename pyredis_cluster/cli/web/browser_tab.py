@@ -100,10 +100,12 @@ class BrowserTab:
         try:
             if kind not in self._handlers:
                 raise RefusalError(
-                    f"A request is a JSON object whose kind is one of {', '.join(self._handlers)}."
+                    f"A request must be a JSON object whose kind is one of {', '.join(self._handlers)}."
                 )
             if kind in ("console", "traffic", "speed") and kind not in allowed_actions(self._state.watched):
-                raise RefusalError(f"This page has no {kind}. {self._state.watched.note}".rstrip())
+                raise RefusalError(
+                    f"This page does not support {kind} requests. {self._state.watched.note}".rstrip()
+                )
             answer["result"] = await self._handlers[kind](request)
         except RefusalError as error:
             answer["refusal"] = str(error)
@@ -126,7 +128,7 @@ class BrowserTab:
         """Run the requested action, and add it to the timeline. Raises RefusalError."""
         state = self._state
         if request.get("action") == "add" and state.pace is not None and not state.pace.speed:
-            raise RefusalError("Nodes meet only while their clock runs.")
+            raise RefusalError("Cannot add a node while the clock is stopped. Start the clock first.")
 
         def announce(title: str, commands: list[str]) -> None:
             state.timeline.add(time.time(), title, commands=commands)
@@ -150,7 +152,7 @@ class BrowserTab:
         speed = request.get("speed")
         clock_speed = self._state.pace
         if not isinstance(speed, int | float) or speed not in SPEEDS or clock_speed is None:
-            raise RefusalError(f"The speed of the clock is one of {', '.join(map(str, SPEEDS))}.")
+            raise RefusalError(f"The clock speed must be one of {', '.join(map(str, SPEEDS))}.")
         clock_speed.set(speed)
 
 

@@ -57,7 +57,10 @@ async def run_line(client: NodeClient, address: str, line: str) -> Outcome:
     if not request:
         raise RefusalError("Type a command, such as SET greeting hello.")
     if request[0].lower() in _STREAMING_COMMANDS:
-        raise RefusalError(f"{request[0].decode().upper()} never ends: use pyredis-cli in a terminal for it.")
+        raise RefusalError(
+            f"{request[0].decode().upper()} streams replies, which this console cannot show. Use"
+            " pyredis-cli in a terminal."
+        )
     hops, reply = await client.follow(address, request)
     queued = client.queued.get(hops[-1].address, [])
     if request[0].lower() == b"exec" and len(queued) == len(reply.items):

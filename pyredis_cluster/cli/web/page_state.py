@@ -107,7 +107,7 @@ class PageState:
         entry, total = self._latest_loss
         total += count
         self._latest_loss = entry, total
-        entry.text = f"The client finds {counted(total, 'acknowledged write')} lost."
+        entry.text = f"The client has lost {counted(total, 'acknowledged write')}."
 
     async def close(self) -> None:
         """Stop everything, and close all connections."""

@@ -89,7 +89,7 @@ class ActionRequest:
         """Return the slot number in the request's field `field`."""
         slot = self.fields.get(field)
         if type(slot) is not int or not 0 <= slot < SLOT_COUNT:
-            raise RefusalError(f"A slot is a number from 0 to {SLOT_COUNT - 1}.")
+            raise RefusalError(f"A slot must be a number from 0 to {SLOT_COUNT - 1}.")
         return slot
 
     def primary(self, field: str) -> Facts:
@@ -106,7 +106,9 @@ class ActionRequest:
     def port(self, node: Facts) -> str:
         """Return the port of `node`, by which FAULT commands identify it. It must run in this process."""
         if not self.is_local(node):
-            raise RefusalError(f"{node.address} runs in another process: stop or pause it there.")
+            raise RefusalError(
+                f"{node.address} runs in another process, so this page cannot stop or pause it."
+            )
         return node.address.rpartition(":")[2]
 
     def fault(self, *words: str | int, other_than: Facts | None = None) -> Step:
@@ -132,7 +134,7 @@ def partition(action: ActionRequest) -> Plan:
     """Plan a network partition that separates the chosen nodes from all others."""
     nodes = action.nodes()
     if all(node in nodes for node in action.survey.nodes if node.beliefs):
-        raise RefusalError("Leave at least one node on the other side.")
+        raise RefusalError("Leave at least one node on the other side of the partition.")
     step = action.fault("PARTITION", *map(action.port, nodes))
     return Plan(f"Cut off {listed([node.address for node in nodes])}", [step])
 
@@ -179,7 +181,7 @@ def remove(action: ActionRequest) -> Plan:
     members: Sequence[Belief] = list(survey.viewer.beliefs.values()) if survey.viewer is not None else []
     belief = next((member for member in members if survey.name(member) == name), None)
     if belief is None:
-        raise RefusalError(f"The cluster knows no node {name}.")
+        raise RefusalError(f"Node {name} is not part of the cluster.")
     if belief.slots:
         raise RefusalError(f"{name} still has slots: move them to another primary first.")
     if any(member.primary_id == belief.node_id for member in members):

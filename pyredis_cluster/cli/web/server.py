@@ -60,15 +60,20 @@ class _Site:
         """Check a request's origin and secret, and respond according to its path. Raises HttpError."""
         given_secret, slash, path = request.path.removeprefix("/").partition("/")
         if not _is_same_origin(request, exchange.port, is_home=not path):
-            raise HttpError(HTTPStatus.FORBIDDEN, "This page answers only under its own address.")
+            raise HttpError(
+                HTTPStatus.FORBIDDEN, "Wrong host or origin. Open the exact URL that pyredis-cluster printed."
+            )
         if not hmac.compare_digest(given_secret.encode(), self._secret.encode()):
-            raise HttpError(HTTPStatus.FORBIDDEN, "Open the whole address that pyredis-cluster printed.")
+            raise HttpError(
+                HTTPStatus.FORBIDDEN,
+                "The access token is missing or wrong. Open the full URL that pyredis-cluster printed.",
+            )
         if request.method == "POST" and (match := _TAB_PATH.fullmatch(path)):
             stream_name, tab, verb = match.groups()
             self._handle_tab_post(stream_name, tab, verb, request.body)
             await exchange.respond(HTTPStatus.ACCEPTED)
         elif request.method != "GET":
-            raise HttpError(HTTPStatus.NOT_FOUND, f"There is nothing to {request.method} here.")
+            raise HttpError(HTTPStatus.NOT_FOUND, f"This URL does not accept {request.method} requests.")
         elif not slash:
             await exchange.respond(HTTPStatus.FOUND, Location=f"/{self._secret}/")
         elif match := _STREAM_PATH.fullmatch(path):

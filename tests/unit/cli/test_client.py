@@ -182,8 +182,8 @@ def test_pipe_mode_exits_with_1_if_no_reply_arrives_within_the_pipe_timeout(redi
 @pytest.mark.parametrize(
     ("words", "cause"),
     [
-        ("--latency-dist", "lacks redis-cli's option --latency-dist"),
-        ("--bigkeys --quoted-pattern a", "lacks redis-cli's option --quoted-pattern"),
+        ("--latency-dist", "option --latency-dist is not supported"),
+        ("--bigkeys --quoted-pattern a", "option --quoted-pattern is not supported"),
         ("--bigkeys --hotkeys", "--bigkeys cannot be combined with --hotkeys"),
         ("--stat --scan", "--stat cannot be combined with --scan"),
         ("--cluster help --rdb dump.rdb", "--rdb cannot be combined with --cluster"),

@@ -42,7 +42,7 @@ def test_the_message_for_a_taken_port_7000_on_macos_mentions_airplay(monkeypatch
     assert describe_taken([7000, 17001], range(17000, 17006)) == (
         "Port 7000 is taken by ControlCenter (pid 77).\n"
         f"{taken_ports.AIRPLAY}\n"
-        "Port 17001 (the bus of node 7001) is taken."
+        "Port 17001 (the cluster bus port of node 7001) is taken."
     )
 
 

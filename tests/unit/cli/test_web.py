@@ -119,7 +119,7 @@ async def test_the_web_console_runs_commands_hides_passwords_and_explains_refuse
         assert "wrong number" in (await typed("EVAL"))["text"]
         assert (await typed("EVAL x y z"))["keys"] == []
         assert await typed('GET "') == "A quote is not closed."
-        assert (await typed("monitor")).startswith("MONITOR never ends")
+        assert (await typed("monitor")).startswith("MONITOR streams replies")
         cluster.nodes[0].kill()
         assert (await typed("PING"))["text"].startswith("(error) NOREPLY Could not connect")
 
@@ -141,17 +141,20 @@ async def test_invalid_actions_on_the_web_page_are_refused_with_the_reason() -> 
         a, b = (node.address for node in cluster.nodes)
         async with opened(replace(watched_nodes_of(cluster), keeps_data=True, note="Data stays.")) as page:
             for text in ("{", "[]", '{"kind": ["act"]}'):
-                assert (await page.send(text)).startswith("A request is a JSON object")
+                assert (await page.send(text)).startswith("A request must be a JSON object")
             for fields, refusal in (
-                ({"action": "reset"}, "This page has no action reset. Data stays."),
+                ({"action": "reset"}, "The action reset is not available on this page. Data stays."),
                 ({"action": "kill", "node": 7}, "There is no node at 7."),
-                ({"action": "move", "first": -1}, "A slot is a number from 0 to 16383."),
+                ({"action": "move", "first": -1}, "A slot must be a number from 0 to 16383."),
                 (
                     {"action": "move", "first": 2, "last": 1, "to": b},
                     "The first slot must not be above the last.",
                 ),
                 ({"action": "step", "first": 1, "to": a}, f"{a} has slot 1 already."),
-                ({"action": "partition", "nodes": [a, b]}, "Leave at least one node on the other side."),
+                (
+                    {"action": "partition", "nodes": [a, b]},
+                    "Leave at least one node on the other side of the partition.",
+                ),
                 (
                     {"action": "remove", "node": a},
                     f"{a} still has slots: move them to another primary first.",
@@ -164,7 +167,7 @@ async def test_invalid_actions_on_the_web_page_are_refused_with_the_reason() -> 
             ):
                 assert await page.ask("act", **fields) == refusal
             assert (await page.ask("act", action="kill", node=b)).startswith("One server must keep running")
-            assert (await page.ask("speed", speed=1000)).startswith("The speed of the clock is one of")
+            assert (await page.ask("speed", speed=1000)).startswith("The clock speed must be one of")
             assert (await page.ask("console", node="127.0.0.1:1", line="PING")).startswith("There is no node")
 
 
@@ -247,7 +250,7 @@ async def test_a_read_only_web_page_shows_a_sentinel_group_and_refuses_all_actio
                 refusal = await page.ask(
                     kind, node=str(startup_address), line="PING", action="failover", on=True
                 )
-                assert refusal.startswith("This page has no")
+                assert refusal.startswith(("This page does not support", "The action failover is not"))
 
 
 def size_of(root: object, *, without: object) -> int:

@@ -21,6 +21,7 @@ from pyredis_cluster.cli.up.nodes.launch import start_background_process
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import complain, is_stderr_a_terminal
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.printable import printable
 
 _RESPONSE_TIMEOUT_S: Final = 30.0
@@ -42,7 +43,8 @@ def explain_os_errors() -> Iterator[None]:
         if error.filename is None:
             raise UpError(str(error)) from None
         raise UpError(
-            f"{error.filename}: {error.strerror}. {HOME_VARIABLE} names another directory."
+            f"{error.filename}: {error.strerror}. Set {HOME_VARIABLE} to keep the state files in another"
+            " directory."
         ) from None
 
 
@@ -82,7 +84,7 @@ def detach(
                 origin = "" if state_dir.belongs_to_current_directory() else f" for {running.started_in}"
                 raise UpError(
                     f"{_cluster_title(running)} is already running{origin} with other options."
-                    f" `{down_command(name)}` ends it. To run both, give each its own --name."
+                    f" Stop it with `{down_command(name)}`. To run both, give each its own --name."
                 )
             cluster = _start_ended_nodes(state_dir, running)
     text = cluster.json_line if as_json else cluster.table
@@ -100,7 +102,7 @@ def _require_same_project(state_dir: StateDirectory, name: str, paths: Sequence[
     # A script that goes on with `down NAME` must not stop the cluster of the other project.
     state_dir.refuse_current_directory()
     raise UpError(
-        f"The name {name} is taken by a cluster of {location.project}, which uses the files there."
+        f"The name {name} is taken by a cluster that was started in {location.project} with different files."
         f"\nChoose another --name, or run `{down_command(name)}` in that folder."
     )
 
@@ -112,7 +114,10 @@ def _start_ended_nodes(state_dir: StateDirectory, running: DetachedCluster) -> D
         for sentence in state_dir.ask("start-ended"):
             complain(sentence)
     else:
-        complain("An earlier version started it, so nodes are not restarted, and the roles may be outdated.")
+        complain(
+            "An earlier version of pyredis-cluster started it, so stopped nodes are not restarted, and the"
+            " roles shown may be outdated."
+        )
     view = look_at(state_dir, running)
     if not state_dir.belongs_to_current_directory():
         complain(f"It was started in {view.cluster.started_in}, and you share its data with that project.")
@@ -142,7 +147,8 @@ def _start_and_wait(
             if process.poll() is not None:
                 raise UpError(
                     output.text_without_progress()
-                    or f"The cluster has ended with exit code {process.returncode}."
+                    or f"The background process exited with code {process.returncode} before the nodes"
+                    " were ready."
                 )
             if shows_progress:
                 output.show_progress()
@@ -181,18 +187,27 @@ def down(selector: ClusterSelector) -> int:
     if (cluster := state_dir.find_without_lock()) is not None:
         state_dir.stop.touch()
         raise UpError(
-            f"The lock file of the cluster is lost, and its process (pid {cluster.pid}) does not respond. It"
-            f" will stop as soon as it resumes. If it no longer exists, delete {state_dir.path}."
+            f"The lock file of the cluster is missing, and its process (pid {cluster.pid}) does not respond."
+            f" It will stop as soon as it resumes. If it no longer exists, delete {state_dir.path}."
         )
     if not state_dir.is_occupied():
         complain(not_running_message(selector))
         if state_dir.has_left_data_unsaved():
-            complain(f"The last one did not end cleanly. {_MAY_BE_LOST}")
+            complain(f"The last cluster did not shut down cleanly. {_MAY_BE_LOST}")
         return 0
     if (location := state_dir.find_location()) and not state_dir.belongs_to_current_directory():
-        complain(f"Stopping the cluster of {location.project}.")
-    print(_stop(state_dir, down_command(selector.name, selector.directory)) or "The cluster has ended.")
+        complain(f"Stopping the cluster that was started in {location.project}.")
+    message = _stopped_message(state_dir.find())
+    print(_stop(state_dir, down_command(selector.name, selector.directory)) or message)
     return 0
+
+
+def _stopped_message(cluster: DetachedCluster | None) -> str:
+    """Return the message of `down`, which counts the nodes that `up` started. They may not be known yet."""
+    if cluster is None:
+        return "Stopped the nodes."
+    count = len(cluster.details["nodes"]) + len(cluster.details.get("sentinels", []))
+    return f"Stopped {counted(count, 'node')}."
 
 
 @explain_os_errors()
@@ -203,7 +218,7 @@ def down_all() -> int:
         complain("Nothing is running.")
     exit_code = 0
     for state_dir, cluster in running.items():
-        title = cluster.name or f"the deployment of {cluster.started_in}"
+        title = cluster.name or f"the deployment started in {cluster.started_in}"
         try:
             output = _stop(state_dir, "pyredis-cluster down --all")
         except UpError as error:
@@ -227,7 +242,7 @@ def _stop(state_dir: StateDirectory, command: str) -> str:
         while state_dir.is_occupied() and (cluster is None or state_dir.find() in (cluster, None)):
             if state_dir.keeps_running.exists():
                 raise UpError(
-                    f"{output.text_without_progress()}\nHere `{command}` takes the place of Ctrl-C."
+                    f"{output.text_without_progress()}\nRun `{command}` again instead of pressing Ctrl-C."
                 )
             if time.monotonic() > deadline_s and state_dir.stop.exists():
                 pid_text = f" (pid {cluster.pid})" if cluster is not None else ""
@@ -240,7 +255,7 @@ def _stop(state_dir: StateDirectory, command: str) -> str:
         output.show_progress()
         if state_dir.has_left_data_unsaved():
             last_output = output.text_without_progress()
-            raise UpError(f"{last_output}\nThe cluster has ended, but not cleanly. {_MAY_BE_LOST}".lstrip())
+            raise UpError(f"{last_output}\nThe nodes have stopped, but not cleanly. {_MAY_BE_LOST}".lstrip())
         if not state_dir.is_occupied():
             state_dir.clear()
     return output.text_without_progress()

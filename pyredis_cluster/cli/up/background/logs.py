@@ -46,7 +46,7 @@ def show_logs(selector: ClusterSelector, *, follow: bool, tail: int | None = Non
         is_first_pass = False
         time.sleep(2 * POLL_S)
     if state_dir is not None and not is_running:
-        complain(f"The cluster {selector} has ended.")
+        complain(f"The cluster {selector} has stopped.")
 
 
 def _find_logs(state_dir: StateDirectory | None, given_directory: str) -> dict[str, Path]:

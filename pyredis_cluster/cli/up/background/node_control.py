@@ -48,7 +48,7 @@ def _find_owner(port: int, views: Mapping[StateDirectory, View]) -> StateDirecto
         )
     if not owner.takes_requests():
         raise UpError(
-            f"The node on port {port} was started by an earlier version, which has no `node` command."
-            " Restart its deployment with `down` and `up`."
+            f"The node on port {port} was started by an earlier version of pyredis-cluster, which has no"
+            " `node` command. Restart its deployment with `down` and `up`."
         )
     return owner

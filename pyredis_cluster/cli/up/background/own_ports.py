@@ -30,7 +30,7 @@ def describe_own_ports(ports: Iterable[int]) -> tuple[list[str], list[int]]:
             ports_by_holder.setdefault(holder, []).append(port)
     texts = []
     for (name, advice), (first, *more) in ports_by_holder.items():
-        also = f", along with {len(more)} more of the ports" if more else ""
+        also = f", along with {len(more)} more of the required ports" if more else ""
         texts.append(f"Port {first} is taken by {name}{also}.\n{advice}")
     return texts, foreign_ports
 
@@ -62,7 +62,7 @@ def _name_and_stop_advice(cluster: DetachedCluster) -> tuple[str, str]:
     if cluster.name:
         return f"the detached cluster {cluster.name}", f"`{command}` stops it."
     return (
-        f"the cluster that was detached in {cluster.started_in}",
+        f"the detached cluster started in {cluster.started_in}",
         f"`{command}` in that directory stops it.",
     )
 

@@ -331,8 +331,8 @@ def foreign_address_notes(options: UpOptions) -> list[str]:
     config = shared_config(options)
     names = ("cluster-announce-ip" if options.shape.is_cluster else "replica-announce-ip", "bind-source-addr")
     return [
-        f"{describe_line(config.origins[name])}: all nodes use this address for each other, but they"
-        f' listen on {options.host}. Remove it, or give --{name} "".'
+        f"{describe_line(config.origins[name])}: all nodes use this address to connect to each other, but"
+        f' they listen on {options.host}. Remove it, or give --{name} "".'
         for name in names
         if name in config.origins and config.text(name) not in ("", options.host)
     ]

@@ -60,7 +60,10 @@ def choose_login(config: Config, commands: Sequence[str], needed_by: str = "") -
         if allowed_count > best_count:
             best_login, best_count = login, allowed_count
     if needed_by and best_count < len(commands):
-        raise UpError(f"The {needed_by} need a user with a known password who may run {', '.join(commands)}.")
+        raise UpError(
+            f"The {needed_by} need a user who may run {', '.join(commands)}. Define such an ACL user with a"
+            " plain-text password."
+        )
     return best_login
 
 
@@ -157,7 +160,10 @@ def default_user_password(config: Config) -> str:
     default = _users_by_name(config)[_DEFAULT]
     password = _find_password(config, default)
     if password is None and default.is_enabled:
-        raise UpError("user default: give the password of this hash to --masterauth, too.")
+        raise UpError(
+            "The ACL user `default` has only a hashed password. Pass the plain-text password with"
+            " --masterauth, so that the nodes can log in."
+        )
     return password or ""
 
 

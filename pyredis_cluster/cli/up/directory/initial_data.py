@@ -115,7 +115,8 @@ def unused_dump_notes(options: UpOptions) -> list[str]:
         return []
     root = Path(options.directory)
     return [
-        f"{path} is not loaded, as each node has its own folder. Use --load FILE with a new --dir."
+        f"{path} is not loaded, because each node reads only its own subfolder. To load it, use --load FILE"
+        " with a new --dir."
         for path in sorted([*root.glob("*.rdb"), *root.glob("*.aof"), *root.glob("appendonlydir")])
     ]
 

@@ -61,7 +61,9 @@ def read_last_start(directory: str | None) -> LastStart | None:
     except OSError as error:
         raise UpError(f"{path}: {error.strerror}") from None
     except (ValueError, KeyError, TypeError, AttributeError):
-        raise UpError(f"{path} does not say what nodes there are; it was not written by `up`.") from None
+        raise UpError(
+            f"{path} is damaged or was not written by `up`. Restore it, or use another --dir."
+        ) from None
 
 
 def _parse_last_start(stored: Any) -> LastStart:

@@ -84,7 +84,7 @@ class LocalFleet(Fleet):
     def _new_server(self, config: Config, log: Log) -> UpServer:
         """Create a server that shares the network, the clock and the interceptors of this fleet."""
         if self.is_stopped:
-            raise StateError("the nodes are ending")
+            raise StateError("the nodes are shutting down")
         # All nodes share the limit of open files of this process, so only the first node logs the limit.
         limit_clients(config, Log(SystemClock(), write_nowhere) if self._has_logged_limit else log)
         self._has_logged_limit = True

@@ -30,7 +30,7 @@ async def act_on_node(fleet: Fleet, action: str, port: int) -> str:
     if action == "start" and node.is_up:
         is_paused = await node.query(UpNode.run_state) != "running"
         return (
-            f"{address} is paused: `node resume` continues it."
+            f"{address} is paused. Resume it with `pyredis-cluster node resume {port}`."
             if is_paused
             else f"{address} is already running."
         )
@@ -54,7 +54,10 @@ async def _warn_of_resync(fleet: Fleet, port: int) -> str:
     reports = [await node.query(UpNode.report) for node in fleet.deployment.running]
     if not any(report is not None and report.primary_port == port for report in reports):
         return ""
-    return " No replica has replaced it, so writes that it had not saved are lost on its replicas, too."
+    return (
+        " It is still the primary, so its replicas will copy its data and lose any writes that it had not"
+        " saved."
+    )
 
 
 async def _perform(fleet: Fleet, action: str, node: Any) -> None:
@@ -69,7 +72,9 @@ async def _perform(fleet: Fleet, action: str, node: Any) -> None:
         case "kill" | "start" | "resume":
             await fleet.perform(action, [node.port])
         case _:
-            raise StateError("the version that has started it does not know this action")
+            raise StateError(
+                "it was started by a version of pyredis-cluster that does not support this action"
+            )
 
 
 async def _stop(node: Any) -> None:

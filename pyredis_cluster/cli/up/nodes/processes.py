@@ -57,7 +57,7 @@ class ProcessFleet(Fleet):
         The first start uses the process that was launched in advance. A restart spawns a new one.
         """
         if self.is_stopped:
-            raise StateError("the nodes are ending")
+            raise StateError("the nodes are shutting down")
         process = self._launched.pop(plan.port, None) or spawn(f"{self.options.host}:{plan.port}")
         options, plan = relocate_paths(self.options, plan, self.locate)
         is_joining = not self._is_starting
@@ -78,14 +78,14 @@ class ProcessFleet(Fleet):
         elif is_killed:
             self.timeline.add(f"{node.host}:{node.port}", "killed")
         elif self.reports:  # The start has finished. Before that, the start itself reports a failure.
-            complain(f"Node {node.host}:{node.port} (pid {node.pid}) has ended: {node.end_text}.")
+            complain(f"Node {node.host}:{node.port} (pid {node.pid}) has exited: {node.end_text}.")
             if node.exit_code != 0:
                 self._crashed.add(node)
 
     def _report_loss(self, node: ProcessNode) -> None:
         """Tell the user that a node's unsaved data is lost, and make the exit code of `up` 1."""
         self._is_data_lost = True
-        complain(f"Node {node.host}:{node.port} has ended without saving its data: {node.end_text}.")
+        complain(f"Node {node.host}:{node.port} has exited without saving its data: {node.end_text}.")
 
     def _report_crashes(self, non_replicas: Sequence[ProcessNode]) -> None:
         """At shutdown, report data loss for primaries that crashed earlier.

@@ -87,7 +87,7 @@ class StartProgress:
 
     def show_waiting(self, serving: int, total: int) -> None:
         """Show that the start is still waiting, and how many of the nodes already serve clients."""
-        self._show(f"waiting for the nodes to agree, {serving} of {total} serving")
+        self._show(f"waiting for the nodes to agree on their roles, {serving} of {total} ready")
 
     def _show(self, text: str) -> bool:
         """Print a progress line if it is due and differs from the last one. Return whether it was printed."""

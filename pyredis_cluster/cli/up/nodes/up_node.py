@@ -236,7 +236,13 @@ def _protect_saved_keys(server: UpServer) -> None:
 
 def start_failure_message(host: str, port: int, warnings: list[str]) -> str:
     """Return the message for a node that did not start, with the last warnings from its log."""
-    return "\n  ".join([f"Node {host}:{port} cannot be started.", *warnings])
+    lines = [f"Node {host}:{port} cannot be started.", *warnings]
+    if any("Can't handle RDB format version" in warning for warning in warnings):
+        lines.append(
+            "The data was saved in a format that this version cannot read. Use the --redis-version or"
+            " --valkey-version that saved it, or another --dir."
+        )
+    return "\n  ".join(lines)
 
 
 def shutdown_options(config: Config, signal_name: str, *, keeps: bool) -> tuple[bool | None, bool]:

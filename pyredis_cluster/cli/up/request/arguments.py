@@ -32,8 +32,15 @@ class _Port(click.ParamType):  # type: ignore[type-arg]
         if value == AUTO:
             return 0
         if value == "0":
-            self.fail("give `auto` for free ports, or --tls --port PORT for TLS only.", param, ctx)
-        return int(click.IntRange(1, HIGHEST_PORT)(value, param, ctx))
+            self.fail(
+                "port 0 is not supported. Use `auto` for free ports, or --tls --port PORT for TLS only.",
+                param,
+                ctx,
+            )
+        try:
+            return int(click.IntRange(1, HIGHEST_PORT)(value, param, ctx))
+        except click.BadParameter:
+            self.fail(f"{value} is not a port. Use a number from 1 to {HIGHEST_PORT}, or `auto`.", param, ctx)
 
 
 class _Version(click.ParamType):  # type: ignore[type-arg]
@@ -125,7 +132,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             heading=Heading.SENTINEL,
             metavar="MS",
             type=click.IntRange(1),
-            help="How long the primary may be silent before the sentinels or the endpoint replace it."
+            help="How long the primary may be unreachable before the sentinels or the endpoint replace it."
             f"  [default: {DOWN_AFTER_MS}]",
         ),
         grouped_option(
@@ -192,14 +199,14 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             type=click.Path(),
             metavar="PATH",
             help="Start with the data in an RDB file, an AOF, a data folder or a file of commands; `-` is"
-            " standard input. Can be repeated. With --dir, only a new directory is filled.",
+            " standard input. Can be repeated. With --dir, the data is loaded only on the first start.",
         ),
         grouped_option(
             "--load-db",
             heading=Heading.DATA,
             type=click.IntRange(min=0),
             metavar="N",
-            help="Load only this database of the files, as database 0.",
+            help="Load only this database from the --load files, into database 0.",
         ),
         grouped_option(
             "--load-fresh-ttls",
@@ -211,7 +218,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             "--load-skip-errors",
             heading=Heading.DATA,
             is_flag=True,
-            help="Go on after failing lines in a file of commands, and report them.",
+            help="If a command in a --load file fails, report it and continue.",
         ),
         grouped_option(
             "--config",
@@ -225,14 +232,14 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             "--redis-version",
             heading=Heading.COMMON,
             type=_Version("redis-version"),
-            help=f"The version of Redis to emulate: {', '.join(NAMES)}, or an image's tag such as 7.2.4 or"
-            f" redis:7-alpine.  [default: {DEFAULT_NAME}]",
+            help=f"The version of Redis to emulate: {', '.join(NAMES)}, or a Docker image tag such as 7.2.4"
+            f" or redis:7-alpine.  [default: {DEFAULT_NAME}]",
         ),
         grouped_option(
             "--valkey-version",
             heading=Heading.EMULATION,
             type=_Version("valkey-version"),
-            help=f"Emulate this version of Valkey: {', '.join(VALKEY_NAMES)}, or an image's tag.",
+            help=f"Emulate this version of Valkey: {', '.join(VALKEY_NAMES)}, or a Docker image tag.",
         ),
         grouped_option(
             "--modules",

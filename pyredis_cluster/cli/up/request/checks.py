@@ -30,18 +30,19 @@ def require_workable_config(options: UpOptions, config: Config) -> None:
     has_replicas = bool(options.shape.replicas)
     if config.flag("tls-replication") and not options.tls and (has_replicas or options.shape.sentinels):
         raise UpError(
-            "tls-replication yes: the nodes listen without TLS. Give --tls, or --tls-replication no."
+            "tls-replication yes requires TLS, which is not enabled. Use --tls, or --tls-replication no."
         )
     delay_s = config.integer("repl-diskless-sync-delay")
     if delay_s >= READY_S and has_replicas and config.flag("repl-diskless-sync"):
         raise UpError(
-            f"repl-diskless-sync-delay {delay_s}: `up` waits only {READY_S:.0f} s for the replicas. Give"
-            " --repl-diskless-sync-delay 0."
+            f"repl-diskless-sync-delay {delay_s} is too long: `up` waits only {READY_S:.0f} s for the"
+            " replicas. Give --repl-diskless-sync-delay 0."
         )
     path = config.text("cluster-config-file")
     if os.path.isabs(path) and options.shape.is_cluster and len(options.shape.ports) > 1:
         raise UpError(
-            f"cluster-config-file {path}: each node needs its own. Give --cluster-config-file nodes.conf."
+            f"cluster-config-file {path}: the nodes cannot share one file. Use --cluster-config-file"
+            " nodes.conf."
         )
 
 
@@ -54,11 +55,11 @@ def require_same_data(last: LastStart, options: UpOptions, config: Config) -> No
         if config.text(name) != value:
             raise UpError(
                 f"The directory holds data that was written with {name} {value}, and would not be found with"
-                f" {name} {config.text(name)}: leave that out, or give another --dir."
+                f" {name} {config.text(name)}. Remove that setting, or use another --dir."
             )
     addresses = [address.removeprefix("-") for address in options.addresses]
     if last.host and last.host not in addresses and not options.is_for_all_addresses:
         raise UpError(
-            f"The nodes in the directory know each other at {last.host}: give that address to --bind too, or"
-            " another directory to --dir."
+            f"The nodes in the directory connect to each other at {last.host}. Add that address to --bind,"
+            " or use another --dir."
         )

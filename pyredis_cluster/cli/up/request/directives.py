@@ -15,10 +15,15 @@ from pyredis_cluster.config.plain_text import odd_option
 from pyredis_cluster.protocol.words import UnbalancedQuotes
 from pyredis_cluster.version import DEFAULT
 
+_NODE_COUNT_ADVICE = "Use --primaries and --replicas to set the number of nodes."
 _ADVICE = {
-    "version": "--redis-version chooses the version to emulate, and `pyredis-cluster --version` shows ours.",
+    "version": "--redis-version chooses the version to emulate, and `pyredis-cluster --version` shows the"
+    " installed version.",
     "password": "Did you mean --requirepass?",
     "pass": "Did you mean --requirepass?",
+    "nodes": _NODE_COUNT_ADVICE,
+    "masters": _NODE_COUNT_ADVICE,
+    "shards": _NODE_COUNT_ADVICE,
     "host": "Did you mean --bind?",
     "sentinel": "Did you mean --sentinels?",
 }
@@ -45,13 +50,17 @@ def read_lines(words: Sequence[str]) -> bytes:
     first = words[0]
     if not first.startswith("--"):
         advice = ". Give a configuration file to --config." if first.endswith(".conf") else ""
+        if first.isdecimal():
+            advice = f". Did you mean --primaries {first} or --port {first}?"
         raise UpError(odd_option(first) or f"Got unexpected extra argument ({first}){advice}")
     command_line = parse_command_line(words)
     if command_line.overrides is None:
         name = "version" if command_line.show_version else first.removeprefix("--")
         raise UpError(_unknown_name_message(name, ()))
     if command_line.from_stdin:
-        raise UpError("-: the nodes read no configuration from standard input. Give a file to --config.")
+        raise UpError(
+            "The nodes cannot read their configuration from standard input (`-`). Use --config FILE."
+        )
     return command_line.overrides
 
 

@@ -35,4 +35,4 @@ def reserve_free_ports(shape: Shape, *, at_random: bool = False) -> PortReservat
             continue
         with contextlib.suppress(RuntimeError):
             return PortReservation(count, with_bus=with_bus, among=candidates)
-    raise UpError(f"There are no {count} free ports in a row.")
+    raise UpError(f"Could not find {count} consecutive free ports.")

@@ -39,7 +39,7 @@ def merge_last_start(last: LastStart, options: UpOptions, given: Collection[str]
     config_file = from_last_start.get("config_file")
     if config_file and not os.path.exists(config_file):
         raise UpError(
-            f"The last start used --config {config_file}, which is not there: give the new path, or "
+            f"The last start used --config {config_file}, which no longer exists. Give the new path, or "
             '--config "" for none.'
         )
     if options.tls and not last.tls:
@@ -58,7 +58,7 @@ def merge_last_start(last: LastStart, options: UpOptions, given: Collection[str]
         is_pattern = any(character in path for character in "*?[")
         if not is_pattern and not os.path.exists(path):
             raise UpError(
-                f"The last start used --include {path}, which is not there: give the new path, or "
+                f"The last start used --include {path}, which no longer exists. Give the new path, or "
                 '--include "" for none.'
             )
     return drop_resets(replace(options, **from_last_start, directives=b"\n".join(old_lines + new_lines)))
@@ -88,7 +88,7 @@ def drop_refused_directives(last: LastStart, options: UpOptions, given: bytes) -
             if error.text not in stored or remaining == lines or directive_name(error.text) in DATA_FILES:
                 raise
             options = replace(options, directives=b"\n".join(remaining))
-            notes.append(f"Dropped from the options of the last start: {error}")
+            notes.append(f"Dropped an option saved by the last start, because it is no longer valid: {error}")
         else:
             return options, notes
 

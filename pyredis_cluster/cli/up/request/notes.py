@@ -21,7 +21,10 @@ def ignored_line_notes(options: UpOptions) -> list[str]:
     if not ignored:
         return []
     files = " or ".join(options.config_files)
-    return [f"Not taken from {files}, as each node has its own value: {', '.join(ignored)}."]
+    return [
+        f"Ignored these directives in {files}, because they are set for each node automatically:"
+        f" {', '.join(ignored)}."
+    ]
 
 
 def option_notes(options: UpOptions, config: Config, last: LastStart | None) -> list[str]:
@@ -31,10 +34,13 @@ def option_notes(options: UpOptions, config: Config, last: LastStart | None) -> 
     """
     notes = ignored_line_notes(options)
     if options.tls and config.text("tls-ca-cert-file") != certificates_in(options.certificates).ca:
-        notes.append(f"Clients need certificates of {config.text('tls-ca-cert-file')}, not those above.")
+        notes.append(
+            f"Clients need certificates signed by the CA in {config.text('tls-ca-cert-file')}. The"
+            " generated ones above will not work."
+        )
     reused = kept_directives(last, options)
     if reused:
-        notes.append(f"As in the last start: {', '.join([f'--{name}' for name in reused])}.")
+        notes.append(f"Options reused from the last start: {', '.join([f'--{name}' for name in reused])}.")
     if not options.is_local and needs_no_password(config):
         notes.append("Anyone who can reach this host can connect. Set a password with --requirepass.")
     if not options.is_local and options.shape.sentinels and not options.monitoring.sentinel_password:
@@ -44,5 +50,8 @@ def option_notes(options: UpOptions, config: Config, last: LastStart | None) -> 
     elif config.flag("appendonly") or config.save_points:
         notes.append(f"Data and logs are in {options.directory}. Use the same --dir to restart.")
     else:
-        notes.append(f"Logs are in {options.directory}. Data is not kept, as there are no save points.")
+        notes.append(
+            f"Logs are in {options.directory}. Data is not kept, because both `save` and `appendonly` are"
+            " off."
+        )
     return notes

@@ -48,13 +48,22 @@ def require_fitting_shape(lines: bytes, shape: Shape, *, tls: bool) -> None:
                 " --primaries 1 --replicas 0."
             )
         if shape.is_cluster and not wants_cluster:
-            raise UpError("--cluster-enabled no: these nodes are a cluster. For a server, give --standalone.")
+            raise UpError(
+                "--cluster-enabled no cannot be used with a cluster. For a server without cluster mode,"
+                " use --standalone."
+            )
     if _load_only("replicaof", lines).replica_of is not None:
-        raise UpError("--replicaof: the nodes replicate only each other. Give --replicas N.")
+        raise UpError(
+            "--replicaof is not supported here: the nodes replicate only each other. Use --replicas N to"
+            " add replicas."
+        )
     if "tls-port" in names:
         actual_port = shape.port if tls else 0
         if _load_only("tls-port", lines).integer("tls-port") != actual_port:
-            raise UpError("--tls-port: each node has one port for clients. For TLS, give --tls --port PORT.")
+            raise UpError(
+                "--tls-port is not supported here: each node has only one port for clients. For TLS, give"
+                " --tls --port PORT."
+            )
 
 
 def ignored_option_notes(lines: bytes) -> list[str]:
@@ -69,7 +78,9 @@ def ignored_option_notes(lines: bytes) -> list[str]:
             if config.value(name) != config.default(name):
                 notes.append(f"--{name} is ignored: {_WHY_IGNORED[name]}.")
         elif directive is not None and not directive.acts:
-            notes.append(f"--{name} has no effect: this server only stores its value.")
+            notes.append(
+                f"--{name} has no effect: pyredis-cluster accepts this setting, but does not implement it."
+            )
     return notes
 
 

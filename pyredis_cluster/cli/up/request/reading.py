@@ -138,7 +138,8 @@ def _read_shape(values: dict[str, Any], given: set[str]) -> Shape:
             raise click.UsageError(f"--primaries cannot be used with {option} one primary.")
         if standalone and values["announce"]:
             raise click.UsageError(
-                "--announce cannot be used with --standalone: the server tells clients no address."
+                "--announce cannot be used with --standalone: only cluster nodes and sentinels advertise"
+                " addresses to clients."
             )
         primaries = 1
     if replicas is None and standalone:
@@ -162,7 +163,8 @@ def _read_monitoring(values: dict[str, Any]) -> Monitoring:
     name = MASTER_NAME if values["master_name"] is None else values["master_name"]
     if not (name.isprintable() and _MASTER_NAME.fullmatch(name)):
         raise click.BadParameter(
-            f"{name!r} is not a name without spaces, commas, quotes and backslashes",
+            f"{name!r} is not a valid name. Use printable characters other than spaces, commas, quotes and"
+            " backslashes.",
             param_hint="--master-name",
         )
     return Monitoring(name, values["quorum"], values["down_after_ms"], values["sentinel_password"])
@@ -181,9 +183,15 @@ def _check_sentinel_options(values: dict[str, Any], shape: Shape) -> None:
     if not shape.sentinel_port:
         return
     if shape.sentinel_ports[-1] > HIGHEST_PORT:
-        raise click.BadParameter(f"too high for {shape.sentinels} sentinels", param_hint="--sentinel-port")
+        raise click.BadParameter(
+            f"too high for {shape.sentinels} sentinels: the last port would be above {HIGHEST_PORT}",
+            param_hint="--sentinel-port",
+        )
     if shared := set(shape.sentinel_ports).intersection(shape.consecutive_ports):
-        raise click.BadParameter(f"the servers need port {min(shared)}", param_hint="--sentinel-port")
+        raise click.BadParameter(
+            f"port {min(shared)} is needed for the servers. Choose another port for the sentinels.",
+            param_hint="--sentinel-port",
+        )
 
 
 def _read_hosted_shape(values: dict[str, Any], given: set[str]) -> Shape:
@@ -213,6 +221,11 @@ def _read_hosted_shape(values: dict[str, Any], given: set[str]) -> Shape:
     if topology == "one_node_cluster":
         overrides |= {"standalone": False, "primaries": 1, "replicas": 0}
     elif topology == "replicated":
+        if values["announce"]:
+            raise click.UsageError(
+                f"--announce cannot be used with --hosted {values['hosted']} without cluster mode: clients"
+                " connect only to the endpoint. Remove --announce."
+            )
         overrides |= {"standalone": True, "replicas": 1 if values["replicas"] is None else values["replicas"]}
     return replace(_read_shape(values | overrides, given), hosted=name)
 
@@ -320,7 +333,9 @@ def _check_ports(shape: Shape) -> None:
     ports, bus_ports = shape.consecutive_ports, shape.bus_ports
     too_high = f"too high for {len(shape.ports)} nodes"
     if ports[-1] > HIGHEST_PORT:
-        raise click.BadParameter(too_high, param_hint="--port")
+        raise click.BadParameter(
+            f"{too_high}: the last port would be above {HIGHEST_PORT}", param_hint="--port"
+        )
     if bus_ports and bus_ports[-1] > HIGHEST_PORT:
         raise click.BadParameter(
             f"{too_high}: their bus ports would end at {bus_ports[-1]}, beyond {HIGHEST_PORT}. Give a lower"

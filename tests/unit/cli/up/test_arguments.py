@@ -12,8 +12,8 @@ from pyredis_cluster.cli.commands import run_subcommand
         ("--standalone --sentinel-port 26379", "--sentinel-port needs --sentinels"),
         ("--down-after-ms 5", "--down-after-ms needs --sentinels, or"),
         ("--sentinels 3 --quorum 4", "--quorum cannot be more than the number of sentinels, 3"),
-        ("--sentinels 3 --master-name a,b", "'a,b' is not a name"),
-        ("--sentinels 3 --sentinel-port 7002", "the servers need port 7002"),
+        ("--sentinels 3 --master-name a,b", "'a,b' is not a valid name"),
+        ("--sentinels 3 --sentinel-port 7002", "port 7002 is needed for the servers"),
         ("--sentinels 3 --sentinel-port 65534", "too high for 3 sentinels"),
     ],
 )

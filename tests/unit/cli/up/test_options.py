@@ -178,7 +178,7 @@ def test_given_options_are_merged_with_those_of_the_last_start(tmp_path: Path) -
     conf = str(tmp_path / "all.conf")
     last = LastStart(CLUSTER, bind=("::1",), config_file=conf, directives=b"save 1 1\nsave 2 2\nhz 9")
     now = options(tmp_path, directives=b"SAVE 3 3\nslave-priority 4")
-    with pytest.raises(UpError, match="which is not there: give the new path"):
+    with pytest.raises(UpError, match="which no longer exists"):
         merge_last_start(last, now, ())
     (tmp_path / "all.conf").touch()
     both = merge_last_start(last, now, ())
@@ -205,7 +205,7 @@ def test_the_default_user_password_is_read_from_the_config_and_a_hash_alone_is_r
         conf.write_text(line)
         assert default_user_password(node_config(wanted, first(wanted, tmp_path))) == password
     conf.write_text("user default on #" + "a" * 64)
-    with pytest.raises(UpError, match="give the password of this hash to --masterauth"):
+    with pytest.raises(UpError, match="Pass the plain-text password with --masterauth"):
         node_config(wanted, first(wanted, tmp_path))
 
 
@@ -245,7 +245,7 @@ def test_replicas_get_the_password_of_the_given_masteruser(tmp_path: Path) -> No
         config = node_config(wanted, first(wanted, tmp_path))
         assert (config.text("masteruser"), config.text("masterauth")) == (name, password)
     wanted = options(tmp_path, config_file=str(conf), directives=parse_directives(["--masteruser", "nobody"]))
-    with pytest.raises(UpError, match="The replicas need a user with a known password"):
+    with pytest.raises(UpError, match="The replicas need a user who may run"):
         node_config(wanted, first(wanted, tmp_path))
 
 
@@ -254,11 +254,11 @@ def test_up_fails_if_no_acl_user_has_the_permissions_that_replicas_or_sentinels_
     conf = tmp_path / "redis.conf"
     conf.write_text("user default off\n" + APP)
     wanted = options(tmp_path, config_file=str(conf))
-    with pytest.raises(UpError, match=r"The replicas need a user .* who may run PING, REPLCONF, PSYNC"):
+    with pytest.raises(UpError, match=r"The replicas need a user who may run PING, REPLCONF, PSYNC"):
         node_config(wanted, first(wanted, tmp_path))
     conf.write_text("user default off\n" + REPLICA)
     wanted = options(tmp_path, config_file=str(conf), shape=Shape(1, 1, 1, 7000))
-    with pytest.raises(UpError, match=r"The sentinels need a user .* who may run PING, INFO, MULTI"):
+    with pytest.raises(UpError, match=r"The sentinels need a user who may run PING, INFO, MULTI"):
         write_group_files(wanted, create_node_directories(wanted, str(tmp_path)))
     conf.write_text("user default off\n" + REPLICA + ADMIN)
     write_group_files(wanted, plans := create_node_directories(wanted, str(tmp_path)))
