@@ -89,6 +89,7 @@ PRIVATE_NAMES: Final = (
     PrivateName(Part.RUNS, "coverage.control", "Coverage._collector"),
     PrivateName(Part.RUNS, "coverage.collector", "Collector.covdata"),
     PrivateName(Part.RUNS, "coverage.collector", "Collector.flush_data"),
+    PrivateName(Part.RUNS, "django.utils.functional", "LazyObject._wrapped"),
     PrivateName(Part.RUNS, "django.test", "TransactionTestCase._fixture_setup"),
     PrivateName(Part.RUNS, "django.test", "TransactionTestCase._databases_names"),
     PrivateName(Part.RUNS, "pytest_django.plugin", "blocking_manager_key|_blocking_manager"),
@@ -113,6 +114,8 @@ PRIVATE_NAMES: Final = (
     PrivateName(Part.RACES, "werkzeug.local", "LocalProxy._get_current_object"),
     PrivateName(Part.RACES, "werkzeug.test", "Client._cookies", since=(2, 3)),
     # finders/guard/ watches for side effects of the calls that the race search repeats.
+    PrivateName(Part.RACES, "aiosqlite", "Connection._connector"),
+    PrivateName(Part.RACES, "aiosqlite", "Cursor._conn"),
     PrivateName(Part.RACES, "uvloop.loop", "UVBaseTransport"),
     PrivateName(Part.RACES, "uvloop.loop", "UVProcessTransport"),
     PrivateName(Part.RACES, "django.db.backends.utils", "CursorWrapper._execute_with_wrappers"),

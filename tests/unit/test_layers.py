@@ -166,6 +166,7 @@ def test_one_module_uses_the_private_parts_of_pytest(
         "child_processes.py": {"_threads_wakeups"},  # of concurrent.futures
         "coverage_pause.py": {"_collector", "_instances"},  # of coverage.py
         "flushed_rows.py": {"_blocking_manager", "_databases_names", "_fixture_setup", "_meta"},  # of Django
+        "leaked_settings.py": {"_wrapped"},  # of Django
     }
 
 
