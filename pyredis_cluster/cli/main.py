@@ -16,9 +16,12 @@ import os
 import signal
 import sys
 from collections.abc import Callable, Sequence
-from typing import ParamSpec
+from typing import TYPE_CHECKING, ParamSpec
 
 from pyredis_cluster.cli.exit_codes import INTERRUPTED
+
+if TYPE_CHECKING:
+    from pyredis_cluster.config.loader import ConfigFileError
 
 SUBCOMMANDS = frozenset({"up", "down", "logs", "ps", "node", "run", "status", "cluster", "cli"})
 """The subcommands. A configuration file with such a name has to be given as `./up`."""
@@ -77,10 +80,24 @@ def main(arguments: Sequence[str] | None = None) -> int:
         gc.disable()
         from pyredis_cluster.cli.redis_server import run_redis_server
 
-        return run_redis_server(words, program)
+        return run_redis_server(words, program, suggest_up)
     except KeyboardInterrupt:
         # Ctrl-C was pressed before the server or the nodes started. After that, they handle it themselves.
         return INTERRUPTED
+
+
+def suggest_up(error: ConfigFileError) -> str:
+    """Return a line that suggests `up` if the refused option belongs to that subcommand, or else ""."""
+    if error.line is None or error.line.source != "the command line":
+        return ""
+    from pyredis_cluster.cli.commands import up
+    from pyredis_cluster.config.directives import find
+
+    name = error.line.text.partition(b" ")[0]
+    option = f"--{name.decode(errors='replace')}"
+    if find(name) is None and any(option in parameter.opts for parameter in up.params):
+        return f"{option} is an option of the subcommand `up`. Run `pyredis-cluster up` with your options.\n"
+    return ""
 
 
 def _open_standard_streams() -> None:

@@ -19,7 +19,6 @@ from pyredis_cluster.cli.preload import preload_soon
 from pyredis_cluster.cli.texts import HELP, NO_MEMORY_TEST, SYSTEM_IS_FINE, VERSION, version_line
 from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.config import Config
-from pyredis_cluster.config.directives import find
 from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError
 from pyredis_cluster.config.plain_text import odd_option
 from pyredis_cluster.server.errors import StartError
@@ -38,8 +37,11 @@ from pyredis_cluster.server.system_clock import SystemClock
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
+_Advise = Callable[[ConfigFileError], str]
+"""Returns the lines to print after an error in the configuration."""
 
-def run_redis_server(arguments: Sequence[str], program: str) -> int:
+
+def run_redis_server(arguments: Sequence[str], program: str, advise: _Advise = lambda error: "") -> int:
     """Run a server, or print the version or the help. Returns the exit code."""
     command_line = parse_command_line(arguments, program=program)
     if command_line.show_version:
@@ -56,7 +58,7 @@ def run_redis_server(arguments: Sequence[str], program: str) -> int:
         return 0
     restart_delays_s: list[float] = []  # DEBUG RESTART appends its delay here
     while True:
-        exit_code = _serve(command_line, program, restart_delays_s.append)
+        exit_code = _serve(command_line, program, restart_delays_s.append, advise)
         if not restart_delays_s:
             return exit_code
         # Restart in this process. Redis uses exec() for DEBUG RESTART, so it keeps its id and arguments, too.
@@ -68,7 +70,9 @@ def run_redis_server(arguments: Sequence[str], program: str) -> int:
         time.sleep(restart_delays_s.pop())
 
 
-def _serve(command_line: CommandLine, program: str, start_again: Callable[[float], None]) -> int:
+def _serve(
+    command_line: CommandLine, program: str, start_again: Callable[[float], None], advise: _Advise
+) -> int:
     """Load the configuration, and run one server until it stops. Return the exit code.
 
     On DEBUG RESTART, `start_again` is called with the delay in seconds.
@@ -81,7 +85,7 @@ def _serve(command_line: CommandLine, program: str, start_again: Callable[[float
     except StartError:
         return 1
     except ConfigFileError as error:
-        sys.stderr.write(f"{error}{_suggest_up(error)}")
+        sys.stderr.write(f"{error}{advise(error)}")
         return 1
     except ConfigFileUnreadableError as error:
         log.warning(str(error))
@@ -107,20 +111,6 @@ def _serve(command_line: CommandLine, program: str, start_again: Callable[[float
     if exit_code < 0:  # A negative code is the number of the signal by which the process has to exit.
         exit_by_signal(-exit_code)
     return exit_code
-
-
-def _suggest_up(error: ConfigFileError) -> str:
-    """Return a line that suggests `up` if the refused option belongs to that subcommand; else empty."""
-    if error.line is None or error.line.source != "the command line":
-        return ""
-    # Imported here, because a server that starts needs no subcommands.
-    from pyredis_cluster.cli.commands import up
-
-    name = error.line.text.partition(b" ")[0]
-    option = f"--{name.decode(errors='replace')}"
-    if find(name) is None and any(option in parameter.opts for parameter in up.params):
-        return f"{option} is an option of the subcommand `up`. Run `pyredis-cluster up` with your options.\n"
-    return ""
 
 
 def _load_config_and_open_log(command_line: CommandLine, log: Log) -> Config:

@@ -3,6 +3,7 @@
 import pytest
 
 from pyredis_cluster.cli.commands import run_subcommand
+from pyredis_cluster.cli.main import suggest_up
 from pyredis_cluster.cli.redis_server import run_redis_server
 
 
@@ -27,5 +28,5 @@ def test_a_wrong_option_of_up_gets_advice(line, advice, capsys):
     [("--primaries 3", True), ("--detach", True), ("--port abc", False), ("--nonsense 1", False)],
 )
 def test_a_server_suggests_up_for_options_that_only_up_has(line, suggests_up, capsys):
-    assert run_redis_server(line.split(), "pyredis-cluster") == 1
+    assert run_redis_server(line.split(), "pyredis-cluster", suggest_up) == 1
     assert ("Run `pyredis-cluster up`" in capsys.readouterr().err) == suggests_up
