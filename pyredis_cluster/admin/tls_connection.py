@@ -18,7 +18,10 @@ def new_connection(tls: TlsOptions | None, **options: Any) -> Any:
     if hasattr(redis.Connection, "_connect"):
         return _TlsConnection(tls, **options)
     if tls.server_name or tls.ciphers or tls.ciphersuites:
-        raise UsageError(f"With redis-py {redis.__version__}, --sni and the choice of ciphers do not work")
+        raise UsageError(
+            f"With redis-py {redis.__version__}, --sni and the choice of ciphers do not work. Install"
+            " another version of redis-py"
+        )
     return redis.SSLConnection(
         ssl_ca_certs=tls.ca_file,
         ssl_ca_path=tls.ca_directory,
@@ -50,5 +53,8 @@ class _TlsConnection(redis.Connection):
 
     def send_packed_command(self, *arguments: Any, **options: Any) -> None:
         if not self._has_tls:
-            raise redis.ConnectionError(f"redis-py {redis.__version__} has connected without TLS")
+            raise redis.ConnectionError(
+                f"redis-py {redis.__version__} has connected without TLS, although TLS was requested."
+                " Install another version of redis-py"
+            )
         super().send_packed_command(*arguments, **options)  # type: ignore[no-untyped-call]

@@ -335,7 +335,9 @@ def _check_wires(names: Iterable[str]) -> None:
     """Raise ValueError if a name is not a kind of connection, such as `client` or `bus`."""
     unknown = sorted(set(names) - _WIRES)
     if unknown:
-        raise ValueError(f"there is no wire {unknown[0]!r}; choose from {', '.join(sorted(_WIRES))}")
+        raise ValueError(
+            f"there is no wire {unknown[0]!r} (kind of connection); choose from {', '.join(sorted(_WIRES))}"
+        )
 
 
 def _check_times(times: int | None) -> None:

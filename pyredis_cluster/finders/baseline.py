@@ -96,7 +96,10 @@ class Baseline:
         """Whether the file has the old format, which lists the search's findings by fault, not by rule."""
         has_header = _HEADER in lines or _OLD_HEADER in lines
         if updates and self.problems and not has_header:  # Do not overwrite an unrelated file.
-            raise ValueError(f"{path} was not updated, because it does not begin with the line: {_HEADER}")
+            raise ValueError(
+                f"{path} was not updated, because it does not look like a baseline: check the path. A"
+                f" baseline begins with the line: {_HEADER}"
+            )
 
     def _add_entries(self, lines: list[str], names: Collection[str]) -> None:
         """Parse and store the lines of the file. Add a message to `problems` for each invalid line."""

@@ -117,7 +117,8 @@ class Fault(Enum):
     LOST_WRITE = FaultDescription(
         text="{} is acknowledged, but the primary dies before a replica has it",
         traits=Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES,
-        advice="Send WAIT on the connection of the write, and repeat both if no replica has it.",
+        advice="Send WAIT on the same connection after the write. If it returns 0, repeat the write and"
+        " WAIT.",
         need=_NEEDS_FAILOVER,
     )
     KILL = FaultDescription(
@@ -189,7 +190,8 @@ class Fault(Enum):
     LATE_REPLY = FaultDescription(
         text="the reply to {} comes late",
         traits=Trait.UNANSWERED | Trait.SLOW | Trait.TIMED,
-        advice="Close a connection whose reply you no longer wait for.",
+        advice="Close the connection after a timeout or cancellation, so that no later request reads its"
+        " reply.",
     )
     READONLY = FaultDescription(
         text="the endpoint moves just before {} and the connection stays on the old primary",
@@ -210,7 +212,7 @@ class Fault(Enum):
     )
     REORDERED = FaultDescription(
         text="the reply to {} has another order, or other pages",
-        advice="Sort. Scan until the cursor is 0, and collect into a set.",
+        advice="Sort the results if their order matters. Scan until the cursor is 0, and collect into a set.",
         need=Requirement("a request such as HGETALL, SMEMBERS, KEYS or SCAN"),
     )
     CONCURRENT_CALL = FaultDescription(

@@ -542,7 +542,9 @@ class OptionValues:
     def _check_combination(self) -> None:
         """Raise ValueError if options exclude each other, or need a search or check that is not turned on."""
         if len(self.get_all(CHECK_FOR)) > 1:
-            raise ValueError(f"{self.name_of(CHECK_FOR)} accepts one service: run the tests once for each")
+            raise ValueError(
+                f"{self.name_of(CHECK_FOR)} accepts one service at a time: run the tests once for each"
+            )
         if self.is_search and self.is_set(FAULTS):
             raise ValueError(f"{self.name_of(FIND_BUGS)} cannot be used with {self.name_of(FAULTS)}")
         if self.is_set(FAULT_AT):  # A replay may reuse the rest of the search's command line.

@@ -106,7 +106,7 @@ class Obstacle(NamedTuple):
     is_our_failure: bool = False
 
 
-WAITS_FOR_REPLICA: Final = Obstacle("the client waits for the replica")
+WAITS_FOR_REPLICA: Final = Obstacle("the client waits for the replica, which rules out this fault")
 DIFFERING: Final = Obstacle("the requests differ from run to run", "Make the test deterministic.")
 
 

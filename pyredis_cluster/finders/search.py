@@ -43,7 +43,9 @@ from pyredis_cluster.server import errors as node_errors
 _ALREADY_SETTLED: Final = Obstacle("because an equivalent fault was already tried")
 _ADD_PLAIN_TEST: Final = "Add a test that does not stop servers or inject faults itself."
 _OWN_FAULTS: Final = Obstacle("because their test injects its own faults", _ADD_PLAIN_TEST)
-_NODE_IS_DOWN: Final = Obstacle("the test controls a node that is down", _ADD_PLAIN_TEST)
+_NODE_IS_DOWN: Final = Obstacle(
+    "the test tries to control a node that the fault has stopped", _ADD_PLAIN_TEST
+)
 _ONLY_WARNINGS: Final = Obstacle("because they could only give warnings", "Set a fault budget to try them.")
 
 

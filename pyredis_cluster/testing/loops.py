@@ -22,8 +22,8 @@ def running_loop() -> asyncio.AbstractEventLoop:
     loop = current_loop()
     if loop is None:
         raise RuntimeError(
-            "no asyncio event loop is running: use `with` instead of `async with`, and call the blocking"
-            " methods from a thread"
+            "no asyncio event loop is running: start the servers with `with` instead of `async"
+            " with`. Under Trio, call their blocking methods from a thread"
         )
     return loop
 

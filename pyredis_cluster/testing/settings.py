@@ -69,10 +69,13 @@ def with_version(
         directive, number = _version_directive(name, wanted)
         if result.setdefault(directive, number) != number:
             raise ValueError(
-                f"{name.replace('-', '_')} is {wanted!r}, but `config` has {result[directive]!r}"
+                f"{name.replace('-', '_')} is {wanted!r}, but `config` has {result[directive]!r}:"
+                " set it in only one place"
             )
     if modules is not None and result.setdefault("modules", modules) != modules:
-        raise ValueError(f"modules is {modules!r}, but `config` has {result['modules']!r}")
+        raise ValueError(
+            f"modules is {modules!r}, but `config` has {result['modules']!r}: set it in only one place"
+        )
     if "redis-version" in result and result.get("valkey-version", "none") != "none":
         raise ValueError("redis_version and valkey_version cannot be used together: keep one of them")
     return result
@@ -139,8 +142,8 @@ def refuse_file_as_seed(seed: object) -> None:
     names_file = isinstance(seed, str | bytes) and os.path.isfile(seed)
     if names_file or isinstance(seed, os.PathLike | list | tuple):
         raise TypeError(
-            "`seed` is a number for random decisions. "
-            f"To start a Server, Cluster or SentinelGroup with data, use load={seed!r}"
+            "`seed` is a number that seeds the random generator. To start a Server, Cluster or"
+            f" SentinelGroup with data, use load={seed!r}"
         )
 
 

@@ -360,7 +360,7 @@ def test_the_example_profile_of_the_manual_is_loaded_and_applied_in_utf_8_and_ut
         ('refuse = ["KEYS"]\nmend = "a"\nfix = "b"', 8, "keep only one"),
         ('one_slot = true\nerror = "ERR {keys}"', 8, "did you mean key"),
         ("one_slot = yes", 7, "Invalid value"),
-        ('one_slot = true\nsource = "a"\n[[rule]]', 6, "a rule needs its `source`, and the `date`"),
+        ('one_slot = true\nsource = "a"\n[[rule]]', 6, "a rule needs its `source`, such as"),
     ],
 )
 def test_an_invalid_profile_is_refused_with_its_line_number(tmp_path, rule, line, reason):

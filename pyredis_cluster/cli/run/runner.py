@@ -76,7 +76,9 @@ class Runner:
         """
         fleet = cast("LocalFleet", suite.nodes.fleet)
         if fleet.clock is None:
-            raise UpError("Faults cannot be injected with enable-fault-command no.")
+            raise UpError(
+                "Faults cannot be injected, because enable-fault-command is set to no. Remove that setting."
+            )
         injector = Injector(
             point,
             lambda: [fleet.deployment],

@@ -56,7 +56,9 @@ class EventStream:
     def open_tab(self, tab: str) -> None:
         """Start to serve a tab. Raises HttpError if it is open already."""
         if tab in self._channels:
-            raise HttpError(HTTPStatus.CONFLICT, "This tab is open already.")
+            raise HttpError(
+                HTTPStatus.CONFLICT, "Another browser tab already uses this tab's id. Reload the page."
+            )
         self._channels[tab] = Channel(tab, self._exchange)
         self._tasks[tab] = asyncio.create_task(self._serve_tab(self._channels[tab]))
 
@@ -66,7 +68,10 @@ class EventStream:
         try:
             self._channels[tab].received.put_nowait(message)
         except asyncio.QueueFull:
-            raise HttpError(HTTPStatus.TOO_MANY_REQUESTS, "Too many requests wait for an answer.") from None
+            raise HttpError(
+                HTTPStatus.TOO_MANY_REQUESTS,
+                "Too many requests are still in progress. Wait a moment, and try again.",
+            ) from None
 
     def close_tab(self, tab: str) -> None:
         """Stop serving a tab. Raises HttpError if it is not open."""
@@ -76,4 +81,7 @@ class EventStream:
 
     def _require_open(self, tab: str) -> None:
         if tab not in self._channels:
-            raise HttpError(HTTPStatus.NOT_FOUND, "This tab is not open.")
+            raise HttpError(
+                HTTPStatus.NOT_FOUND,
+                "This browser tab is no longer connected to pyredis-cluster. Reload the page.",
+            )

@@ -90,7 +90,9 @@ class _Site:
     async def _run_stream(self, name: str, exchange: Exchange) -> None:
         """Serve a browser's event stream under `name` until the browser disconnects. Raises HttpError."""
         if name in self._streams:
-            raise HttpError(HTTPStatus.CONFLICT, "This stream is open already.")
+            raise HttpError(
+                HTTPStatus.CONFLICT, "This page is already connected to pyredis-cluster. Reload the page."
+            )
         self._streams[name] = EventStream(exchange, self._serve_tab)
         try:
             await self._streams[name].run()
@@ -101,7 +103,9 @@ class _Site:
         """Open a tab, close it, or deliver its request, as `verb` says. Raises HttpError."""
         stream = self._streams.get(stream_name)
         if stream is None:
-            raise HttpError(HTTPStatus.NOT_FOUND, "This stream is not open.")
+            raise HttpError(
+                HTTPStatus.NOT_FOUND, "This page is no longer connected to pyredis-cluster. Reload the page."
+            )
         if verb == "open":
             stream.open_tab(tab)
         elif verb == "ask":

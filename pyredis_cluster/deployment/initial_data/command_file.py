@@ -96,9 +96,16 @@ def _read_bulk(file: io.BytesIO, number: int) -> bytes:
     """Read one RESP bulk string of the command that begins at line `number`. Raises LineError."""
     header = _BULK.fullmatch(file.readline().strip())
     if header is None:
-        raise LineError(number, "the RESP command has fewer arguments than it announces")
+        raise LineError(
+            number,
+            "the RESP command has fewer arguments than its `*` line declares: the file may be truncated",
+        )
     size = int(header[1])
     word = file.read(size)
     if len(word) < size or file.readline() not in _LINE_ENDS:
-        raise LineError(number, f"an argument does not have the {size} bytes that RESP announces")
+        raise LineError(
+            number,
+            f"an argument does not have the {size} bytes that its `$` line declares: the file is"
+            " truncated, or that length is wrong",
+        )
     return word

@@ -160,7 +160,9 @@ class InitialDataReader:
         content = read_content(path)
         if not (has_aof_name(path) and formats.has_lost_carriage_returns(content)):
             return content
-        self._notes.append(f"Restored the line ends of {path}, which were converted to LF.")
+        self._notes.append(
+            f"Read {path} with CRLF line ends, which RESP needs. An editor or Git had converted them to LF."
+        )
         try:
             return convert_to_resp(content)
         except LineError as error:
@@ -207,7 +209,9 @@ class InitialDataReader:
             self._notes.append(f"{path} does not say when it was saved, so its TTLs count from now.")
             return self._now_ms
         date = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(time_ms // 1000))
-        self._notes.append(f"{path} does not say when it was saved, so TTLs count from its date, {date}.")
+        self._notes.append(
+            f"{path} does not say when it was saved, so TTLs count from its modification time, {date}."
+        )
         return time_ms
 
     async def _run_commands(self, path: str, content: bytes) -> None:

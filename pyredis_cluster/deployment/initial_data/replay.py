@@ -46,7 +46,10 @@ class CommandFileClient(LocalClient):
             return
         if name := _find_refused_name(argv, self._server):
             self._on_error(
-                LineError(number, f"{name} cannot be part of the initial data, which holds only data")
+                LineError(
+                    number,
+                    f"{name} cannot be part of the initial data, because it is not a data command: remove it",
+                )
             )
             return
         self._send(argv)
@@ -66,7 +69,9 @@ class CommandFileClient(LocalClient):
     def finish(self) -> None:
         """Report a MULTI that is still open at the end of the file."""
         if self._transaction_lines:
-            self._on_error(LineError(self._transaction_lines[0], "MULTI has no EXEC"))
+            self._on_error(
+                LineError(self._transaction_lines[0], "MULTI has no EXEC: add EXEC, or remove the MULTI")
+            )
 
     def _check_transaction(self, number: int, replies: list[object] | None) -> None:
         """Report an aborted transaction, or each error in the reply of EXEC with the line of its command."""

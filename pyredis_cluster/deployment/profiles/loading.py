@@ -160,7 +160,10 @@ class _ProfileReader:
             self._fail(second_kind, f"a rule needs exactly one of {', '.join(_VALUE_TYPE_BY_KIND)}")
         kind = kinds[0]
         if not (table.get("source", "").strip() and "date" in table):
-            self._fail("", "a rule needs its `source`, and the `date` on which that was read")
+            self._fail(
+                "",
+                "a rule needs its `source`, such as a documentation URL, and the `date` on which you read it",
+            )
         for key, allowed_kinds in (("but", ("one_slot",)), ("error", _KINDS_WITH_ERROR)):
             if key in table and kind not in allowed_kinds:
                 self._fail(key, f"`{key}` has no effect in a rule with `{kind}`")

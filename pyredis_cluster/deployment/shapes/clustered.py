@@ -252,7 +252,7 @@ class ClusterDeployment(Deployment[MemberT]):
         primaries = await self.primaries()
         owner = await find_slot_owner(slot, primaries)
         if len(primaries) == 1:
-            raise MissingError("there is no other primary")
+            raise MissingError("there is no other primary that could take over the slot")
         for migration in self._unfinished_migrations:
             if slot in migration.pending_slots:
                 atomic_target: MemberT = migration.target

@@ -379,7 +379,9 @@ class Deployment(Generic[MemberT]):
 
     async def add_node(self, primary: MemberT | None = None) -> MemberT:
         """Start another node, as a replica of `primary` if that is given. Raises StartError."""
-        raise UnsupportedError("cannot add nodes to a single server: start it with a replica")
+        raise UnsupportedError(
+            "cannot add nodes to a single server: start a primary with at least one replica instead"
+        )
 
     async def _start_new_node(self, neighbor: MemberT) -> MemberT:
         """Add a node on the same side of any partition as `neighbor`, and start it. Raises StartError."""

@@ -133,7 +133,7 @@ class UnseenWatch:
         if is_repeated and not _is_called_by_python(frame) and not _is_needed_by_orm(package):
             self._policy.report_effect(
                 Obstacle(
-                    f"a repeated call would enter {package}, which the tests do not use",
+                    f"a repeated call would run {package}, which the tests do not use",
                     f"Let the test reach that branch. {_harmless_package_hint(package)}",
                 )
             )

@@ -205,7 +205,7 @@ class ActiveFault:
         """Wait until the request is no longer blocked. Raises MissingError if the test ends first."""
         await until(lambda: self.session.blocked is None or self.is_over, math.inf, "")
         if self.session.blocked is not None:
-            raise MissingError("the request was still waiting at the end")
+            raise MissingError("the request was still waiting when the test ended")
 
     async def run_request_alone(self) -> None:
         """Run only the request that gets the fault, and wait until it has completed.

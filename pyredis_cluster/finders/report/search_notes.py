@@ -113,7 +113,10 @@ def ineffective_declarations(results: Results) -> list[str]:
     """Return a message for each ignore comment, harmless package or cache pattern without effect."""
     messages = sorted(results.wrong_comments)
     for name in sorted(results.missing_packages):
-        messages.append(f"The harmless package `{name}` was not found. Use the name by which it is imported.")
+        messages.append(
+            f"The package `{name}` in --redis-harmless-packages was not found. Use the name by which"
+            " it is imported."
+        )
     if not results.chosen:  # The replay of one point says nothing about the rest of the suite.
         return messages
     for pattern in sorted(results.cache_patterns - results.used_cache_patterns):

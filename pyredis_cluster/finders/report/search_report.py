@@ -100,7 +100,10 @@ class SearchReport:
         superseded = [matched.superseded for matched in self._results.matched_runs]
         self._file_messages.append(baseline.save(entries, superseded))
         if self._results.is_interrupted or self._results.errors:
-            self._file_messages.append("The search has stopped early, so update the baseline again.")
+            self._file_messages.append(
+                "The search has stopped early, so the baseline may be incomplete. Run a full search"
+                " to update the baseline again."
+            )
         for finding in self._findings.new:
             self.failures.pop(format_heading(finding), None)
 

@@ -64,7 +64,7 @@ class _Client(Mixin):  # type: ignore[misc]
         """
         server_type = cls._fake_connection.library.__name__
         if server_type == "valkey" and fakeredis_options.get("server_type", server_type) != server_type:
-            raise ValueError("server_type must be valkey")
+            raise ValueError("server_type must be valkey for a Valkey client")
         server = pop_server(pool.connection_kwargs | fakeredis_options, server_type, is_shared=is_shared)
         pool.connection_kwargs["server"] = server
         pool.connection_class = fakeredis_options.get("connection_class", cls._fake_connection)

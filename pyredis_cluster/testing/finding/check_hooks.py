@@ -93,7 +93,7 @@ class CheckHooks:
         if exported := getattr(node, "workeroutput", {}).get(_FINDINGS_KEY):
             self._checker.merge(exported)
         else:
-            self._notes.append("A worker has crashed, and its findings are missing.")
+            self._notes.append("An xdist worker has crashed, and its findings are missing.")
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> None:

@@ -84,7 +84,9 @@ class _Expectation(NamedTuple):
         False.
         """
         if scheduled.is_stuck:
-            return TimeoutError("the calls hang: all of them wait without making progress")
+            return TimeoutError(
+                "the calls hang: all of them wait without making progress, which may be a deadlock"
+            )
         results = [call.value if call.error is None else call.error for call in scheduled.scheduled_calls]
         if not is_async:
             _refuse_coroutines(results)
@@ -93,7 +95,9 @@ class _Expectation(NamedTuple):
                 return call.error
         if not any(turn.caller and turn.requests for turn in scheduled.schedule.turns):
             raise ValueError(
-                "the calls sent no request with redis-py or valkey-py to a server of this process"
+                "the calls sent no request with redis-py or valkey-py to a server of this"
+                " process, so there is nothing to interleave: connect them to a pyredis-cluster"
+                " fixture or Server"
             )
         try:
             verdict = self.check(results)
@@ -161,7 +165,7 @@ async def _try_all_orders(
                 order_count += 1
         except NotReachedError as refusal:
             raise ValueError(
-                f"these functions cannot overlap, because {refusal}. {refusal.obstacle.advice}"
+                f"these functions cannot be interleaved, because {refusal}. {refusal.obstacle.advice}"
             ) from None
         finally:
             scheduler.reset()

@@ -229,7 +229,7 @@ def _build_failed_setup_run(spec: RunSpec, error: BaseException) -> Run:
     else:
         headline = sanitize_for_report(spec.test.run, failure.headline)
         reason = f"a fixture fails after an earlier fault ({headline})"
-        obstacle = Obstacle(reason, "Let the fixture clean up after a failed test.")
+        obstacle = Obstacle(reason, "Make the fixture clean up even if its test fails.")
     return Run(injection=Injection(spec.point, obstacle=obstacle), failure=failure)
 
 

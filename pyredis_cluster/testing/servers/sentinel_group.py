@@ -144,7 +144,7 @@ class SentinelGroup(ServerGroup[Node]):
         if (profile := load_hosted_profile(hosted)) is not None:
             profile.require_shape("replicated")
             if sentinels:
-                raise ValueError("a hosted service has no sentinels")
+                raise ValueError("a hosted service has no sentinels: remove `hosted`, or pass sentinels=0")
         replicas, sentinels = resolve_group_size(replicas, sentinels, hosted)
         count = 1 + replicas + sentinels
         super().__init__(
@@ -181,7 +181,7 @@ class SentinelGroup(ServerGroup[Node]):
                 self._sentinel_directives.update(with_real_names({name: value}))
         for name, reason in _FORBIDDEN_DIRECTIVES.items():
             if name in self._directives or name in self._sentinel_directives:
-                raise ValueError(f"{name} of servers with sentinels cannot be set: {reason}")
+                raise ValueError(f"{name} cannot be set in the `config` of a SentinelGroup: {reason}")
         # A node that listens only on, say, 127.0.0.2 still connects to others from 127.0.0.1. So it has to
         # announce the address on which it listens.
         if "bind" in self._directives:

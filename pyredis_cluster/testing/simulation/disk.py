@@ -97,7 +97,7 @@ class SimulatedDisk:
         `error`, or an entry for `operation` in `failures`.
         """
         if not self.is_in_use:
-            raise OSError(errno.EIO, "the process has ended")
+            raise OSError(errno.EIO, "the simulated process has stopped, and can no longer use its files")
         error = self.error or self.failures.get(operation)
         if error is not None:
             raise error

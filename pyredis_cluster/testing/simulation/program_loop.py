@@ -188,8 +188,9 @@ class ProgramLoop(VirtualLoop):
         except ConnectionRefusedError as error:
             raise ConnectionRefusedError(
                 error.errno,
-                f"no server listens on {address}:{port_number} in this virtual time; servers of fixtures,"
-                " threads and other processes cannot be reached from it",
+                f"no server listens on {address}:{port_number} in this virtual time. Start the"
+                " server inside the test: servers of fixtures, threads and other processes cannot"
+                " be reached",
             ) from None
 
     async def getaddrinfo(  # type: ignore[override]

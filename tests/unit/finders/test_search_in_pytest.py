@@ -80,7 +80,10 @@ def test_a_test_that_controls_a_node_killed_by_the_fault_is_listed_as_not_reache
             node.faults.drop_connections()
     """
     report = search(suite, "--redis-fault-kinds=dead")
-    assert (report["rules"], list(report["not_reached"])) == ([], ["the test controls a node that is down"])
+    assert (report["rules"], list(report["not_reached"])) == (
+        [],
+        ["the test tries to control a node that the fault has stopped"],
+    )
 
 
 def test_the_advice_says_that_a_retried_watch_transaction_ran_twice(search):

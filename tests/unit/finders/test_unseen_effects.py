@@ -143,7 +143,7 @@ def sign_up(r):
 @pytest.mark.parametrize(
     ("options", "rules", "reasons"),
     [
-        ([], [], ["a repeated call would enter click, which the tests do not use"]),
+        ([], [], ["a repeated call would run click, which the tests do not use"]),
         (["--redis-harmless-packages=click"], ["race_condition"], []),
     ],
 )
@@ -171,5 +171,6 @@ def test_the_report_names_a_harmless_packages_entry_that_is_not_installed(search
     suite = "def test_it(plain): app.sign_up(plain)"
     report = search(suite, "--redis-fault-kinds=concurrent_call", *options, app=SIGN_UP)
     assert report["without_effect"] == [
-        "The harmless package `clikc` was not found. Use the name by which it is imported."
+        "The package `clikc` in --redis-harmless-packages was not found."
+        " Use the name by which it is imported."
     ]

@@ -242,7 +242,8 @@ def _stop(state_dir: StateDirectory, command: str) -> str:
         while state_dir.is_occupied() and (cluster is None or state_dir.find() in (cluster, None)):
             if state_dir.keeps_running.exists():
                 raise UpError(
-                    f"{output.text_without_progress()}\nRun `{command}` again instead of pressing Ctrl-C."
+                    f"{output.text_without_progress()}\nThis cluster is detached, so run"
+                    f" `{command}` again instead of pressing Ctrl-C."
                 )
             if time.monotonic() > deadline_s and state_dir.stop.exists():
                 pid_text = f" (pid {cluster.pid})" if cluster is not None else ""

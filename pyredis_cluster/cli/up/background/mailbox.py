@@ -41,11 +41,16 @@ class Mailbox:
         try:
             while not reply_path.exists():
                 if not is_alive():
-                    raise NoResponseError("The process of the deployment has ended.")
+                    raise NoResponseError(
+                        "The `pyredis-cluster up` process exited before it replied. Start it again."
+                    )
                 if time.monotonic() > deadline_s and not path.with_suffix(".claimed").exists():
                     path.unlink(missing_ok=True)
                     if not path.with_suffix(".claimed").exists():
-                        raise NoResponseError("The process of the deployment does not respond.")
+                        raise NoResponseError(
+                            "The `pyredis-cluster up` process does not respond. It may be suspended"
+                            " or busy; try again."
+                        )
                 time.sleep(_POLL_S)
             reply = json.loads(reply_path.read_bytes())
         finally:

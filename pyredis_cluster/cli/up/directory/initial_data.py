@@ -83,7 +83,9 @@ def _hold_load_lock(root: Path) -> Iterator[None]:
     try:
         lock = SystemLockedFile(str(root / _LOCK_FILE), lambda function: function())
     except BlockingIOError:
-        raise UpError(f"Another process is loading data into {root}.") from None
+        raise UpError(
+            f"Another process is loading data into {root}. Wait for it to finish, or use another --dir."
+        ) from None
     try:
         yield
     finally:

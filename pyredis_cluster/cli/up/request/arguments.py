@@ -83,8 +83,8 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             heading=Heading.COMMON,
             metavar="N",
             type=click.IntRange(0, 100),
-            help=f"The number of replicas for each primary.  [default: {REPLICAS_OF_A_CLUSTER},"
-            f" with --sentinels {REPLICAS_OF_A_GROUP}, with --standalone 0]",
+            help=f"The number of replicas for each primary.  [default: {REPLICAS_OF_A_CLUSTER} in a"
+            f" cluster; {REPLICAS_OF_A_GROUP} with --sentinels; 0 with --standalone]",
         ),
         grouped_option(
             "--standalone",

@@ -35,4 +35,4 @@ def reserve_free_ports(shape: Shape, *, at_random: bool = False) -> PortReservat
             continue
         with contextlib.suppress(RuntimeError):
             return PortReservation(count, with_bus=with_bus, among=candidates)
-    raise UpError(f"Could not find {count} consecutive free ports.")
+    raise UpError(f"Could not find {count} consecutive free ports. Choose the first port with --port.")

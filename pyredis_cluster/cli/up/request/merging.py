@@ -109,7 +109,8 @@ def apply_bind_from_file(options: UpOptions) -> UpOptions:
     databases = split_words(select_lines(options.directives, ["databases"]))
     if options.shape.is_cluster and databases and databases[-1] != b"1":
         raise UpError(
-            "--databases: the nodes of a cluster have one database. Valkey 9 has --cluster-databases."
+            "--databases: the nodes of a cluster have one database. Remove this option, or use"
+            " --valkey-version 9.0 with --cluster-databases."
         )
     if options.config_files and not options.bind:
         bind = shared_config(options).words("bind")

@@ -9,7 +9,11 @@ from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.failures import Verdict
 
 
-@rule(Level.WARNING, "wrong result", advice="Handle the fault as the report suggests for its kind.")
+@rule(
+    Level.WARNING,
+    "wrong result",
+    advice="Make the application handle this fault. The finding's `fix` line says how.",
+)
 def wrong_result(evidence: Evidence) -> Match | None:
     """An assertion fails, or the application raises an error of its own."""
     if not evidence.ends_with(Verdict.WRONG_RESULT):
@@ -20,7 +24,9 @@ def wrong_result(evidence: Evidence) -> Match | None:
     return Match(advice=choose_advice(evidence))
 
 
-@rule(Level.WARNING, "unexpected error", advice="Handle the error as the report suggests for its class.")
+@rule(
+    Level.WARNING, "unexpected error", advice="Catch this error, or retry. The finding's `fix` line says how."
+)
 def unexpected_error(evidence: Evidence) -> Match | None:
     """The client raises an error that is not a connection error, such as NOSCRIPT or LockNotOwnedError."""
     failure = evidence.failure

@@ -46,7 +46,8 @@ def no_timeout(evidence: Evidence) -> Match | None:
     Level.WARNING,
     "a restart interrupts the reload of a script",
     advice=(
-        "The client reloads a script only once. If that rare case matters, repeat the call after NOSCRIPT."
+        "The client reloads a lost script only once. If a second loss matters to you, repeat the"
+        " call after NOSCRIPT."
     ),
     is_general=True,
     is_routine=True,
@@ -80,7 +81,8 @@ def _is_failed_reload(requests: Sequence[SentRequest], error: Failure | None) ->
 @rule(
     Level.WARNING,
     "the client's own retry repeats a write or changes its reply",
-    advice="Where that matters, make the write idempotent, or turn off the client's retries for it.",
+    advice="If a repeated write does harm, make the write idempotent, or turn off the client's retries"
+    " for it.",
     formerly=("stuck_lock",),
     is_general=True,
     is_routine=True,
