@@ -69,7 +69,10 @@ def find_detached_node(selector: ClusterSelector, given: Credentials) -> Target:
             raise UpError(not_running_message(selector))
         cluster = state_directory.find()
         if cluster is None:
-            raise UpError(f"The cluster is starting or stopping. Its output is in {state_directory.log}.")
+            raise UpError(
+                "The cluster is starting or stopping. Try again in a moment, or see its log:"
+                f" {state_directory.log}"
+            )
         return _target_of(look_at(state_directory, cluster), given)
 
 

@@ -29,7 +29,10 @@ def parse_endpoint_option(option: bool | str) -> OldConnections | None:
     if option == "close":
         return "close"
     if option is not False:
-        raise ValueError(f"endpoint {option!r}: must be True, False, or 'close' to close old connections")
+        raise ValueError(
+            "`endpoint` must be True, False or 'close' (which closes old connections after a"
+            f" failover), not {option!r}"
+        )
     return None
 
 

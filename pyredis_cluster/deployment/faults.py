@@ -171,7 +171,7 @@ class NodeFaults:
         slots = requests.get("slots", ALL_SLOTS)
         after = requests.get("after", 0)
         if after < 0:
-            raise ValueError(f"after {after}: must be at least 0")
+            raise ValueError(f"`after` must be at least 0, not {after}")
         fault = ReplyFault(action, argument.encode(), names, pattern, slots, times, probability, after)
         return self._begin_fault(fault)
 
@@ -196,7 +196,7 @@ class NodeFaults:
         _check_probability(trouble.get("drop_probability", 1.0))
         for name in ("latency_ms", "jitter_ms", "bytes_per_s", "held_bytes"):
             if trouble.get(name, 0) < 0:  # type: ignore[operator]
-                raise ValueError(f"{name} {trouble.get(name)}: it cannot be negative")
+                raise ValueError(f"`{name}` must be at least 0, not {trouble.get(name)}")
         peer = trouble.pop("peer", None)
         address = _parse_address(peer) if isinstance(peer, str) else peer
         # The remaining options have the same names as the fields of `WireTrouble`.
@@ -211,9 +211,9 @@ class NodeFaults:
         log says so. Returns the number of the fault. Raises ValueError if there is no such client.
         """
         if not seconds > 0:
-            raise ValueError(f"seconds {seconds}: must be above 0")
+            raise ValueError(f"`seconds` must be above 0, not {seconds}")
         if client_id is not None and client_id < 1:
-            raise ValueError(f"client_id {client_id}: must be the number that CLIENT ID returns")
+            raise ValueError(f"`client_id` must be the number that CLIENT ID returns, not {client_id}")
         duration_ms = 0 if math.isinf(seconds) else 1000 * seconds
         try:
             return int(self._call(lambda: self._faults.black_hole(duration_ms, client_id or 0)))
@@ -336,18 +336,19 @@ def _check_wires(names: Iterable[str]) -> None:
     unknown = sorted(set(names) - _WIRES)
     if unknown:
         raise ValueError(
-            f"there is no wire {unknown[0]!r} (kind of connection); choose from {', '.join(sorted(_WIRES))}"
+            f"there is no wire {unknown[0]!r}; choose one of these kinds of connection:"
+            f" {', '.join(sorted(_WIRES))}"
         )
 
 
 def _check_times(times: int | None) -> None:
     if times is not None and times < 1:
-        raise ValueError(f"times {times}: must be at least 1")
+        raise ValueError(f"`times` must be at least 1, not {times}")
 
 
 def _check_probability(probability: float) -> None:
     if not 0 < probability <= 1:
-        raise ValueError(f"probability {probability}: must be above 0 and at most 1")
+        raise ValueError(f"the probability must be above 0 and at most 1, not {probability}")
 
 
 def _parse_address(text: str) -> Address:

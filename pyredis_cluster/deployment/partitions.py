@@ -11,7 +11,9 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.net.network import BUS, REPLICATION, SENTINEL
 
 _BETWEEN_SERVERS: Final = frozenset((BUS, REPLICATION, SENTINEL))
-_FAULTS_DISABLED: Final = CommandError("ERR fault injection is disabled on some of these nodes")
+_FAULTS_DISABLED: Final = CommandError(
+    "ERR fault injection is disabled on some of these nodes: set enable-fault-command to yes"
+)
 
 
 async def cut(some: Collection[Member], others: Collection[Member], *, one_way: bool = False) -> None:

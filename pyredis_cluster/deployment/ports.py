@@ -53,7 +53,9 @@ class PortReservation:
                 self.ports.append(port)
         if len(self.ports) < count:
             self.close()
-            raise StateError(f"fewer than {count} free ports in {among.start}-{among.stop - 1}")
+            raise StateError(
+                f"there are fewer than {count} free ports in the range {among.start}-{among.stop - 1}"
+            )
 
     def close(self) -> None:
         """End the reservation, so that others can use the ports."""

@@ -69,12 +69,13 @@ def with_version(
         directive, number = _version_directive(name, wanted)
         if result.setdefault(directive, number) != number:
             raise ValueError(
-                f"{name.replace('-', '_')} is {wanted!r}, but `config` has {result[directive]!r}:"
-                " set it in only one place"
+                f"the `{name.replace('-', '_')}` argument is {wanted!r}, but `config` has"
+                f" {result[directive]!r}: set the version in only one place"
             )
     if modules is not None and result.setdefault("modules", modules) != modules:
         raise ValueError(
-            f"modules is {modules!r}, but `config` has {result['modules']!r}: set it in only one place"
+            f"the `modules` argument is {modules!r}, but `config` has {result['modules']!r}: set"
+            " the modules in only one place"
         )
     if "redis-version" in result and result.get("valkey-version", "none") != "none":
         raise ValueError("redis_version and valkey_version cannot be used together: keep one of them")
@@ -151,7 +152,9 @@ def refuse_process_directives(config: Config) -> None:
     """Raise ValueError for directives such as `daemonize`, which need a server in a process of its own."""
     for name, reason in _PROCESS_ONLY_DIRECTIVES.items():
         if config.value(name) != config.default(name):
-            raise ValueError(f"{name} {config.shown(name).decode()!r} has no effect in a test: {reason}")
+            raise ValueError(
+                f"setting `{name}` to {config.shown(name).decode()!r} has no effect in a test: {reason}"
+            )
 
 
 def directive_lines(name: str, value: object, config: Config | None = None) -> Iterator[bytes]:

@@ -81,7 +81,7 @@ FORMS = {
     "Redis 6": ({"appendonly.aof": STALE + aof("MSET a 1 b 1", "DEL deleted")}, [], ""),
     "preamble": ({"x": STALE + aof("MSET a 1 b 1", "DEL deleted")}, ["x"], ""),
     "dump and AOF": ({"x.rdb": STALE, "y.aof": aof("MSET a 1 b 1", "DEL deleted")}, ["x.rdb", "y.aof"], ""),
-    "AOF after git": ({"x.aof": aof("MSET a 1 b 1").replace(b"\r", b"")}, [], "with CRLF line ends"),
+    "AOF after git": ({"x.aof": aof("MSET a 1 b 1").replace(b"\r", b"")}, [], "were read as CRLF"),
     "cut AOF": ({"x.aof": aof("MSET a 1 b 1", "DEL a")[:-3]}, [], "incomplete end"),
     "failing command": ({"x.aof": aof("SET a 1", "LPOP a", "SET b 1")}, [], "1 command failed"),
     "shard dumps": ({"1.rdb": dump(key("a")), "2.rdb.gz": gzip.compress(dump(key("b")))}, [], ""),

@@ -216,7 +216,7 @@ def test_the_endpoint_of_a_hosted_service_refuses_replconf_from_clients():
 def test_the_serverless_profile_refuses_keyspace_events_and_the_check_reports_their_use():
     (finding,) = run_check(SERVERLESS, ["SUBSCRIBE __keyevent@0__:expired"]).errors
     assert finding.rule == "no_keyspace_events"
-    with pytest.raises(ValueError, match="notify-keyspace-events cannot be changed: on Amazon"):
+    with pytest.raises(ValueError, match="notify-keyspace-events cannot be changed: Amazon"):
         Server(hosted=SERVERLESS, config={"notify-keyspace-events": "KEA"}).__enter__()
 
 
@@ -472,7 +472,7 @@ def test_a_data_directory_keeps_its_hosted_profile_and_refuses_a_different_one(t
         (f"--hosted {SERVERLESS} --replicas 1", "is a cluster of one node, not a primary with replicas"),
         (
             "--hosted azure-cache --timeout 0",
-            "timeout cannot be changed: on Azure Cache for Redis it is '600'",
+            "timeout cannot be changed: Azure Cache for Redis always uses '600'",
         ),
     ],
 )

@@ -76,9 +76,7 @@ def test_options_are_remembered_and_passwords_apply(tmp_path: Path, port: int) -
         end(process)
     code, output = run(OURS, "up", "--dir", "kept", "--dbfilename", "other.rdb", directory=tmp_path)
     assert code == 1
-    assert output.startswith(
-        "The directory holds data that was written with dbfilename dump.rdb, and would not"
-    )
+    assert output.startswith("The data in --dir was saved with `dbfilename dump.rdb`. The nodes would not")
     code, output = run(OURS, "up", "--dir", "kept", "--bind", "127.0.0.3", directory=tmp_path)
     assert code == 1
     assert output.startswith(

@@ -127,7 +127,7 @@ def test_up_says_whose_cluster_it_is_and_that_its_file_has_changed(project, tmp_
     assert project.run(up).stderr == "The cluster server is already running.\n"
     config.write_text("maxmemory 200mb\n")
     notes = Project(tmp_path / "second", project.port).run(up).stderr
-    assert f"It was started in {project.folder}" in notes
+    assert f"The cluster was started in {project.folder}" in notes
     assert "configuration file has changed" in notes
 
 

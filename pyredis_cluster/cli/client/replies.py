@@ -88,7 +88,7 @@ def read_reply(source: Source, depth: int = 0) -> Reply:
         return Reply(kind, text)
     size = integer_or_none(text)
     if size is None or size < -1:
-        raise BadReplyError("Protocol error, bad length")
+        raise BadReplyError("Protocol error, the server's reply declares an invalid length")
     if size == -1:
         return Reply(Kind.NULL)
     if is_sized_string:

@@ -26,7 +26,7 @@ async def run_with_faults(runner: Runner, choice: FaultChoice, json_path: Path |
     _write_if_requested(json_path, "")
     normal_run, exit_code = await runner.run_with_fault(suite, None, run_once)
     if exit_code:
-        complain("The command fails without a fault, so no faults were tried.")
+        complain("The command fails without a fault, so no faults were tried. Make the command pass first.")
         return exit_code
     fault_runs = StrictRunner(choice, normal_run)
 

@@ -77,7 +77,8 @@ class Runner:
         fleet = cast("LocalFleet", suite.nodes.fleet)
         if fleet.clock is None:
             raise UpError(
-                "Faults cannot be injected, because enable-fault-command is set to no. Remove that setting."
+                "Faults cannot be injected, because enable-fault-command is set to no. Use"
+                " `--enable-fault-command yes`."
             )
         injector = Injector(
             point,

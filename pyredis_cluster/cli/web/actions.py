@@ -138,7 +138,8 @@ class Actions:
                 member = await self._watched.add_node()
         except TimeoutError:
             raise RefusalError(
-                "The new node has not connected to all other nodes yet. It keeps trying."
+                "The new node is still trying to connect to the other nodes. Check that they are"
+                " running and reachable."
             ) from None
         except (OSError, RuntimeError) as error:
             raise RefusalError(f"The node cannot be started: {error}") from None

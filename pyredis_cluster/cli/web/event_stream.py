@@ -57,7 +57,8 @@ class EventStream:
         """Start to serve a tab. Raises HttpError if it is open already."""
         if tab in self._channels:
             raise HttpError(
-                HTTPStatus.CONFLICT, "Another browser tab already uses this tab's id. Reload the page."
+                HTTPStatus.CONFLICT,
+                "This browser tab is already connected to pyredis-cluster. Reload the page.",
             )
         self._channels[tab] = Channel(tab, self._exchange)
         self._tasks[tab] = asyncio.create_task(self._serve_tab(self._channels[tab]))

@@ -142,7 +142,7 @@ def _get_migration_driver(node: LocalNode) -> MigrationDriver:
     node.server.state.update_time()
     if node.server.slot_migrations is None:
         raise UnsupportedError(
-            "atomic slot migration needs redis-version 8.4 or valkey-version 9.0, or a later one"
+            "atomic slot migration needs Redis 8.4+ or Valkey 9.0+: set `redis-version` or `valkey-version`"
         )
     return node.server.slot_migrations
 

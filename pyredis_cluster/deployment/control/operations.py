@@ -162,7 +162,7 @@ class FaultOperations:
 
         cluster = self._deployment
         if not isinstance(cluster, ClusterDeployment):
-            raise MissingError("there is no other primary")
+            raise MissingError("slots can only be moved in a cluster")
         primaries = await cluster.primaries()
         # Check all slots before any of them moves.
         owners = await find_slot_owners(slots, primaries)

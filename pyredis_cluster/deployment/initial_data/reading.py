@@ -161,7 +161,8 @@ class InitialDataReader:
         if not (has_aof_name(path) and formats.has_lost_carriage_returns(content)):
             return content
         self._notes.append(
-            f"Read {path} with CRLF line ends, which RESP needs. An editor or Git had converted them to LF."
+            f"{path} has LF line ends, probably from an editor or Git. They were read as CRLF,"
+            " which RESP needs."
         )
         try:
             return convert_to_resp(content)

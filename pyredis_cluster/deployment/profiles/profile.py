@@ -169,7 +169,9 @@ class Profile:
         service_config = load_text(self.lines)
         for name in filter(self.find_fixing_rule, self.settings):
             if config.value(name) != service_config.value(name):
-                raise ProfileError(f"{name} cannot be changed: on {self.title} it is {self.settings[name]!r}")
+                raise ProfileError(
+                    f"{name} cannot be changed: {self.title} always uses {self.settings[name]!r}"
+                )
 
     @property
     def shapes(self) -> tuple[str, ...]:

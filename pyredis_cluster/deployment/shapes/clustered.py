@@ -121,8 +121,8 @@ class ClusterDeployment(Deployment[MemberT]):
         """
         if not await self._is_up_and_ready():
             raise StateError(
-                "cannot take a snapshot while a node is down or the cluster is not ready: start all nodes"
-                " and wait until it is ready"
+                "cannot take a snapshot until the whole cluster is ready: start any stopped"
+                " nodes, and wait for the cluster to recover"
             )
         ports = tuple(node.port for node in self.nodes)
         nodes_conf = tuple(await self._call_each(self.nodes, _render_nodes_conf))
@@ -205,9 +205,15 @@ class ClusterDeployment(Deployment[MemberT]):
             others = [other for other in await self._settler.find_reachable() if other is not node]
             records = list(filter(None, await self._call_each(others, _look_up_node, node.port)))
             if not records:
-                raise UnsupportedError("cannot remove the node: no other running node knows it")
+                raise UnsupportedError(
+                    "cannot remove the node: no other reachable node lists it in CLUSTER NODES. Start"
+                    " or reconnect the other nodes first"
+                )
             if any(record.is_needed for record in records):
-                raise UnsupportedError("a primary with slots or replicas cannot be removed: move these first")
+                raise UnsupportedError(
+                    "a primary with slots or replicas cannot be removed: move its slots and remove"
+                    " its replicas first"
+                )
             await self._kill_and_remove(node)
             self._settler.removed.update(record.node_id for record in records)
 

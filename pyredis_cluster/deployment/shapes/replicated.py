@@ -145,7 +145,9 @@ class ReplicatedDeployment(Deployment[MemberT]):
         `hiredis.ReplyError` if a node refuses.
         """
         if replica is not None or force:
-            raise UnsupportedError("only a cluster failover accepts a replica or `force`")
+            raise UnsupportedError(
+                "only a cluster failover lets you choose the replica or use `force`: leave both out"
+            )
         deadline = Deadline(limit_s)
         async with self._explaining_timeouts():
             if await self.primary() in await self._settler.find_reachable():

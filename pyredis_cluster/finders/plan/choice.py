@@ -34,11 +34,11 @@ class FaultChoice:
     def __post_init__(self) -> None:
         self.kinds = resolve_strict_kinds(self.kinds)
         if not isinstance(self.budget, int) or self.budget < 0:
-            raise ValueError(f"budget {self.budget!r}: must be a number of runs")
+            raise ValueError(f"`budget` must be a number of runs (0 or more), not {self.budget!r}")
         if self.timeout_s is not None and not _is_positive_number(self.timeout_s):
-            raise ValueError(f"timeout_s {self.timeout_s!r}: must be a number above 0")
+            raise ValueError(f"`timeout_s` must be a number above 0, not {self.timeout_s!r}")
         if not _is_positive_number(self.outage_s) or self.outage_s == math.inf:
-            raise ValueError(f"outage_s {self.outage_s!r}: must be a number of seconds above 0")
+            raise ValueError(f"`outage_s` must be a finite number of seconds above 0, not {self.outage_s!r}")
 
     def waiting_s(self, point: Point | None) -> float:
         """Return the seconds to add to a run's time limit because its fault lasts a while, as outages do."""

@@ -82,7 +82,8 @@ def _import_exception_class(name: str) -> type[BaseException]:
         imported = None
     if not (isinstance(imported, type) and issubclass(imported, BaseException)):
         raise pytest.UsageError(
-            f"--redis-fault-allow-errors: {name!r} is not an exception class, such as redis.RedisError"
+            f"--redis-fault-allow-errors: {name!r} is not an exception class. Use an importable"
+            " name, such as redis.RedisError"
         )
     return imported
 

@@ -216,7 +216,9 @@ def _check_allowed_errors(allowed: object) -> None:
         return
     if isinstance(allowed, tuple) and all(isinstance(member, type) for member in allowed):
         return
-    raise ValueError(f"allow_errors {allowed!r}: must be True, an exception class, or a tuple of them")
+    raise ValueError(
+        f"`allow_errors` must be True, an exception class, or a tuple of exception classes, not {allowed!r}"
+    )
 
 
 def _read_summary(report: pytest.TestReport) -> _TestSummary:

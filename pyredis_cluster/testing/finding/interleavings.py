@@ -95,9 +95,9 @@ class _Expectation(NamedTuple):
                 return call.error
         if not any(turn.caller and turn.requests for turn in scheduled.schedule.turns):
             raise ValueError(
-                "the calls sent no request with redis-py or valkey-py to a server of this"
-                " process, so there is nothing to interleave: connect them to a pyredis-cluster"
-                " fixture or Server"
+                "no Redis requests were seen, so there is nothing to interleave. The calls must"
+                " use redis-py or valkey-py. Connect their client to a pyredis-cluster fixture or"
+                " Server in this process"
             )
         try:
             verdict = self.check(results)
@@ -146,9 +146,9 @@ async def _try_all_orders(
     if len(calls) < 2 or not all(map(_can_call_with, calls)):
         raise ValueError("pass two or more functions without arguments, such as `lambda: buy(client)`")
     if not _can_call_with(expectation.check, []):
-        raise ValueError("check must be a function with one parameter, the list of results")
+        raise ValueError("`check` must be a function with one parameter, the list of results")
     if max_interruptions < 0 or timeout_s <= 0:
-        raise ValueError("interruptions must be at least 0, and timeout_s above 0")
+        raise ValueError("`interruptions` must be at least 0, and `timeout_s` must be above 0")
     orders = OrderGenerator(max_interruptions)
     order_count = 0
     failures: list[_FailingOrder] = []

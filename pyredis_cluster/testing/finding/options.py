@@ -151,8 +151,8 @@ def _refuse_shared_port(config: pytest.Config) -> None:
     has_workers = getattr(config.option, "dist", "no") != "no" and config.option.tx
     if has_workers and any(read_fixed_port(config, fixture) for fixture in FIXTURES):
         raise pytest.UsageError(
-            "the checks and fault runs need a server for each xdist worker, but a fixed port is shared:"
-            " run pytest with -n 0"
+            "the checks and fault runs need a server for each xdist worker, but a fixed port"
+            " makes all workers share one: run pytest with -n 0"
         )
 
 

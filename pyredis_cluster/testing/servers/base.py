@@ -135,7 +135,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
                 "`endpoint` cannot be used with `hosted`, which already provides the service's endpoint"
             )
         if ports is not None and len(ports) != count:
-            raise ValueError(f"{count} ports are needed, one per server, not {len(ports)}")
+            raise ValueError(f"`ports` must have one port per server: expected {count}, got {len(ports)}")
         self._count = count
         self._ports = ports
         self._with_bus = with_bus

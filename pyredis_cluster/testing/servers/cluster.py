@@ -132,7 +132,7 @@ class Cluster(ServerGroup[ClusterNode]):
         directives = with_version(config, redis_version, valkey_version, modules)
         for name, reason in _FORBIDDEN_DIRECTIVES.items():
             if name in directives:
-                raise ValueError(f"{name} of a cluster cannot be set in `config`: {reason}")
+                raise ValueError(f"`{name}` cannot be set in the `config` of a Cluster: {reason}")
         count = primaries * (1 + replicas_per_primary)
         super().__init__(
             count,

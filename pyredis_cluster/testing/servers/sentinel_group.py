@@ -181,7 +181,7 @@ class SentinelGroup(ServerGroup[Node]):
                 self._sentinel_directives.update(with_real_names({name: value}))
         for name, reason in _FORBIDDEN_DIRECTIVES.items():
             if name in self._directives or name in self._sentinel_directives:
-                raise ValueError(f"{name} cannot be set in the `config` of a SentinelGroup: {reason}")
+                raise ValueError(f"`{name}` cannot be set in the `config` of a SentinelGroup: {reason}")
         # A node that listens only on, say, 127.0.0.2 still connects to others from 127.0.0.1. So it has to
         # announce the address on which it listens.
         if "bind" in self._directives:

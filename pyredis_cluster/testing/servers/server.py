@@ -118,7 +118,7 @@ class Server(ServerGroup[ServerNode]):
         if self._is_cluster:
             self._directives = {"databases": 1, **self._directives, "cluster-enabled": True}
         if "port" in self._directives:
-            raise ValueError("use the `port` argument to set the port")
+            raise ValueError("the port cannot be set in `config`: use the `port` argument")
         directory = self._directives.get("dir")
         if directory is not None and not os.path.isdir(str(directory)):
             raise ValueError(f"dir {str(directory)!r}: no such directory")

@@ -188,9 +188,9 @@ class ProgramLoop(VirtualLoop):
         except ConnectionRefusedError as error:
             raise ConnectionRefusedError(
                 error.errno,
-                f"no server listens on {address}:{port_number} in this virtual time. Start the"
-                " server inside the test: servers of fixtures, threads and other processes cannot"
-                " be reached",
+                f"no server listens on {address}:{port_number} in virtual time. Start the server"
+                " inside the test: code in virtual time cannot reach servers started by fixtures,"
+                " other threads or other processes",
             ) from None
 
     async def getaddrinfo(  # type: ignore[override]

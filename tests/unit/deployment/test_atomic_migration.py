@@ -37,5 +37,5 @@ async def test_a_failed_atomic_migration_raises_command_error_and_a_reset_clears
 
 async def test_an_atomic_migration_raises_value_error_before_redis_8_4():
     async with Cluster(primaries=2, replicas_per_primary=0) as cluster:
-        with pytest.raises(ValueError, match=r"needs redis-version 8\.4"):
+        with pytest.raises(ValueError, match=r"needs Redis 8\.4"):
             await cluster.half_migrate("b", atomic=True)

@@ -84,7 +84,7 @@ async def test_async_try_interleavings_finds_a_race_when_the_server_shares_the_e
 
 @pytest.mark.parametrize(
     ("calls", "text"),
-    [([int], "two or more"), ([int, len], "without arguments"), ([int, int], "sent no request")],
+    [([int], "two or more"), ([int, len], "without arguments"), ([int, int], "no Redis requests")],
 )
 def test_try_interleavings_rejects_a_single_call_and_calls_that_need_arguments_or_send_nothing(calls, text):
     with pytest.raises(ValueError, match=text):

@@ -88,7 +88,9 @@ def holder(servers):
 def wait_for(servers, text):
     assert any(text in holder(servers).run("INFO", "clients") for _ in range(100_000))
 """
-LOCKED_OUT = "test_first has ended without stopping this worker"
+LOCKED_OUT = (
+    "test_first has ended without stopping this worker: stop threads and tasks before their test ends"
+)
 
 
 @pytest.mark.parametrize("fixture", ["redis_server", "redis_cluster", "redis_sentinel"])

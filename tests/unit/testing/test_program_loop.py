@@ -62,7 +62,7 @@ def test_asyncio_streams_send_and_receive_data_over_the_simulated_network(
 
 def test_connecting_to_a_port_without_a_listener_is_refused(loop: ProgramLoop) -> None:
     with pytest.raises(
-        ConnectionRefusedError, match=r"no server listens on 127\.0\.0\.1:7000 in this virtual time"
+        ConnectionRefusedError, match=r"no server listens on 127\.0\.0\.1:7000 in virtual time"
     ):
         loop.run(asyncio.open_connection("localhost", 7000))
 

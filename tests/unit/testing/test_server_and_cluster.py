@@ -240,7 +240,7 @@ class TestCluster:
             ({"config": {"port": 7000}}, "`ports`"),
             ({"primaries": 0}, "at least one primary"),
             ({"replicas_per_primary": -1}, "cannot be negative"),
-            ({"ports": [7000]}, "6 ports are needed"),
+            ({"ports": [7000]}, "expected 6, got 1"),
         ],
     )
     def test_invalid_cluster_options_are_refused(self, options: dict[str, Any], reason: str) -> None:

@@ -148,7 +148,7 @@ async def test_the_log_is_written_to_the_file_named_by_the_logfile_directive(tmp
     ],
 )
 async def test_directives_that_need_their_own_process_are_refused(name: str, value: DirectiveValue) -> None:
-    with pytest.raises(ValueError, match=f"{name} .* has no effect in a test: "):
+    with pytest.raises(ValueError, match=f"`{name}` to .* has no effect in a test: "):
         async with Server(config={name: value}):
             pass
 

@@ -77,7 +77,9 @@ def detach(
                 state_dir, words, files, shows_progress=not as_json or is_stderr_a_terminal()
             )
         elif (running := state_dir.find()) is None:
-            raise UpError(f"The cluster is starting or stopping. Its output is in {state_dir.log}.")
+            raise UpError(
+                f"The cluster is starting or stopping. Try again in a moment, or see its log: {state_dir.log}"
+            )
         else:
             _require_same_project(state_dir, name, [*files, *paths])
             if state_dir.options.read_text() != digest:
@@ -102,8 +104,9 @@ def _require_same_project(state_dir: StateDirectory, name: str, paths: Sequence[
     # A script that goes on with `down NAME` must not stop the cluster of the other project.
     state_dir.refuse_current_directory()
     raise UpError(
-        f"The name {name} is taken by a cluster that was started in {location.project} with different files."
-        f"\nChoose another --name, or run `{down_command(name)}` in that folder."
+        f"The name {name} is taken by a cluster that was started in {location.project} and uses"
+        f" that folder's files.\nChoose another --name, or run `{down_command(name)}` in that"
+        " folder."
     )
 
 
@@ -115,17 +118,23 @@ def _start_ended_nodes(state_dir: StateDirectory, running: DetachedCluster) -> D
             complain(sentence)
     else:
         complain(
-            "An earlier version of pyredis-cluster started it, so stopped nodes are not restarted, and the"
-            " roles shown may be outdated."
+            "An earlier version of pyredis-cluster is running this cluster. Stopped nodes stay"
+            " stopped, and the roles shown may be outdated. To upgrade, run"
+            f" `{down_command(running.name)}`, and start the cluster again."
         )
     view = look_at(state_dir, running)
     if not state_dir.belongs_to_current_directory():
-        complain(f"It was started in {view.cluster.started_in}, and you share its data with that project.")
+        complain(
+            f"The cluster was started in {view.cluster.started_in}, and you share its data with that project."
+        )
     if "load" in running.details:
-        complain("Its data was not loaded again.")
+        complain("The --load data was not loaded again.")
     if view.has_changed_config:
         command = down_command(running.name)
-        complain(f"Its configuration file has changed. To apply that, run `{command}`, and start it again.")
+        complain(
+            f"The cluster's configuration file has changed. To apply the changes, run `{command}`, and"
+            " start the cluster again."
+        )
     return view.cluster
 
 
@@ -187,8 +196,9 @@ def down(selector: ClusterSelector) -> int:
     if (cluster := state_dir.find_without_lock()) is not None:
         state_dir.stop.touch()
         raise UpError(
-            f"The lock file of the cluster is missing, and its process (pid {cluster.pid}) does not respond."
-            f" It will stop as soon as it resumes. If it no longer exists, delete {state_dir.path}."
+            f"The cluster's process (pid {cluster.pid}) does not respond, and its lock file is"
+            " missing. If the process is suspended, it will stop as soon as it resumes. If the"
+            f" process no longer exists, delete {state_dir.path}."
         )
     if not state_dir.is_occupied():
         complain(not_running_message(selector))
@@ -248,7 +258,7 @@ def _stop(state_dir: StateDirectory, command: str) -> str:
             if time.monotonic() > deadline_s and state_dir.stop.exists():
                 pid_text = f" (pid {cluster.pid})" if cluster is not None else ""
                 raise UpError(
-                    f"The process of the cluster{pid_text} does not respond."
+                    f"The process of the cluster{pid_text} does not respond, and may be suspended."
                     " It will stop as soon as it resumes."
                 )
             output.show_progress()

@@ -115,9 +115,9 @@ async def review_moved_keys(nodes: Sequence[Member]) -> list[str]:
             missing = await other.call(_find_missing, missing)
         if path := await node.call(_archive_missing_keys, missing):
             notes.append(
-                f"Node {node.host}:{node.port} has dropped {counted(len(missing), 'key')} from slots that"
-                " now belong to another node, which does not have this data. To recover it, use `up --load`"
-                f" with the copy in {path}."
+                f"Node {node.host}:{node.port} has dropped {counted(len(missing), 'key')} from"
+                " slots that now belong to another node. The new owner does not have this data. To"
+                f" recover the data, use `up --load` with the copy in {path}."
             )
     return notes
 

@@ -131,7 +131,9 @@ class UpServer(Server):
                 self._has_mark_file = True
         except OSError as error:
             # Without the mark, the next start would prefer the AOF to all later snapshots.
-            self.log.warning(f"Cannot record in {AOF_MARK} that the AOF is turned off: {error.strerror}")
+            self.log.warning(
+                f"Cannot turn off the AOF, because the file {AOF_MARK} cannot be written: {error.strerror}"
+            )
             raise ApplyError("Unable to turn off AOF. Check server logs.") from None
 
     def _delete_mark_if_aof_is_complete(self) -> None:

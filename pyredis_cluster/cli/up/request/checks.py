@@ -30,13 +30,13 @@ def require_workable_config(options: UpOptions, config: Config) -> None:
     has_replicas = bool(options.shape.replicas)
     if config.flag("tls-replication") and not options.tls and (has_replicas or options.shape.sentinels):
         raise UpError(
-            "tls-replication yes requires TLS, which is not enabled. Use --tls, or --tls-replication no."
+            "`tls-replication yes` requires TLS, which is not enabled. Use --tls, or `--tls-replication no`."
         )
     delay_s = config.integer("repl-diskless-sync-delay")
     if delay_s >= READY_S and has_replicas and config.flag("repl-diskless-sync"):
         raise UpError(
-            f"repl-diskless-sync-delay {delay_s} is too long: `up` waits only {READY_S:.0f} s for the"
-            " replicas. Give --repl-diskless-sync-delay 0."
+            f"A repl-diskless-sync-delay of {delay_s} s is too long: `up` waits only {READY_S:.0f}"
+            " s for the replicas. Use `--repl-diskless-sync-delay 0`."
         )
     path = config.text("cluster-config-file")
     if os.path.isabs(path) and options.shape.is_cluster and len(options.shape.ports) > 1:
@@ -54,8 +54,9 @@ def require_same_data(last: LastStart, options: UpOptions, config: Config) -> No
     for name, value in last.data_files.items():
         if config.text(name) != value:
             raise UpError(
-                f"The directory holds data that was written with {name} {value}, and would not be found with"
-                f" {name} {config.text(name)}. Remove that setting, or use another --dir."
+                f"The data in --dir was saved with `{name} {value}`. The nodes would not find"
+                f" their data with `{name} {config.text(name)}`. Pass `--{name} {value}`, or use"
+                " another --dir."
             )
     addresses = [address.removeprefix("-") for address in options.addresses]
     if last.host and last.host not in addresses and not options.is_for_all_addresses:

@@ -44,14 +44,14 @@ def require_fitting_shape(lines: bytes, shape: Shape, *, tls: bool) -> None:
         wants_cluster = _load_only("cluster-enabled", lines).flag("cluster-enabled")
         if wants_cluster and not shape.is_cluster:
             raise UpError(
-                "--cluster-enabled yes cannot be used, because your other options select servers"
-                " that are not a cluster. For a cluster of one node, give --primaries 1 --replicas"
-                " 0."
+                "`--cluster-enabled yes` conflicts with an option that turns cluster mode off,"
+                " such as --standalone or --sentinels. For a cluster of one node, give --primaries"
+                " 1 --replicas 0."
             )
         if shape.is_cluster and not wants_cluster:
             raise UpError(
-                "--cluster-enabled no cannot be used with a cluster. For a server without cluster mode,"
-                " use --standalone."
+                "`--cluster-enabled no` cannot be used with a cluster. For a server without"
+                " cluster mode, use --standalone."
             )
     if _load_only("replicaof", lines).replica_of is not None:
         raise UpError(

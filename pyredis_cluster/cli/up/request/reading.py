@@ -223,8 +223,8 @@ def _read_hosted_shape(values: dict[str, Any], given: set[str]) -> Shape:
     elif topology == "replicated":
         if values["announce"]:
             raise click.UsageError(
-                f"--announce cannot be used with --hosted {values['hosted']} without cluster mode: clients"
-                " connect only to the endpoint. Remove --announce."
+                "--announce cannot be used here: with cluster mode off, clients of `--hosted"
+                f" {values['hosted']}` connect only to the endpoint. Remove --announce."
             )
         overrides |= {"standalone": True, "replicas": 1 if values["replicas"] is None else values["replicas"]}
     return replace(_read_shape(values | overrides, given), hosted=name)
@@ -344,7 +344,7 @@ def _check_ports(shape: Shape) -> None:
         )
     if not set(ports).isdisjoint(bus_ports):
         raise click.BadParameter(
-            f"the bus ports {bus_ports[0]}-{bus_ports[-1]} overlap the client ports {ports[0]}-{ports[-1]}."
-            " Give a port outside of these.",
+            f"the bus ports {bus_ports[0]}-{bus_ports[-1]} overlap the client ports"
+            f" {ports[0]}-{ports[-1]}. Choose a port that keeps the two ranges apart.",
             param_hint="--cluster-port",
         )

@@ -128,7 +128,7 @@ def test_options_are_separated_from_directives(line, directives, values):
         ("up '--hz \"5'", "Unbalanced quotes"),
         ("up --rename-command KEYS", "wrong number of arguments"),
         ("up --daemonize maybe", "'yes' or 'no'"),
-        ("up --standalone --cluster-enabled yes", "not a cluster"),
+        ("up --standalone --cluster-enabled yes", "turns cluster mode off"),
         ("up --port 0 --tls-port 6379", "--tls --port PORT"),
         ("run -h localhost -- true", "was not run"),
         ("run pytest -h", "was not run"),
