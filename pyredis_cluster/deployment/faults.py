@@ -226,6 +226,8 @@ class NodeFaults:
         Each write is delayed by `seconds`, or the latest `bytes` are held back until more data follows. With
         neither, all data is held back until `heal`. Returns the number of the fault.
         """
+        if seconds < 0 or bytes < 0:
+            raise ValueError(f"`seconds` and `bytes` must be at least 0, not {min(seconds, bytes)}")
         blocks_all_data = not (seconds or bytes)
         return self.wire(
             wires=["replication"],

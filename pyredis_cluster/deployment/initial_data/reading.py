@@ -318,7 +318,7 @@ class InitialDataReader:
             lines.append(f"{counted(len(failures), 'command')} failed. The first: {failures[0].rstrip('.')}.")
         if keys := self._merger.repeated_keys:
             count = counted(len(keys), "key")
-            lines.append(f"Kept one copy of {count} found in several files, such as {_quote_name(keys[0])}.")
+            lines.append(f"Kept one copy of {count} (such as {_quote_name(keys[0])}) found in several files.")
         for name in self._merger.conflicts:
             lines.append(f"The files define {_quote_name(name)} differently, so the last definition is used.")
         return list(dict.fromkeys(lines + self._notes))

@@ -417,7 +417,9 @@ class Race(AsyncFaultKind):
         active.wake_at(is_conflicting)
         await active.keep_active(_CONFLICT_TIMEOUT_S, keeps_client_waiting=True)
         if not active.has_awaited_request:
-            raise NotReachedError(Obstacle("no other connection used the key meanwhile"))
+            raise NotReachedError(
+                Obstacle("no other connection used the delayed request's key, so no race could occur")
+            )
 
 
 @declare(Fault.SCRIPT_FLUSH)

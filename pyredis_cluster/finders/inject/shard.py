@@ -342,7 +342,7 @@ class Shard:
                 return
             await self._clock.advance(_CLOCK_STEP_S)
             await asyncio.sleep(0)
-        raise TimeoutError("the nodes did not become ready")
+        raise TimeoutError("the nodes did not reach the state that this fault needs")
 
 
 def find_shard(session: Session, deployments: Iterable[Deployment[Any]]) -> Shard:

@@ -31,7 +31,7 @@ from pyredis_cluster.deployment.faults import NodeFaults
         ),
         (lambda faults: faults.wire(drop_probability=2), "at most 1, not 2"),
         (lambda faults: faults.wire(latency_ms=-1), "`latency_ms` must be at least 0, not -1"),
-        (lambda faults: faults.hold_replication(seconds=-1), "`latency_ms` must be at least 0, not -1000"),
+        (lambda faults: faults.hold_replication(seconds=-1), "`seconds` and `bytes` must be at least 0"),
         (lambda faults: faults.topology(stale=True, times=0), "`times` must be at least 1, not 0"),
         (lambda faults: faults.topology(stale=True, probability=0), "at most 1, not 0"),
         (lambda faults: faults.drop_connections("clients"), "no wire 'clients'"),

@@ -68,7 +68,7 @@ def test_connecting_to_a_port_without_a_listener_is_refused(loop: ProgramLoop) -
 
 
 def test_host_names_other_than_localhost_do_not_resolve(loop: ProgramLoop) -> None:
-    with pytest.raises(socket.gaierror, match=r"no host 'redis\.example'"):
+    with pytest.raises(socket.gaierror, match=r"cannot resolve 'redis\.example'"):
         loop.run(asyncio.open_connection("redis.example", 6379))
 
 

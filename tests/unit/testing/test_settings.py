@@ -157,7 +157,7 @@ def test_per_node_directives_such_as_port_are_refused_for_clusters_and_sentinel_
     for name in ("Dir", "port", "cluster_enabled"):
         with pytest.raises(ValueError, match="cannot be set"):
             Cluster(config={name: "1"})
-    with pytest.raises(ValueError, match=r"port .* cannot be set"):
+    with pytest.raises(ValueError, match="`port` cannot be set"):
         SentinelGroup(sentinel_config={"port": 1})
 
 
