@@ -163,7 +163,7 @@ WAYS = {
         "def test(name): assert not click.testing.CliRunner().invoke(view, [name]).exit_code",
     ),
 }
-SAMPLE = ("TestClient-async", "Django", "executor")
+SAMPLE = ("Django", "executor")
 
 
 @pytest.fixture
