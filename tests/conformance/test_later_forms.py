@@ -9,7 +9,7 @@ from pyredis_cluster.version import DEFAULT_NAME, NEWEST, RELEASES, has
 from tests.conformance.personalities import COMPARED, started_pairs
 from tests.conformance.transcript import expand, split_words
 
-pytestmark = pytest.mark.real_server
+pytestmark = [pytest.mark.level(3), pytest.mark.real_server]
 
 LINES = Path(__file__).with_name("later_forms.txt").read_text(encoding="utf-8").splitlines()
 FORMS = [form for line in LINES if not line.startswith("#") for form in expand(line)]

@@ -28,7 +28,7 @@ from tests.conformance.personalities import (
 from tests.conformance.transcript import all_groups, load_group, newer_groups
 from tests.conformance.verdicts import shorten, show
 
-pytestmark = pytest.mark.real_server
+pytestmark = [pytest.mark.level(3), pytest.mark.real_server]
 
 MODES = [(2, False), (3, False), (2, True), (3, True)]
 DIFFER_MOST = ["cluster", "connection", "errors_arity", "expiry", "server", "strings"]

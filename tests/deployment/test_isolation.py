@@ -169,12 +169,13 @@ async def play_and_reset(servers):
 @pytest.mark.parametrize(
     "version",
     [
-        pytest.param({}, marks=pytest.mark.level(2), id="7.2"),
-        pytest.param({"redis_version": "6.2"}, marks=pytest.mark.level(3), id="6.2"),
-        pytest.param({"redis_version": "8.10"}, marks=pytest.mark.level(3), id="8.10"),
-        pytest.param({"valkey_version": "9.1"}, marks=pytest.mark.level(3), id="valkey-9.1"),
+        pytest.param({}, id="7.2"),
+        pytest.param({"redis_version": "6.2"}, id="6.2"),
+        pytest.param({"redis_version": "8.10"}, id="8.10"),
+        pytest.param({"valkey_version": "9.1"}, id="valkey-9.1"),
     ],
 )
+@pytest.mark.level(3)
 @virtual_time(limit_s=3600)
 async def test_after_any_command_a_reset_makes_a_server_cluster_or_sentinel_group_look_new(version):
     commands, accepted, left = {}, set(), {}

@@ -17,7 +17,7 @@ from pyredis_cluster.cli.up.shape import Shape
 from tests.support.program import started, wait_until
 from tests.support.servers import our_program
 
-pytestmark = [pytest.mark.level(2), pytest.mark.skipif(os.name != "posix", reason="needs a shell")]
+pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs a shell")
 
 TEXT = (Path(__file__).parents[2] / "docs/tutorial.md").read_text("utf-8")
 SESSION = "".join(re.findall(r"```console\n(.*?)```", TEXT, re.DOTALL))

@@ -101,7 +101,7 @@ def test_damaged_text_and_long_numbers(ports):
                 assert notation(ours.ask(*words)) == notation(real.ask(*words)), damaged
 
 
-@pytest.mark.level(2)
+@pytest.mark.level(3)
 def test_the_saved_text_follows_every_change():
     with Server(redis_version="7.4", modules="json") as server, Talk(server.port) as talk:
         for seed in range(ROUNDS):

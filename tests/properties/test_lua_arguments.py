@@ -9,7 +9,7 @@ import pytest
 
 from tests.properties.commands import Servers
 
-pytestmark = pytest.mark.real_server
+pytestmark = [pytest.mark.level(3), pytest.mark.real_server]
 
 FUNCTIONS = b"""
 local names = {}

@@ -14,7 +14,7 @@ from hypothesis.strategies import SearchStrategy
 from tests.properties.commands import Servers
 from tests.support.wire import Node, parse
 
-pytestmark = pytest.mark.real_server
+pytestmark = [pytest.mark.level(3), pytest.mark.real_server]
 
 # Lua code that converts values to text, with all digits of numbers, and the items of tables in the order of
 # `pairs`.

@@ -39,7 +39,7 @@ def run(pytester, *options):
 
 
 def listed(result):
-    lines = result.stdout.get_lines_after("Not * forked process*:")
+    lines = result.stdout.get_lines_after("*, because * forked process*:")
     return [line.partition("::")[2] for line in lines if line.startswith("  test_it.py")]
 
 

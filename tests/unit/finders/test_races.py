@@ -280,6 +280,7 @@ def remove(r):
         ("remove(r)", ["remove?"]),
     ],
 )
+@pytest.mark.level(3)
 def test_only_calls_that_conflict_when_run_concurrently_are_reported_as_races(search, calls, blamed):
     suite = f"def test_it(plain): (r := plain).sadd('todo', 1); app.{calls}"
     report = search(suite, "--redis-fault-kinds=concurrent_call", app=PAIRS)

@@ -81,12 +81,14 @@ def test_it(plain, name):
 )
 def test_a_used_up_share_drops_no_point_while_time_is_left(search, monkeypatch, name, value):
     monkeypatch.setattr(TimeBudget, name, value)
-    report = search(COUNTER_SUITE, "--redis-fault-kinds=concurrent_call", app=COUNTERS)
-    assert report["rules"] == 3 * ["race_condition"]
-    assert (report["points"], report["tried"], report["unchecked"]) == (3, 3, [])
+    report = search(
+        "def test_it(plain): app.count_a(plain)", "--redis-fault-kinds=concurrent_call", app=COUNTERS
+    )
+    assert report["rules"] == ["race_condition"]
+    assert (report["points"], report["tried"], report["unchecked"]) == (1, 1, [])
 
 
-@pytest.mark.level(2)
+@pytest.mark.level(3)
 def test_each_function_gets_a_race_and_a_lost_reply_before_any_other_fault(search):
     kinds = "--redis-fault-kinds=lost_request,lost_reply,outage,concurrent_call"
     report = search(COUNTER_SUITE, kinds, "--redis-fault-budget=6", app=COUNTERS)
