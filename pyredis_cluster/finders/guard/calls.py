@@ -39,6 +39,7 @@ _DATA_TYPES: Final = frozenset(
     {bool, int, float, str, bytes, tuple, list, dict, set, frozenset, FunctionType}
 )
 """The methods of these types are harmless. They make up most calls, and their instances most results."""
+_ABANDONED: Final = "the bug search stopped this repeated call, because its race check has ended"
 
 _Check = Callable[[FrameType], None]
 
@@ -128,9 +129,7 @@ class CallWatch:
     def _stop_if_abandoned(self, frame: FrameType) -> None:
         """Abort a repeated call that had hung, and that wakes up during the rest of the test."""
         if self._policy.phase is not Phase.EXTRA_CALLS and is_in_extra_call():
-            raise SideEffectRefused(
-                "the bug search stopped this repeated call, because its race check has ended"
-            )
+            raise SideEffectRefused(_ABANDONED)
 
     def _check_reachable_code(self, frame: FrameType) -> None:
         """Check the compiled code that a function can reach. A library's function must pass only once."""
@@ -189,7 +188,7 @@ def _stop_or_release_thread(frame: FrameType) -> None:
     if not is_in_extra_call():
         sys.setprofile(None)
     elif PROJECT.file_of(frame).is_project_code:
-        raise SideEffectRefused("the bug search stopped this repeated call, because its race check has ended")
+        raise SideEffectRefused(_ABANDONED)
 
 
 def _keep_profile_function(frame: FrameType) -> None:

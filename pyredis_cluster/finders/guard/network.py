@@ -170,12 +170,13 @@ def _watched_descriptors() -> set[int]:
     This scans all objects of the process.
     """
     objects = gc.get_objects()
-    connection_classes = {
-        cls for cls in set(map(type, objects)) if issubclass(cls, _socket.socket) or is_driver_class(cls)
+    classes = {id(cls): cls for cls in map(type, objects)}  # A metaclass may make a class unhashable.
+    connection_class_ids = {
+        id(cls) for cls in classes.values() if issubclass(cls, _socket.socket) or is_driver_class(cls)
     }
     descriptors = set()
     for instance in objects:
-        if type(instance) in connection_classes:
+        if id(type(instance)) in connection_class_ids:
             with contextlib.suppress(Exception):  # It is closed, or no connection.
                 descriptors.add(instance.fileno())
     return descriptors

@@ -19,7 +19,7 @@ import pytest
 
 from pyredis_cluster.finders.guard.handovers import HandoverWatch
 from pyredis_cluster.finders.guard.loops import LoopWatch
-from pyredis_cluster.finders.guard.network import NetworkWatch
+from pyredis_cluster.finders.guard.network import NetworkWatch, _watched_descriptors
 from pyredis_cluster.finders.guard.origins import compiled_modules_behind
 from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy, SideEffectRefused
 from pyredis_cluster.finders.guard.references import find_instances, reachable_from
@@ -97,6 +97,15 @@ def test_reachable_from_finds_only_the_attributes_that_the_functions_code_mentio
         any(each is value for each in reached) for value in (slot, stored, os.getpid, unnamed, item, element)
     ]
     assert found == [True, True, True, False, with_items, with_items]
+
+
+def test_the_search_for_sockets_copes_with_an_unhashable_class():
+    class Unhashable(type):
+        __hash__ = None
+
+    _instance = Unhashable("Odd", (), {})()
+    with socket.socket() as sock:
+        assert sock.fileno() in _watched_descriptors()
 
 
 def test_find_instances_includes_subclasses_and_copes_with_an_unhashable_class():
