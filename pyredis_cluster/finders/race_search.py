@@ -68,6 +68,8 @@ class _RaceSearch:
         self._races = races
         self._serial_runs: list[list[Run]] = [[], []]
         """For each call, the runs without overlap in which it ran before the other call."""
+        self._always_stalls = False
+        """Whether a call has lost its turn twice in a row, as it does if it waits for the other's lock."""
         self._has_hung = False
         self._may_have_missed_race = False
 
@@ -103,8 +105,8 @@ class _RaceSearch:
         turns = [paused] * round_trips + [1 - paused]
         runs: list[Run] = []
         for _ in range(_CONFIRMATION_ROUNDS):
-            async with self._scheduler.run_schedule(turns) as scheduled:
-                runs.append(scheduled.run)
+            scheduled = await self._run_overlap(turns)
+            runs.append(scheduled.run)
             if scheduled.is_stuck:
                 self._has_hung = True
                 return None
@@ -117,6 +119,15 @@ class _RaceSearch:
             if race is None:
                 return None
         return race
+
+    async def _run_overlap(self, turns: list[int]) -> ScheduledRun:
+        """Run the calls in the order of `turns`. Try again if a chance delay may have changed that order."""
+        async with self._scheduler.run_schedule(turns) as scheduled:
+            if not scheduled.schedule.has_stalled or scheduled.is_stuck or self._always_stalls:
+                return scheduled
+        async with self._scheduler.run_schedule(turns) as scheduled:
+            self._always_stalls = scheduled.schedule.has_stalled
+            return scheduled
 
     def _find_new_race(self, paused: int, runs: list[Run]) -> Race | None:
         """Return the race that these overlapping runs show, or None if there is none or it is not new.

@@ -20,6 +20,7 @@ from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.finders import frameworks
 from pyredis_cluster.finders.callers import Caller, common_caller, is_application
 from pyredis_cluster.finders.frameworks.base import ThreadSetUp
+from pyredis_cluster.finders.inject.load_timeout import Stopwatch
 from pyredis_cluster.finders.inject.schedule import CallAborted, Schedule
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
 from pyredis_cluster.finders.record.failures import Failure
@@ -323,18 +324,18 @@ class CallScheduler:
         """
         schedule = current.schedule
         blocked = session.blocked
-        began_s = real_time.monotonic()
+        waited = Stopwatch(real_time.monotonic)
 
         def abandon_if_overdue() -> None:
             if session.blocked is not blocked or self._current is not current or session.is_closing:
                 return
-            if schedule.load_timeout.is_exceeded(real_time.monotonic() - began_s, schedule.timeout_s):
+            if schedule.load_timeout.is_exceeded(waited.read_s(), schedule.timeout_s):
                 schedule.is_abandoned = True
                 session.close(after_flush=False)
             else:
                 real_time.call_later(asyncio.get_running_loop(), _POLL_S, abandon_if_overdue)
 
-        real_time.call_later(asyncio.get_running_loop(), schedule.timeout_s, abandon_if_overdue)
+        abandon_if_overdue()
 
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
         """Record the keys of a command that a Lua script runs."""

@@ -1,7 +1,8 @@
-"""Scales time limits by the machine's load, so that a busy machine does not look like a hang."""
+"""Measures and limits waits so that a busy machine, or a paused process, does not look like a hang."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import cached_property
 from time import process_time
 from typing import Final
@@ -10,6 +11,27 @@ from pyredis_cluster.server.real_time import monotonic
 
 _PROBE_S: Final = 0.05
 _MAX_SLOWDOWN: Final = 10.0
+
+
+class Stopwatch:
+    """Measures a wait, without the longest gap between two readings.
+
+    Waiting code reads it many times a second, so a long gap means that the whole process stood still. A
+    garbage collection in a large test suite can do that for seconds.
+    """
+
+    def __init__(self, now_s: Callable[[], float]) -> None:
+        self._now_s = now_s
+        self._began_s = now_s()
+        self._last_reading_s = self._began_s
+        self._longest_gap_s = 0.0
+
+    def read_s(self) -> float:
+        """Return the time since the stopwatch was created, minus that gap."""
+        now_s = self._now_s()
+        self._longest_gap_s = max(self._longest_gap_s, now_s - self._last_reading_s)
+        self._last_reading_s = now_s
+        return now_s - self._began_s - self._longest_gap_s
 
 
 class LoadAwareTimeout:

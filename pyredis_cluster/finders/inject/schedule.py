@@ -11,7 +11,7 @@ from typing import Final
 from pyredis_cluster.finders.callers import Caller
 from pyredis_cluster.finders.command_sets import SCRIPT_CALLS
 from pyredis_cluster.finders.faults import When
-from pyredis_cluster.finders.inject.load_timeout import LoadAwareTimeout
+from pyredis_cluster.finders.inject.load_timeout import LoadAwareTimeout, Stopwatch
 from pyredis_cluster.finders.record.runs import Effect, SentRequest
 
 _STALL_S: Final = 0.5
@@ -80,10 +80,10 @@ class Schedule:
         self.ended: set[int] = set()
         self._waiting: dict[int, Caller | None] = dict.fromkeys(range(count))
         """The call site of each call that waits for a turn; None if it has not started."""
-        self._turn_began_s = now_s()
-        """When the latest turn began."""
-        self._last_progress_s = self._turn_began_s
-        """When a call last ended, or took a turn without polling."""
+        self._since_turn = Stopwatch(now_s)
+        """The time since the latest turn began."""
+        self._since_progress = Stopwatch(now_s)
+        """The time since a call last ended, or took a turn without polling."""
 
     def take_turn(self, call_number: int, caller: Caller | None) -> bool:
         """Return whether this call may send a request now. If so, record that it has taken its turn.
@@ -112,22 +112,22 @@ class Schedule:
             return False
         del self._waiting[call_number]
         self.turns.append(Turn(call_number, ready, caller))
-        self._turn_began_s = self._now_s()
+        self._since_turn = Stopwatch(self._now_s)
         if call_number in ready:  # Polling is no progress.
-            self._last_progress_s = self._turn_began_s
+            self._since_progress = Stopwatch(self._now_s)
         return True
 
     def end(self, call_number: int) -> None:
         """Note that a call has returned or raised."""
         self.ended.add(call_number)
         self._waiting.pop(call_number, None)
-        self._last_progress_s = self._now_s()
+        self._since_progress = Stopwatch(self._now_s)
         self.changed.notify_all()
 
     @property
     def is_overdue(self) -> bool:
         """Whether no call has made progress for `timeout_s`. Waiting and polling are not progress."""
-        return self.load_timeout.is_exceeded(self._now_s() - self._last_progress_s, self.timeout_s)
+        return self.load_timeout.is_exceeded(self._since_progress.read_s(), self.timeout_s)
 
     def _choose_next(self, ready: list[int]) -> int | None:
         """Return the number of the call that may send next, or None while the previous call is still busy.
@@ -140,7 +140,7 @@ class Schedule:
             if self._is_serial:
                 return last_turn.call_number
             if self._is_working(last_turn):
-                if not self.load_timeout.is_exceeded(self._now_s() - self._turn_began_s, self.stall_s):
+                if not self.load_timeout.is_exceeded(self._since_turn.read_s(), self.stall_s):
                     return None
                 self.has_stalled = True
         turn_number = len(self.turns)

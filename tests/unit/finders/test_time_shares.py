@@ -9,6 +9,7 @@ import pytest
 from pyredis_cluster import Server, try_interleavings
 from pyredis_cluster.finders import race_search, time_share
 from pyredis_cluster.finders.inject import load_timeout
+from pyredis_cluster.finders.inject.schedule import Schedule
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME, TimeBudget
 from pyredis_cluster.finders.points import NotReachedError
 from pyredis_cluster.finders.report.results import Results
@@ -158,3 +159,39 @@ def test_search_time_limit_stops_the_current_run_and_skips_the_rest(search, opti
     assert report["left_out"] == {OUT_OF_TIME.reason: 2}
     assert report["functions"]["not_checked"] == ["app.py::work"]
     report["result"].stdout.fnmatch_lines(["No fault was tried, because the time ran out."])
+
+
+COUNTER_WITH_ONE_DELAY = """
+from pyredis_cluster.finders.record.gates import GATE
+
+delays_s = [1.0]
+
+def count(client):
+    schedule = getattr(GATE.get(), "_schedule", None)
+    if delays_s and schedule and not schedule._is_serial:
+        time.sleep(delays_s.pop())
+    client.set("a", int(client.get("a") or 0) + 1)
+"""
+
+
+@pytest.mark.level(2)
+def test_a_call_that_is_slow_once_does_not_hide_its_race(search):
+    suite = "def test_it(plain): app.count(plain)"
+    report = search(suite, "--redis-fault-kinds=concurrent_call", app=COUNTER_WITH_ONE_DELAY)
+    assert report["rules"] == ["race_condition"]
+
+
+def test_a_pause_of_the_whole_process_neither_ends_a_turn_nor_aborts_the_calls():
+    now_s = 0
+    schedule = Schedule(2, [0, 1], lambda: now_s, timeout_s=1.5, is_serial=False)
+    schedule.load_timeout.slowdown = 1
+    with schedule.changed:
+        assert schedule.take_turn(0, None)
+        now_s = 10
+        assert not schedule.take_turn(1, None)
+        now_s = 10.6
+        assert schedule.take_turn(1, None)
+        now_s = 20
+        assert not schedule.is_overdue
+        now_s = 21.6
+        assert schedule.is_overdue

@@ -20,6 +20,14 @@ class Cycle:
         self.cycle = self
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _freeze_again():
+    """Later tests need short collections; see `pytest_collection` in conftest.py."""
+    yield
+    gc.collect()
+    gc.freeze()
+
+
 @pytest.fixture(autouse=True)
 def _restore_collector():
     thresholds = gc.get_threshold()
