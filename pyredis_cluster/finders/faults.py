@@ -280,7 +280,10 @@ def resolve_strict_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
     kinds = tuple(kinds)
     for kind in kinds:
         if kind in SEARCH_KINDS:
-            raise ValueError(f"the fault kind {kind} is only available in the bug search")
+            raise ValueError(
+                f"the fault kind {kind} is only available in the bug search"
+                " (`pytest --redis-find-bugs` or `run --find-bugs`)"
+            )
         _check_kind_exists(kind, ALL_KINDS)
     if "all" in kinds:
         return ALL_KINDS

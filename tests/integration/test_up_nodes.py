@@ -24,7 +24,7 @@ def test_each_action_works_on_the_only_node_without_enabling_fault(project, way)
     project.run(f"node stop {port}")
     assert not listens(port)
     assert project.json("ps")[0]["health"] == "1 of 1 down"
-    assert "is down" in project.run(f"node pause {port}", code=1).stderr
+    assert "is down. Start it with" in project.run(f"node pause {port}", code=1).stderr
 
     project.run(f"node start {port}")
     ask(port, "SET", "lost", 1)

@@ -57,7 +57,7 @@ def _topic_text(topic: Topic, results: Results, style: TextOptions) -> str:
     if topic is RACES and style.for_run:
         return "not checked; this needs pytest --redis-find-bugs"
     if topic.kinds.isdisjoint(results.chosen):
-        return f"not selected by {style.option_prefix}fault-kinds"
+        return f"not selected; add {','.join(topic.main_kinds)} to {style.option_prefix}fault-kinds"
     coverage = TopicCoverage.from_results(results, topic)
     candidates = coverage.checked | coverage.missed
     if not candidates:

@@ -92,6 +92,14 @@ def list_paths(load: InitialDataFiles | None) -> list[str]:
     return [os.fspath(path) for path in load or ()]
 
 
+def _check_ports(ports: Sequence[int] | int | None, count: int) -> None:
+    """Raise TypeError or ValueError unless `ports` is None, or has a port for each of `count` servers."""
+    if isinstance(ports, int):
+        raise TypeError(f"`ports` must have one port per server, such as range({ports}, {ports + count})")
+    if ports is not None and len(ports) != count:
+        raise ValueError(f"`ports` must have one port per server: expected {count}, got {len(ports)}")
+
+
 def _check_load_choices(choices: LoadChoices, files: Sequence[str]) -> None:
     """Raise ValueError for an invalid `load_db`, or for `load_...` options without `load`."""
     if choices.db is not None and (type(choices.db) is not int or choices.db < 0):
@@ -134,8 +142,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
             raise ValueError(
                 "`endpoint` cannot be used with `hosted`, which already provides the service's endpoint"
             )
-        if ports is not None and len(ports) != count:
-            raise ValueError(f"`ports` must have one port per server: expected {count}, got {len(ports)}")
+        _check_ports(ports, count)
         self._count = count
         self._ports = ports
         self._with_bus = with_bus

@@ -148,7 +148,7 @@ def test_an_interrupted_search_does_not_claim_that_there_was_nothing_to_try(resu
 def test_the_summary_names_kinds_that_were_not_selected_or_need_other_servers(results):
     results.chosen = ["lost_request", "kill"]
     lines = lines_of(results)
-    assert lines[1].endswith("not selected by --redis-fault-kinds")
+    assert lines[1].endswith("not selected; add concurrent_call to --redis-fault-kinds")
     assert lines[-1] == "Not tried: kill. Use redis_cluster or redis_sentinel."
 
 

@@ -14,6 +14,7 @@ from pyredis_cluster.finders.faults import resolve_strict_kinds
         (Cluster, {"primarys": 3}, TypeError, "Did you mean 'primaries'?"),
         (Cluster, {"replicas": 1}, TypeError, "Did you mean 'replicas_per_primary'?"),
         (Cluster, {"primaries": "3"}, TypeError, "primaries must be an integer, not '3'"),
+        (Cluster, {"ports": 7000}, TypeError, "such as range(7000, 7006)"),
         (SentinelGroup, {"sentinel": 3}, TypeError, "Did you mean 'sentinels'?"),
         (Server, {"maxmemory": "1mb"}, TypeError, "pass config={'maxmemory': ...}"),
         (Server, {"password": "x"}, TypeError, "pass config={'requirepass': ...}"),

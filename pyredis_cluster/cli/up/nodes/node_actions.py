@@ -36,6 +36,8 @@ async def act_on_node(fleet: Fleet, action: str, port: int) -> str:
         )
     if action in ("stop", "kill") and not node.is_up:
         return f"{address} is already down."
+    if action in ("pause", "resume") and not node.is_up:
+        raise UpError(f"{address} is down. Start it with `pyredis-cluster node start {port}`.")
     warning = await _warn_of_resync(fleet, port) if action == "start" else ""
     fleet.awaited_nodes.add(node)
     try:
