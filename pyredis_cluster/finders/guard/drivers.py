@@ -15,7 +15,7 @@ from pyredis_cluster.finders.guard.call_stack import calling_frames, is_called_b
 from pyredis_cluster.finders.guard.policy import SideEffectPolicy
 from pyredis_cluster.finders.guard.sql import is_temporary_sqlite
 from pyredis_cluster.finders.points import Obstacle
-from pyredis_cluster.finders.project import package_of
+from pyredis_cluster.finders.project import PROJECT, package_of
 
 DRIVER_METHODS: Final = frozenset(
     {"execute", "executemany", "executescript", "callproc", "commit", "copy", "copy_from", "copy_expert"}
@@ -63,6 +63,20 @@ def is_work_of_orm() -> bool:
     for frame in calling_frames():
         if not is_driver(package_of(frame)):
             return is_in_module(frame, *_ORMS) and frame.f_code.co_name not in _CALLBACK_RUNNERS
+    return False
+
+
+def may_hold_driver_objects() -> bool:
+    """Return whether the current code is an ORM, or a library that wraps or extends an ORM's methods.
+
+    Such a library, and Django's own test cases, can reach the driver's connection. That alone does no harm:
+    `check_driver_call` still reports any statement that they run on it.
+    """
+    for frame in calling_frames():
+        if PROJECT.file_of(frame).is_project_code or frame.f_code.co_name in _CALLBACK_RUNNERS:
+            break
+        if is_in_module(frame, *_ORMS, "django.test.testcases"):
+            return True
     return False
 
 

@@ -16,7 +16,13 @@ from typing import Any, Final
 
 from pyredis_cluster.finders.guard import harmless
 from pyredis_cluster.finders.guard.call_stack import calling_frames, is_called_by_runner, is_in_extra_call
-from pyredis_cluster.finders.guard.drivers import DIRECT_DRIVER_USE, is_driver, is_in_driver, is_work_of_orm
+from pyredis_cluster.finders.guard.drivers import (
+    DIRECT_DRIVER_USE,
+    is_driver,
+    is_in_driver,
+    is_work_of_orm,
+    may_hold_driver_objects,
+)
 from pyredis_cluster.finders.guard.origins import compiled_modules_behind, defining_module
 from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy
 from pyredis_cluster.finders.guard.references import reachable_from
@@ -151,8 +157,15 @@ class UnseenWatch:
                 type(value) is BuiltinFunctionType and _is_standard(module_name)
             ):
                 continue
-            is_harmless &= self._check_module(module_name, frame)
+            is_harmless &= self._check_reachable_module(module_name, frame)
         return is_harmless
+
+    def _check_reachable_module(self, module_name: str, frame: FrameType) -> bool:
+        """Like `_check_module`, for a module that a function can reach, but has not called."""
+        package, _, _ = module_name.partition(".")
+        if is_driver(package) and package not in self._harmless_packages and may_hold_driver_objects():
+            return False
+        return self._check_module(module_name, frame)
 
     def _check_module(self, module_name: str, frame: FrameType, name: str = "") -> bool:
         """Return True if a compiled module is harmless. Otherwise, report its use and return False.

@@ -66,6 +66,17 @@ def test_django_may_use_a_driver_but_not_as_a_commit_hook(effects, name, is_effe
     assert bool(rehearse(called_from("django.db.backends.base", effects["SQL driver"], name))) == is_effect
 
 
+@pytest.mark.parametrize(("caller", "is_effect"), [("django.db.backends.base", False), ("mailer", True)])
+def test_a_wrapper_of_an_orms_method_may_reach_a_compiled_driver(monkeypatch, caller, is_effect):
+    import crcmod._crcfunext
+
+    monkeypatch.setattr(crcmod, "paramstyle", "format", raising=False)  # This makes it a driver.
+    namespace = {"__name__": "tracing", "connection": crcmod._crcfunext._crc8}
+    path = os.path.join(site.getsitepackages()[-1], "tracing.py")
+    exec(compile("def is_open(): return connection is not None", path, "exec"), namespace)
+    assert bool(rehearse(called_from(caller, partial(namespace["is_open"])))) == is_effect
+
+
 def test_any_code_may_use_the_socket_of_an_orms_driver_but_no_other_socket_to_that_server():
     reported = []
     policy = SideEffectPolicy(reported.append, None)
