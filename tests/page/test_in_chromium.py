@@ -139,7 +139,7 @@ def test_a_partition_has_two_views_and_loses_writes(browser: Browser, tmp_path: 
         user.select(1)
         expect(owner).to_have_text(f"D {d}")
 
-        expect(user.story).to_contain_text(re.compile(r"\d+ acknowledged writes lost"))
+        expect(user.story).to_contain_text(re.compile(r"has lost \d+ acknowledged writes"))
         expect(user.page.locator("#lost")).not_to_have_text("0")
         user.press("Heal")
         user.show_all()

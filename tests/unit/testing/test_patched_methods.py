@@ -54,7 +54,7 @@ async def compare_outages(name, by_url, direct):
         with break_in_this_thread(name):
             expected = await ping(by_url)
             assert await ping(direct) == expected
-        assert is_connected or "simulated outage" in expected
+        assert is_connected or "104" in expected  # Old versions of redis-py show only the number.
         assert [await ping(by_url), await ping(direct)] == [True, True]
 
 
