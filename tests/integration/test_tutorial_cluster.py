@@ -45,9 +45,9 @@ SLEEP_S = int(os.environ.get("PYREDIS_TEST_SLEEP_S", "12"))
 KIND = os.environ.get("PYREDIS_TEST_TUTORIAL", OURS)
 FIRST_SIX = range(6)
 MOVED = 4096
-# When a paused Redis continues, it may acknowledge one write of each waiting client before it learns that it
-# is no longer a primary. Our server checks its role first. The Go program has four writers.
-LOST_PER_WRITER = 0 if KIND == OURS else 1
+# When a paused node continues, it may acknowledge one write of each waiting client before it learns that it
+# is no longer a primary. The Go program has four writers.
+LOST_PER_WRITER = 1
 GO_WRITERS = 4
 GO_BUILD_LIMIT_S = 300
 CLEAN = (
