@@ -112,14 +112,14 @@ def release_of(program: Program) -> str:
     return ("valkey-" if program.is_valkey else "") + program.version
 
 
-def for_release(program: Program, section: Section) -> Section:
+def for_release(program: Program, section: Section, resp: int = 2) -> Section:
     """The section without the lines of `older_releases.txt` for this real server.
 
     Some packages have an older release than the emulated one. These lines meet bugs that were fixed
     in between.
     """
     listed = [
-        each for each in differences() if each.covers(release_of(program), section, resp=3, cluster=False)
+        each for each in differences() if each.covers(release_of(program), section, resp=resp, cluster=False)
     ]
     return replace(
         section, steps=tuple(step for step in section.steps if not any(each.matches(step) for each in listed))

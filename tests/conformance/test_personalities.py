@@ -64,7 +64,7 @@ def test_transcripts(
         known = [each for each in differences() if each.covers(version, section, resp=resp, cluster=cluster)]
         if any("crashes" in each.marks for each in known):
             continue
-        for step, real, ours in servers.run(for_release(servers.real.program, section), resp):
+        for step, real, ours in servers.run(for_release(servers.real.program, section, resp), resp):
             covering = [each for each in known if each.matches(step)]
             expected |= {each.subject(section, step) for each in covering if "perhaps" not in each.marks}
             if same_reply(real, ours, step.comparison):
