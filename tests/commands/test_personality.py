@@ -16,6 +16,8 @@ from pyredis_cluster.execution.interfaces.cluster import Cluster
 from pyredis_cluster.version import RELEASES, is_valkey, name_of
 from tests.support.inprocess import Harness
 
+pytestmark = pytest.mark.level(2)
+
 OLDER = ["6.2", "7.0"]
 
 

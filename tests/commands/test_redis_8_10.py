@@ -13,6 +13,8 @@ from pyredis_cluster.server.errors import StartError
 from tests.support.inloop import peer
 from tests.support.wire import encode
 
+pytestmark = pytest.mark.level(2)
+
 DATA = (
     *("RPUSH list a b c d", "SADD one a b c", "SADD two c d", "SET text x"),
     *(f"XADD {key} {number} f v" for key in "st" for number in (1, 2, 3)),
@@ -90,7 +92,6 @@ async def test_replies_differ_from_those_of_8_8(lines):
         assert reply.startswith(CASES[lines]) == (version == "8.10"), reply
 
 
-@pytest.mark.level(2)
 @virtual_time
 async def test_writes_reach_the_replicas_and_the_aof_of_a_cluster():
     async with Cluster(primaries=1, redis_version="8.10", config={"appendonly": True}) as cluster:

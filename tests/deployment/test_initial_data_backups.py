@@ -11,6 +11,8 @@ from pyredis_cluster.server.storage.key_files import DumpedKey, encode_keys
 from tests.deployment.test_initial_data_files import get_start_error, make_dump
 from tests.support.wire import encode
 
+pytestmark = pytest.mark.level(2)
+
 MANIFEST = b"file a.aof.1.base.rdb seq 1 type b\nfile a.aof.1.incr.aof seq 1 type i\n"
 MONTH_S = 30 * 86400
 
@@ -276,7 +278,6 @@ def test_invalid_load_options_and_a_file_name_as_seed_are_refused(kind, tmp_path
         kind(load="x", load_db="2")
 
 
-@pytest.mark.level(2)
 def test_load_options_can_be_set_in_the_ini_file_and_in_markers(pytester):
     (pytester.path / "x").write_text("SET zero 1\nSELECT 2\nSET two 1\nINCR")
     pytester.makeini(

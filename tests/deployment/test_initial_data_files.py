@@ -11,6 +11,8 @@ from pyredis_cluster import Cluster, Server
 from pyredis_cluster.server.errors import StartError
 from tests.support.wire import encode
 
+pytestmark = pytest.mark.level(2)
+
 LINES = '# users\n\nSET name "Zoë B"\n  // queues\nRPUSH jobs a "b\\nc"\n'
 RESP = encode(["SET", "name", "Zoë B".encode()]) + encode(["RPUSH", "jobs", "a", "b\nc"])
 LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
@@ -48,7 +50,6 @@ def test_command_files_load_in_each_format_and_encoding(tmp_path, content):
         assert server.run("LRANGE", "jobs", 0, -1) == [b"a", b"b\nc"]
 
 
-@pytest.mark.level(2)
 def test_loading_waits_for_a_script_that_runs_longer_than_busy_reply_threshold(tmp_path):
     (tmp_path / "data").write_text("EVAL \"for n = 1, 20000 do redis.call('INCR', 'n') end\" 0\nINCR n")
     with Server(load=tmp_path / "data", config={"busy-reply-threshold": 1}) as server:
@@ -98,7 +99,6 @@ def test_the_load_error_names_the_missing_file_or_the_missing_module_option(tmp_
     assert "--modules all" in text
 
 
-@pytest.mark.level(2)
 def test_loading_several_dumps_gives_every_cluster_node_the_functions_and_search_indexes(tmp_path):
     shared = ["FUNCTION", "LOAD", LIBRARY], ["FT.CREATE", "all", "SCHEMA", "n", "NUMERIC"]
     dumps = [make_dump(tmp_path / key, *shared, ["HSET", key, "n", 1], modules="search") for key in "ab"]

@@ -21,6 +21,8 @@ from tests.deployment.test_initial_data_backups import (
 )
 from tests.deployment.test_initial_data_files import get_start_error, make_dump
 
+pytestmark = pytest.mark.level(2)
+
 CURRENT = {"a": "1", "b": "1"}
 SLOT_OF_A = 15495
 LATER_S = 2**33

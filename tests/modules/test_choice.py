@@ -73,7 +73,6 @@ def test_the_log_and_the_story_say_how_to_turn_a_module_on():
         assert advice in str(server.events)
 
 
-@pytest.mark.level(2)
 def test_the_configuration_of_redis_stack_starts(tmp_path):
     [port] = free_ports(1)
     files = [
@@ -93,7 +92,6 @@ def test_the_configuration_of_redis_stack_starts(tmp_path):
     release_port(port)
 
 
-@pytest.mark.level(2)
 @pytest.mark.parametrize(("version", "most"), [("7.2", 0), ("8.6", 2)])
 def test_a_module_is_imported_at_its_first_use(version, most):
     program = f"""

@@ -8,8 +8,6 @@ from pyredis_cluster import Server
 from tests.modules.recorded import Talk, real_modules
 from tests.support.program import wait_until
 
-pytestmark = pytest.mark.level(2)
-
 FULL_BLOOM = "BF.RESERVE k 0.001 2 NONSCALING; BF.MADD k 1 2"
 FULL_CUCKOO = "CF.RESERVE k 2 BUCKETSIZE 1 EXPANSION 0; CF.INSERT k ITEMS 1 2 3 4 5 6 7"
 FAILURES = [

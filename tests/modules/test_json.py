@@ -112,7 +112,6 @@ COSTLY = {
 }
 
 
-@pytest.mark.level(2)
 @pytest.mark.parametrize("case", COSTLY)
 def test_a_small_request_with_a_great_cost_is_refused(talk, case):
     document, name, *words = COSTLY[case]
@@ -130,7 +129,6 @@ def test_a_large_document_has_a_larger_budget(talk, monkeypatch):
     assert talk.ask("JSON.GET", "k", "$..[?(@.b==7||@.b==9)].b").text == b"[7,9]"
 
 
-@pytest.mark.level(2)
 def test_the_kept_size_follows_each_write(talk):
     for seed in range(200):
         random = Random(seed)
@@ -173,7 +171,6 @@ def damaged(random, text):
     return b"".join(pieces)
 
 
-@pytest.mark.level(2)
 def test_damaged_paths_and_values_raise_only_value_errors():
     accepted = 0
     for random in map(Random, range(1500)):
@@ -190,7 +187,6 @@ def test_damaged_paths_and_values_raise_only_value_errors():
     assert 300 < accepted < 2000
 
 
-@pytest.mark.level(2)
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_documents_are_kept_in_files(preamble):
     options = ("--modules", "json", "--appendonly", "yes", "--aof-use-rdb-preamble", preamble, *OPTIONS)
@@ -206,7 +202,6 @@ def test_documents_are_kept_in_files(preamble):
             ] * 2
 
 
-@pytest.mark.level(2)
 @pytest.mark.parametrize("real_sends", [True, False])
 def test_exchange_with_the_real_module(real_sends):
     with real_modules(*OPTIONS) as real, running(our_program("7.4"), "--modules", "all", *OPTIONS) as ours:

@@ -5,7 +5,6 @@ import pytest
 from pyredis_cluster import Server
 
 
-@pytest.mark.level(2)
 @pytest.mark.parametrize(
     ("create", "grow"),
     [

@@ -79,7 +79,6 @@ def test_the_seed_of_the_server_decides_the_random_numbers():
     assert counts(1) == counts(1) != counts(2)
 
 
-@pytest.mark.level(2)
 def test_a_reshard_and_a_failover_keep_the_values():
     slot = key_slot(b"a")
     with Cluster(node_timeout_ms=1000, **WITH_BF) as cluster:
@@ -93,7 +92,6 @@ def test_a_reshard_and_a_failover_keep_the_values():
         assert ask(replica.port, *DUMPING) == dumps
 
 
-@pytest.mark.level(2)
 @pytest.mark.real_server
 def test_snapshots_pass_through_a_real_server():
     quick = ("--repl-diskless-sync-delay", "0")

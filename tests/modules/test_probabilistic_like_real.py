@@ -8,7 +8,7 @@ import pytest
 from pyredis_cluster import Server
 from tests.modules.recorded import Talk, notation, real_modules
 
-pytestmark = [pytest.mark.level(2), pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 SEEDS = range(int(os.environ.get("PYREDIS_TEST_PROBABILISTIC_SEEDS", "4")))
 

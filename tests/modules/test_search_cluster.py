@@ -18,8 +18,6 @@ from tests.modules.recorded import Talk, notation
 from tests.support.replicating import wait_until
 from tests.support.up import up_with_faults
 
-pytestmark = pytest.mark.level(2)
-
 COUNTING = ("FT.SEARCH", "index", "*", "LIMIT", 0, 0)
 
 

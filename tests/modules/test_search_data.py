@@ -161,7 +161,6 @@ def test_snapshots_and_resets_of_tests(server):
     assert has_everything(server.port)
 
 
-@pytest.mark.level(2)
 def test_files_need_the_module_only_if_they_hold_its_data(tmp_path):
     with Server(config={"dir": str(tmp_path)}, **SEARCH) as server:
         ask(server.port, "FT.CREATE i SCHEMA t TEXT", "SAVE")
@@ -194,7 +193,6 @@ def test_redis_8_checks_the_prefixes_of_an_index_against_the_user():
         ]
 
 
-@pytest.mark.level(2)
 @pytest.mark.real_server
 def test_files_are_exchanged_with_the_real_modules(tmp_path):
     with real_modules() as real:
@@ -207,7 +205,6 @@ def test_files_are_exchanged_with_the_real_modules(tmp_path):
         assert has_everything(real.port)
 
 
-@pytest.mark.level(2)
 @pytest.mark.real_server
 def test_a_replica_of_the_real_modules(server):
     with real_modules("--repl-diskless-sync-delay", "0") as real:
@@ -218,7 +215,6 @@ def test_a_replica_of_the_real_modules(server):
         assert ask(server.port, "FT._LIST") == ["[+people +notes]"]
 
 
-@pytest.mark.level(2)
 def test_damaged_definitions_are_refused_or_usable():
     harness, random = Harness(**SEARCH), Random(1)
     for line in DEFINING:

@@ -37,7 +37,6 @@ def harness():
     return harness
 
 
-@pytest.mark.level(2)
 @pytest.mark.parametrize("version", ["7.4", "8.6"])
 def test_damaged_requests_of_the_transcripts(version):
     """A handler that raises anything but CommandError fails the test."""
@@ -123,7 +122,6 @@ def test_edit_distances_are_those_of_the_definition():
             assert min(found, most + 1) == min(distance(wanted, text[:length]), most + 1)
 
 
-@pytest.mark.level(2)
 def test_lists_of_lists_cannot_grow_without_end(harness):
     copy = f"APPLY split('{','.join(map(str, range(1000)))}') AS k GROUPBY 1 @k REDUCE FIRST_VALUE 1 @x AS x"
     step = f"{copy} GROUPBY 0 REDUCE RANDOM_SAMPLE 2 @x 1000 AS x "

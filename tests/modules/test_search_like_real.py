@@ -11,7 +11,7 @@ from tests.modules import random_search, search_samples
 from tests.modules.recorded import Talk, notation, real_modules
 from tests.modules.search_calculations import stated_difference
 
-pytestmark = [pytest.mark.level(2), pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 SEEDS = range(int(os.environ.get("PYREDIS_TEST_SEARCH_SEEDS", "4")))
 

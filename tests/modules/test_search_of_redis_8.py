@@ -284,7 +284,6 @@ def test_hybrid_opens_both_cursors_or_none():
         assert "+index_total :0" in ask("FT.INFO i")
 
 
-@pytest.mark.level(2)
 def test_the_additions_cover_all_shards(ask_8_10):
     with Cluster(redis_version="8.10") as cluster, asking(cluster.primaries[0].port) as ask:
         client = cluster.client()

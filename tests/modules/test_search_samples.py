@@ -11,7 +11,6 @@ from tests.modules.search_samples import SAMPLE, SETS, replies
 RECORDED = list(map(json.loads, SAMPLE.read_text("ascii").splitlines()))
 
 
-@pytest.mark.level(2)
 @pytest.mark.parametrize(
     ("version", "names"),
     [("7.4", list(SETS)), ("8.0", ["dialect 1", "dialect 2"]), ("8.6", ["dialect 1", "dialect 2"])],

@@ -57,7 +57,6 @@ def test_a_restart_keeps_samples_labels_and_open_buckets(form, tmp_path):
 
 
 @pytest.mark.parametrize("load", ["disabled", "swapdb"])
-@pytest.mark.level(2)
 def test_a_replica_has_the_times_of_its_primary(load):
     config = {"repl-diskless-sync-delay": 0, "repl-diskless-load": load}
     with Server(config=config, **WITH_SERIES) as primary, Server(config=config, **WITH_SERIES) as replica:
@@ -98,7 +97,6 @@ def test_events():
         assert [(each["channel"][18:] + b" " + each["data"]).decode() for each in messages] == expected
 
 
-@pytest.mark.level(2)
 @pytest.mark.parametrize("version", ["7.4", "8.6"])
 def test_queries_cover_all_shards_through_a_reshard_and_a_failover(version):
     lines = [f"TS.ADD key{number} {number % 3} {number} LABELS room 1" for number in range(9)]

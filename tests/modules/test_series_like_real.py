@@ -11,7 +11,7 @@ from pyredis_cluster.modules.timeseries.series import POLICIES
 from tests.modules.recorded import Talk, notation, real_modules
 from tests.support.program import wait_until
 
-pytestmark = [pytest.mark.level(2), pytest.mark.real_server]
+pytestmark = pytest.mark.real_server
 
 SEEDS = range(int(os.environ.get("PYREDIS_TEST_SERIES_SEEDS", "6")))
 

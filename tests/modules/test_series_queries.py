@@ -104,7 +104,6 @@ def test_a_timeout_returns_the_samples_of_that_moment(harness):
     assert reader.read_all() == [[harness.run("TS.GET a")]]
 
 
-@pytest.mark.level(2)
 def test_in_a_cluster():
     with Cluster(redis_version="8.10") as cluster:
         port = cluster.node_for("a").port

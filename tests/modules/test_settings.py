@@ -109,9 +109,7 @@ def play(port, lines):
             assert expected in reply if expected else not reply.startswith("-"), (request, reply)
 
 
-@pytest.mark.parametrize(
-    "version", ["7.4", "8.6", pytest.param("real", marks=[pytest.mark.real_server, pytest.mark.level(2)])]
-)
+@pytest.mark.parametrize("version", ["7.4", "8.6", pytest.param("real", marks=pytest.mark.real_server)])
 @pytest.mark.parametrize("case", CASES)
 def test_arguments_act(version, case):
     file, arguments, _, lines = case
@@ -187,7 +185,6 @@ def test_a_reset_goes_back_to_the_arguments():
         )
 
 
-@pytest.mark.level(2)
 def test_default_rules_in_a_cluster():
     config = {"ts-compaction-policy": "max:10m:1h"}
     with Cluster(redis_version="8.6", config=config) as cluster:

@@ -11,8 +11,6 @@ from pyredis_cluster.modules import shortlist
 from pyredis_cluster.modules.shortlist import Shortlist
 from tests.support.inprocess import Harness
 
-pytestmark = pytest.mark.level(2)
-
 pytest.importorskip("numpy")
 
 DIMENSIONS = 6

@@ -5,6 +5,8 @@ import pytest
 from pyredis_cluster import Server
 from tests.modules.recorded import TRANSCRIPTS, played, sections_of
 
+pytestmark = pytest.mark.level(1)
+
 SECTIONS = {
     f"{path.stem}: {title}": lines
     for path in sorted(TRANSCRIPTS.glob("*.txt"))

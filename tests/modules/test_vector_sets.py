@@ -56,7 +56,6 @@ def test_memory_is_counted_and_freed(server):
     assert server.run("EXISTS", "k") == 0
 
 
-@pytest.mark.level(2)
 def test_a_snapshot_builds_the_graph_in_steps_and_ignores_later_changes(server):
     fill(server.run, "k", 1000, 16, "M", "4")
     keyspace = server.state.keyspace
@@ -105,7 +104,6 @@ def test_damaged_data_is_refused_or_usable(server, quantization):
 
 @pytest.mark.parametrize("preamble", [True, False])
 @virtual_time
-@pytest.mark.level(2)
 async def test_the_aof_and_replicas_get_every_change(preamble):
     config = NEWEST | {"appendonly": True, "aof-use-rdb-preamble": preamble, "enable-debug-command": "yes"}
     async with Server(config=config) as node, Server(config=config) as replica:

@@ -14,7 +14,6 @@ _DEFAULTS = {
     "commands": 1,
     "deployment": 1,
     "docs": 1,
-    "modules": 1,
     "planted": 1,
     "unit/server/*": 2,
     "unit": 1,

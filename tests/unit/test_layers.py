@@ -15,6 +15,8 @@ import pytest
 import pyredis_cluster
 from pyredis_cluster.finders.private_names import PRIVATE_NAMES
 
+pytestmark = pytest.mark.level(2)
+
 PACKAGE = "pyredis_cluster"
 ROOT = Path(pyredis_cluster.__file__).parent
 
