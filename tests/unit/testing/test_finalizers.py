@@ -20,18 +20,9 @@ class Cycle:
         self.cycle = self
 
 
-@pytest.fixture(scope="module", autouse=True)
-def _freeze_again():
-    """Later tests need short collections; see `pytest_collection` in conftest.py."""
-    yield
-    gc.collect()
-    gc.freeze()
-
-
 @pytest.fixture(autouse=True)
-def _restore_collector():
+def _restore_collector(_nothing_frozen):
     thresholds = gc.get_threshold()
-    gc.unfreeze()
     yield
     gc.set_threshold(*thresholds)
     gc.unfreeze()

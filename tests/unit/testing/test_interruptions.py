@@ -19,7 +19,7 @@ from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.testing.loop_thread import SHARED
 from tests.support.program import wait_until
 
-pytestmark = pytest.mark.usefixtures("_long_wait_for_loop")
+pytestmark = pytest.mark.usefixtures("_long_wait_for_loop", "_nothing_frozen")
 
 ONCE = {"retry": Retry(NoBackoff(), 0), "socket_timeout": 5}
 needs_direct = pytest.mark.skipif(sys.platform == "win32", reason="Windows has no direct connections")
