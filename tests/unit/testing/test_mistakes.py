@@ -7,6 +7,8 @@ import pytest
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.finders.faults import resolve_strict_kinds
 
+pytest_plugins = "pytester"
+
 
 @pytest.mark.parametrize(
     ("kind", "options", "error", "ending"),
