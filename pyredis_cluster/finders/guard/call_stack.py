@@ -6,10 +6,12 @@ the package is somewhere on the stack.
 
 from __future__ import annotations
 
+import gc
 import sys
+import weakref
 from collections.abc import Iterator
 from types import FrameType
-from typing import Final
+from typing import Any, Final
 
 from pyredis_cluster.finders.inject.call_scheduler import ScheduledCall
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
@@ -67,6 +69,27 @@ def is_called_by_runner(frame: FrameType) -> bool:
         if PROJECT.file_of(outer).role is not Role.MACHINERY:
             return False
     return False
+
+
+def is_called_by_python(frame: FrameType) -> bool:
+    """Return whether a frame runs inside a finalizer, an import hook, or a callback of `gc` or `weakref`.
+
+    Python may call these at any moment, even for a library that the application does not use.
+    """
+    gc_callbacks = [getattr(callback, "__code__", None) for callback in getattr(gc, "callbacks", ())]
+    return any(
+        outer.f_code.co_name in ("__del__", "find_spec")
+        or outer.f_code in gc_callbacks
+        or _is_weakref_callback(outer)
+        for outer in frames_from(frame)
+    )
+
+
+def _is_weakref_callback(frame: FrameType) -> bool:
+    """Return whether a function has a dead weak reference as an argument, as such a callback does."""
+    code = frame.f_code
+    arguments: list[Any] = [frame.f_locals.get(name) for name in code.co_varnames[: code.co_argcount]]
+    return any(issubclass(type(argument), weakref.ref) and argument() is None for argument in arguments)
 
 
 def is_own_wrapper(frame: FrameType) -> bool:

@@ -15,7 +15,12 @@ from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any, Final
 
 from pyredis_cluster.finders.guard import harmless
-from pyredis_cluster.finders.guard.call_stack import calling_frames, is_called_by_runner, is_in_extra_call
+from pyredis_cluster.finders.guard.call_stack import (
+    calling_frames,
+    is_called_by_python,
+    is_called_by_runner,
+    is_in_extra_call,
+)
 from pyredis_cluster.finders.guard.drivers import (
     DIRECT_DRIVER_USE,
     is_driver,
@@ -28,12 +33,9 @@ from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy
 from pyredis_cluster.finders.guard.references import reachable_from
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
-from pyredis_cluster.finders.senders import frames_from
 
 _WATCHED_LOOPS: Final = frozenset({"uvloop", "_overlapped"})
 """`loops.py` watches the effects of these modules."""
-_CALLED_BY_PYTHON: Final = ("__del__", "find_spec")
-"""Python itself runs the finalizers and import hooks of any library, even if the application does not."""
 _CFFI: Final = ("_cffi_backend", "cffi")
 _MOCK_IT: Final = "Mock the code that uses it, or use try_interleavings."
 
@@ -136,7 +138,7 @@ class UnseenWatch:
         if package in libraries or package in self._harmless_packages or package in harmless.LANGUAGE_HELPERS:
             return True
         is_repeated = self._policy.phase is Phase.EXTRA_CALLS and is_in_extra_call()
-        if is_repeated and not _is_called_by_python(frame) and not _is_needed_by_orm(package):
+        if is_repeated and not is_called_by_python(frame) and not _is_needed_by_orm(package):
             self._policy.report_effect(
                 Obstacle(
                     f"a repeated call would run {package}, which the tests do not use",
@@ -192,11 +194,6 @@ class UnseenWatch:
             return
         advice = _MOCK_IT if _is_standard(package) else f"{_MOCK_IT} {_harmless_package_hint(package)}"
         self._policy.report_effect(Obstacle(reason, advice))
-
-
-def _is_called_by_python(frame: FrameType) -> bool:
-    """Return whether a frame runs inside a finalizer or an import hook, which Python calls by itself."""
-    return any(outer.f_code.co_name in _CALLED_BY_PYTHON for outer in frames_from(frame))
 
 
 def _is_needed_by_orm(package: str) -> bool:

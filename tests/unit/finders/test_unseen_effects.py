@@ -155,6 +155,39 @@ def test_a_library_that_only_a_repeated_call_uses_is_blocked_until_it_is_declare
     assert (report["rules"], [each["reason"] for each in report["unchecked"]]) == (rules, reasons)
 
 
+CALLBACKS = """
+import gc, site, weakref
+
+library = {"__name__": "profiler"}
+exec(compile("def note(first=0, second=0): pass", site.getsitepackages()[-1] + "/p.py", "exec"), library)
+
+def of_collector():
+    gc.callbacks.append(library["note"])
+    try:
+        gc.collect(0)
+    finally:
+        gc.callbacks.remove(library["note"])
+
+def of_reference():
+    garbage = set()
+    reference = weakref.ref(garbage, library["note"])
+    del garbage
+
+def of_finalize():
+    weakref.finalize(set(), library["note"])
+
+of_finalize()  # The first use registers an exit handler, which is a side effect.
+"""
+
+
+@pytest.mark.level(2)
+@pytest.mark.parametrize("callback", ["of_collector", "of_reference", "of_finalize"])
+def test_a_callback_that_python_runs_during_a_repeated_call_is_no_use_of_its_library(search, callback):
+    app = CALLBACKS + SIGN_UP.replace('click.unstyle("taken")', f'{callback}() or "taken"')
+    report = search("def test_it(plain): app.sign_up(plain)", "--redis-fault-kinds=concurrent_call", app=app)
+    assert (report["rules"], report["unchecked"]) == (["race_condition"], [])
+
+
 @pytest.mark.level(2)
 def test_a_file_write_only_in_a_repeated_call_is_blocked_and_listed_as_not_checked(search, pytester):
     app = SIGN_UP.replace('click.unstyle("taken")', 'open("taken.txt", "w").close()')
