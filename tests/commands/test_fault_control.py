@@ -267,7 +267,8 @@ class TestOtherNodesOfUp:
 
     def test_processes_tell_their_story_and_refuse_to_move_time(self, tmp_path: Path) -> None:
         with up_with_faults(tmp_path, "--processes") as (process, ports):
-            assert b"clock with --processes" in ask(ports[0], "FAULT", "CLOCK", "ADVANCE", 1)
+            reply = ask(ports[0], "FAULT", "CLOCK", "ADVANCE", 1)
+            assert reply == b"-ERR cannot change the nodes' clock with --processes\r\n"
             ask(ports[4], "CLUSTER", "FAILOVER")
             process.wait_for(told := f"127.0.0.1:{ports[4]} is a primary")
             assert told.encode() in ask(ports[0], "FAULT", "EVENTS")
