@@ -54,7 +54,8 @@ async def compare_outages(name, by_url, direct):
         with break_in_this_thread(name):
             expected = await ping(by_url)
             assert await ping(direct) == expected
-        assert is_connected or "104" in expected  # Old versions of redis-py show only the number.
+        # Old versions of redis-py replace the error's text, and keep only its number.
+        assert is_connected or "simulated outage" in expected or "Error 104 " in expected
         assert [await ping(by_url), await ping(direct)] == [True, True]
 
 
