@@ -15,8 +15,13 @@ def from_primary(sentinels):
 @planted("stale_read", from_replica, from_primary, "SET profile:ann Anne", fixture="redis_sentinel")
 def reading_ones_own_write(servers, reader):
     sentinels = servers.sentinel_client()
-    persistently(sentinels.master_for("mymaster").set, "profile:ann", "Ann")
-    assert persistently(reader(sentinels).get, "profile:ann") == b"Ann"
+    try:
+        with sentinels.master_for("mymaster") as primary, reader(sentinels) as source:
+            persistently(primary.set, "profile:ann", "Ann")
+            assert persistently(source.get, "profile:ann") == b"Ann"
+    finally:
+        for sentinel in sentinels.sentinels:
+            sentinel.close()
 
 
 def own_database(servers):

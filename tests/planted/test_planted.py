@@ -7,6 +7,7 @@ code that uses WAIT can survive. Other twins get the kind that finds their bug.
 from __future__ import annotations
 
 import json
+from contextlib import ExitStack
 
 import pytest
 
@@ -48,8 +49,15 @@ def prepare(case, servers):
 
 
 def play(case, servers, variant):
+    """Run a scenario, and close the clients that it got from `servers.client()`.
+
+    A test plays dozens of times, and a client that is left to the garbage collector may cause a warning.
+    """
     prepare(case, servers)
-    case.scenario(servers, variant)
+    new_client = servers.client
+    with ExitStack() as clients, pytest.MonkeyPatch.context() as patch:
+        patch.setattr(servers, "client", lambda **options: clients.enter_context(new_client(**options)))
+        case.scenario(servers, variant)
 
 
 def test_each_rule_and_fault_kind_has_a_planted_bug():
