@@ -1,6 +1,6 @@
 """Plans for a slot that is migrating or importing on some node, or that has several owners.
 
-The cases, the order of the steps and the texts are those of redis-cli's `fix`.
+The cases, the order of the steps and the texts are those of redis-cli's `fix`, except where noted.
 """
 
 from __future__ import annotations
@@ -134,7 +134,7 @@ class _OpenSlot:
         self.plan.say(Tone.INFO, ">>> No single clear owner for the slot, selecting an owner by # of keys...")
         owner = most_keys(self.holdings)
         self.plan.say(Tone.WARNING, f"*** Configuring {owner} as the slot owner")
-        self.plan.steps += [CloseSlot(owner, self.slot), TakeSlot(owner, self.slot)]
+        self.plan.steps += [CloseSlot(owner, self.slot), *_takeover_steps(owner, self.slot, self.holdings)]
         _discard(self.migrating, owner)
         _discard(self.importing, owner)
         return owner
@@ -236,6 +236,16 @@ class _OpenSlot:
         return True
 
 
+def _takeover_steps(owner: Node, slot: int, holdings: Sequence[Holding]) -> list[Step]:
+    """Return the steps that make `owner` claim a slot, while the other nodes keep their keys.
+
+    A node that learns from gossip that it has lost a slot deletes the slot's keys. So an old owner with keys
+    gives the slot up first. redis-cli tells it only afterwards, and loses the keys if gossip is faster.
+    """
+    old_owners = [held.node for held in holdings if held.owns and held.key_count and held.node is not owner]
+    return [*(ForgetSlot(node, slot) for node in old_owners), TakeSlot(owner, slot)]
+
+
 def gather_steps(node: Node, owner: Node, slot: int) -> list[Step]:
     """Return the steps that move the keys of a slot from `node`, which does not own the slot, to `owner`.
 
@@ -261,7 +271,7 @@ def plan_multiple_owners(slot: int, holdings: Sequence[Holding]) -> FixPlan:
     plan.say(Tone.INFO, f">>> Fixing multiple owners for slot {slot}...")
     owner = most_keys([held for held in holdings if held.owns or held.key_count])
     plan.say(Tone.INFO, f">>> Setting slot {slot} owner: {owner}")
-    plan.steps.append(TakeSlot(owner, slot))
+    plan.steps += _takeover_steps(owner, slot, holdings)
     for held in holdings:
         if held.node is owner:
             continue

@@ -119,6 +119,7 @@ def test_keys_in_a_node_that_is_not_the_owner_make_two_owners(three: Three) -> N
     one, two = three.one, three.two
     assert acts(plan.steps) == [
         CloseSlot(two, SLOT),
+        ForgetSlot(one, SLOT),
         TakeSlot(two, SLOT),
         ForgetSlot(one, SLOT),
         AssignSlot(one, SLOT, two),
@@ -173,6 +174,7 @@ def test_of_several_owners_who_has_most_keys_gets_all(three: Three) -> None:
     plan = plan_multiple_owners(SLOT, three.holdings(1, 2, 0))
     one, two, last = three.nodes
     assert acts(plan.steps) == [
+        ForgetSlot(one, SLOT),
         TakeSlot(two, SLOT),
         ForgetSlot(one, SLOT),
         AssignSlot(one, SLOT, two),
