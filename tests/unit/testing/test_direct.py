@@ -53,6 +53,14 @@ def raw(server):
     return direct_client(server.host, server.port)
 
 
+def answers_in_time(client):
+    """On a busy machine, a client with a short timeout may need several attempts to connect."""
+    try:
+        return client.ping()
+    except redis.TimeoutError:
+        return False
+
+
 def test_most_requests_of_a_fixture_client_run_in_the_clients_own_thread(redis_server, threads):
     with redis_server.client() as client:
         assert [client.incr("n") for _ in range(100)] == list(range(1, 101))
@@ -201,7 +209,7 @@ def test_an_injected_error_reaches_the_client_and_a_blocked_link_or_a_pause_caus
 
 def test_a_large_write_whose_reply_timed_out_is_applied_when_the_paused_server_resumes(connect, redis_server):
     client = connect(socket_timeout=0.5, **ONCE)
-    client.ping()
+    wait_until(lambda: answers_in_time(client))
     redis_server.pause()
     with pytest.raises(redis.TimeoutError, match="reading"):
         client.set("key", "x" * 300_000)
@@ -260,7 +268,7 @@ def test_the_cut_fault_also_breaks_the_reply_of_a_script_with_a_loop(redis_serve
 
 def test_a_large_write_to_a_paused_server_times_out_once_the_send_buffer_is_full(connect, redis_server):
     client = connect(socket_timeout=0.1, **ONCE)
-    wait_until(client.ping)
+    wait_until(lambda: answers_in_time(client))
     redis_server.pause()
     with pytest.raises(redis.TimeoutError, match="writing"):
         client.set("key", bytes(30_000_000))
@@ -268,9 +276,8 @@ def test_a_large_write_to_a_paused_server_times_out_once_the_send_buffer_is_full
 
 async def test_a_large_async_write_to_a_paused_server_times_out_while_sending(async_redis_server):
     retry = redis.asyncio.retry.Retry(NoBackoff(), 0)
-    async with async_redis_server.client(
-        socket_timeout=0.2, retry=retry, single_connection_client=True
-    ) as client:
+    async with async_redis_server.client(retry=retry, single_connection_client=True) as client:
+        client.connection.socket_timeout = 0.2  # Only now, because connecting may take longer.
         transport = client.connection._writer.transport
         async_redis_server.pause()
         with pytest.raises(redis.TimeoutError, match="writing"):

@@ -53,13 +53,15 @@ class TestServer:
                 assert await client.keys() == [b"saved"]
 
     async def test_a_paused_server_does_not_answer_until_it_is_resumed(self) -> None:
-        async with Server() as server, server.client(socket_timeout=0.05, retry=None) as client:
+        async with Server() as server, server.client(retry=None, single_connection_client=True) as client:
             await client.ping()
             server.pause()
+            client.connection.socket_timeout = 0.05
             with pytest.raises(redis.TimeoutError):
                 await client.ping()
             assert server.is_paused
             server.resume()
+            client.connection.socket_timeout = None
             assert await client.ping()
 
     def test_a_port_in_use_raises_start_error(self) -> None:
