@@ -10,6 +10,7 @@ import math
 from collections.abc import Callable
 from typing import Any
 
+from pyredis_cluster.server.stalls import Stalls
 from pyredis_cluster.server.turns import Turns
 
 
@@ -117,8 +118,8 @@ class Freezer:
 class LoopTimer:
     """A timer of the event loop that is postponed while the server is frozen.
 
-    `around` is a function that updates the clock, runs the callback, and flushes the output. `on_due` gets
-    the time of the loop for which the timer was set, as soon as the loop runs the timer.
+    `around` is a function that updates the clock, runs the callback, and flushes the output. `stalls`
+    watches whether the timer is late.
     """
 
     def __init__(
@@ -129,8 +130,9 @@ class LoopTimer:
         delay_ms: float,
         callback: Callable[..., object],
         args: tuple[Any, ...],
-        on_due: Callable[[float], None] = lambda due_s: None,
+        stalls: Stalls,
     ) -> None:
+        self._stalls = stalls
         self._freezer = freezer
         self._around = around
         self._callback: Callable[..., object] | None = callback
@@ -138,10 +140,13 @@ class LoopTimer:
         delay_s = max(delay_ms, 0) / 1000
         if delay_s and not isinstance(loop, asyncio.BaseEventLoop):
             delay_s += 0.001  # uvloop's clock has whole milliseconds, so its timers can be that much early
-        self._handle = loop.call_later(delay_s, self._expire, on_due, loop.time() + delay_s)
+        due_s = loop.time() + delay_s
+        self._handle = loop.call_later(delay_s, self._expire, due_s)
+        stalls.watch(self, due_s)
 
-    def _expire(self, on_due: Callable[[float], None], due_s: float) -> None:
-        on_due(due_s)
+    def _expire(self, due_s: float) -> None:
+        self._stalls.forget(self)
+        self._stalls.check(due_s)
         self._fire()
 
     def _fire(self) -> None:
@@ -155,4 +160,5 @@ class LoopTimer:
         """Cancel the timer, unless it has run."""
         if self._callback is not None:
             self._handle.cancel()
+            self._stalls.forget(self)
             self._callback = None

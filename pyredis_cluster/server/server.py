@@ -396,7 +396,7 @@ class Server:
 
         The clock is updated before the call, and the output is flushed after it.
         """
-        return LoopTimer(self.loop, self.freezer, self.work, delay_ms, callback, args, self._stalls.check)
+        return LoopTimer(self.loop, self.freezer, self.work, delay_ms, callback, args, self._stalls)
 
     def call_soon(self, callback: Callable[..., object], *args: Any) -> None:
         """Run a callback in the next iteration of the event loop, even while timers are postponed."""
@@ -425,6 +425,14 @@ class Server:
             self.state.flush_outboxes()
         except Exception as error:
             self.log.failure(f"Failure in {getattr(callback, '__qualname__', callback)}", error)
+
+    def work_early(self, callback: Callable[..., object], args: tuple[Any, ...] = ()) -> None:
+        """Like `work`, for periodic work that does not wait for its timer, and may check timeouts.
+
+        If the event loop has just stalled, the timeouts are extended first, as they are before a timer runs.
+        """
+        self._stalls.check_pending()
+        self.work(callback, args)
 
     def deliver_effects(self) -> None:
         """Pass changes to replicas and files, before the replies to the requests that made them are sent."""

@@ -22,6 +22,20 @@ class Stalls:
         self._loop = loop
         self._stalled = stalled
         self._reported_until_s = -math.inf
+        self._due_times: dict[object, float] = {}
+        """The timers that the loop has yet to run, each with the time for which it is set."""
+
+    def watch(self, timer: object, due_s: float) -> None:
+        """Note that a timer is set for `due_s`."""
+        self._due_times[timer] = due_s
+
+    def forget(self, timer: object) -> None:
+        """Note that a timer has expired, or was cancelled."""
+        self._due_times.pop(timer, None)
+
+    def check_pending(self) -> None:
+        """Report a stall if a timer is late, although the loop has not come to it yet. O(timers)."""
+        self.check(min(self._due_times.values(), default=math.inf))
 
     def check(self, due_s: float) -> None:
         """Report a stall if a timer that was set for `due_s` is late. No time is reported twice."""

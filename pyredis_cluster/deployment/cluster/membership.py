@@ -85,7 +85,7 @@ def _skip_rejoin_delay(node: LocalNode) -> None:
     """
     driver = get_cluster_driver(node)
     driver.core.state.minority_ms = 0
-    driver.tick()
+    node.server.work_early(driver.tick)
 
 
 def replicate(node: LocalNode, primary_id: str) -> None:

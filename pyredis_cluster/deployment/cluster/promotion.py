@@ -87,4 +87,4 @@ def _continue_failover(replica: LocalNode, force: bool) -> None:
         return
     if driver.core.state.manual_failover is None:
         _begin_failover(replica, force)
-    replica.server.work(driver.tick)
+    replica.server.work_early(driver.tick)

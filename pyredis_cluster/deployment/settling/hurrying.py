@@ -24,13 +24,13 @@ def hurry(node: LocalNode, peers: Collection[PeerName], *, has_agreed_primary: b
 
         state = server.sentinel.core.state
         if has_agreed_primary:
-            server.work(shortcuts.reconfigure_strays, (state, peers))
-        server.work(shortcuts.poll, (state, peers))
+            server.work_early(shortcuts.reconfigure_strays, (state, peers))
+        server.work_early(shortcuts.poll, (state, peers))
         server.work(server.sentinel.flush)
         return
     if server.cluster is not None:
-        server.work(server.cluster.gossip_with, (peers,))
-    server.work(server.replication_roles.tick_now)
+        server.work_early(server.cluster.gossip_with, (peers,))
+    server.work_early(server.replication_roles.tick_now)
 
 
 def forget_peers(node: LocalNode, peers: Collection[PeerName]) -> None:

@@ -188,7 +188,7 @@ class ReplicatedDeployment(Deployment[MemberT]):
 def _acknowledge_offset(node: LocalNode) -> None:
     """Make a replica report its offset now instead of within a second. FAILOVER waits for that report."""
     if not node.server.is_frozen:
-        node.server.work(node.server.replication_roles.tick_now)
+        node.server.work_early(node.server.replication_roles.tick_now)
 
 
 def _prepare(node: LocalNode) -> bool:

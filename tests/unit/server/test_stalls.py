@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import types
 
 import pytest
 
@@ -79,6 +80,48 @@ async def test_a_failure_is_detected_in_spite_of_stalls() -> None:
 async def test_sentinels_see_no_failure_and_do_not_tilt() -> None:
     async with SentinelGroup(down_after_ms=500) as group:
         await crawl(5, turns=40)
+        assert "+sdown" not in group.log
+        assert "+tilt" not in group.log
+
+
+async def stall_during(operation, seconds: float, *, turn: int) -> None:
+    """Run an operation, and stall once, just before it resumes for the `turn`th time."""
+
+    @types.coroutine
+    def drive():
+        for number, awaited in enumerate(operation.__await__()):
+            yield awaited
+            if number == turn:
+                stall(seconds)
+
+    await drive()
+    await asyncio.sleep(1)
+
+
+CLUSTER_OPERATIONS = {
+    "fail_over": lambda cluster: cluster.fail_over(cluster.replicas[0]),
+    "add_node": lambda cluster: cluster.add_node(),
+    "move_slots": lambda cluster: cluster.move_slots([0], cluster.primaries[1]),
+}
+
+
+@pytest.mark.parametrize("turn", range(5))
+@pytest.mark.parametrize("name", CLUSTER_OPERATIONS)
+@virtual_time
+async def test_cluster_nodes_that_an_operation_hurries_suspect_nobody(name: str, turn: int) -> None:
+    async with Cluster(node_timeout_ms=500) as cluster:
+        for node in cluster.nodes:
+            node.faults.wire(wires="bus", latency_ms=50)
+        await asyncio.sleep(0.35)  # Now pings are under way.
+        await stall_during(CLUSTER_OPERATIONS[name](cluster), 3, turn=turn)
+        assert "FAIL of" not in cluster.story
+
+
+@pytest.mark.parametrize("turn", range(5))
+@virtual_time
+async def test_sentinels_that_an_operation_hurries_do_not_tilt(turn: int) -> None:
+    async with SentinelGroup(down_after_ms=500) as group:
+        await stall_during(group.fail_over(), 3, turn=turn)
         assert "+sdown" not in group.log
         assert "+tilt" not in group.log
 
