@@ -1,6 +1,7 @@
 """Random sequences of operations on each shape. PYREDIS_TEST_SEQUENCES sets their number for each test."""
 
 import os
+import sys
 import threading
 
 import hypothesis
@@ -69,6 +70,9 @@ def test_methods_work_in_any_order(shape):
 
         class Machine(MACHINES[kind]):
             def teardown(self):
+                if isinstance(sys.exception(), Exception):
+                    # Hypothesis lists the steps only of a failure that it can repeat.
+                    print(handle.story)
                 super().teardown()
                 wait_until(lambda: all(count <= at_start[name] for name, count in count_resources().items()))
 
