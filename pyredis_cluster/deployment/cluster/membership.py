@@ -59,6 +59,7 @@ async def introduce(node: Member, others: Sequence[Member]) -> None:
     await settler.wait_for(
         partial(find_strangers, node.port), Deadline(_MEET_LIMIT_S), "the new node has joined"
     )
+    settler.before_check.remove(meet_if_due)
     await settler.wait_for_agreement()
     await node.call(_skip_rejoin_delay)
 

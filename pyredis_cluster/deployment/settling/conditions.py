@@ -63,10 +63,11 @@ def _compare_cluster_nodes(node: NodeStatus, peer: NodeStatus) -> Iterator[Obsta
 
 
 def find_strangers(new_port: int, statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
-    """Check that the cluster node on `new_port` is connected to all others."""
+    """Check that the cluster node on `new_port` is connected to all others, and its handshakes are over."""
     for node, peer in itertools.permutations(statuses, 2):
         must_connect = new_port in (node.port, peer.port) and not node.is_separated_from(peer)
-        if must_connect and peer.name not in node.connected_ids:
+        has_met = peer.name in node.connected_ids and peer.port not in node.handshake_ports
+        if must_connect and not has_met:
             yield from _report_missing_link(node, peer)
 
 

@@ -55,6 +55,8 @@ class NodeStatus:
     known_peers: set[PeerName] = field(default_factory=set)
     connected_ids: set[str] = field(default_factory=set)
     """The node ids, or for a sentinel the run ids, of the peers to which this node is connected."""
+    handshake_ports: set[int] = field(default_factory=set)
+    """The cluster nodes that this one is meeting. Until they answer, CLUSTER NODES has an extra line."""
     suspected_ids: set[str] = field(default_factory=set)
     """The ids of the cluster nodes that this one has flagged as PFAIL or FAIL."""
     is_tilted: bool = False
@@ -169,6 +171,8 @@ def _add_cluster_fields(status: NodeStatus, cluster: ClusterState) -> None:
         status.known_peers.add(peer.node_id)
         if peer.slot_count:
             status.voter_ports.add(peer.client_port(cluster.settings.tls_cluster))
+        if peer.in_handshake:
+            status.handshake_ports.add(peer.client_port(cluster.settings.tls_cluster))
         if _has_both_links(peer):
             status.connected_ids.add(peer.node_id)
         if peer.is_suspected or peer.is_failed:

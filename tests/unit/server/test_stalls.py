@@ -95,7 +95,6 @@ async def stall_during(operation, seconds: float, *, turn: int) -> None:
                 stall(seconds)
 
     await drive()
-    await asyncio.sleep(1)
 
 
 CLUSTER_OPERATIONS = {
@@ -114,7 +113,17 @@ async def test_cluster_nodes_that_an_operation_hurries_suspect_nobody(name: str,
             node.faults.wire(wires="bus", latency_ms=50)
         await asyncio.sleep(0.35)  # Now pings are under way.
         await stall_during(CLUSTER_OPERATIONS[name](cluster), 3, turn=turn)
+        await asyncio.sleep(1)
         assert "FAIL of" not in cluster.story
+
+
+@pytest.mark.parametrize("turn", range(8))
+@virtual_time
+async def test_a_meet_that_is_repeated_after_a_stall_leaves_no_handshake(turn: int) -> None:
+    async with Cluster(node_timeout_ms=500) as cluster:
+        await stall_during(cluster.add_node(), 3, turn=turn)
+        for node in cluster.nodes:
+            assert len(node.server.cluster.core.state.nodes) == len(cluster.nodes)
 
 
 @pytest.mark.parametrize("turn", range(5))
@@ -122,6 +131,7 @@ async def test_cluster_nodes_that_an_operation_hurries_suspect_nobody(name: str,
 async def test_sentinels_that_an_operation_hurries_do_not_tilt(turn: int) -> None:
     async with SentinelGroup(down_after_ms=500) as group:
         await stall_during(group.fail_over(), 3, turn=turn)
+        await asyncio.sleep(1)
         assert "+sdown" not in group.log
         assert "+tilt" not in group.log
 
