@@ -21,7 +21,8 @@ from pyredis_cluster.cli.up.shape import Shape
 from tests.support.servers import Program
 from tests.support.wire import ConnectionClosedError, RawClient
 
-LIMIT_S = 30.0
+LIMIT_S = 90.0 if sys.platform == "win32" else 30.0
+"""Under Wine on a busy machine, a cluster of three processes takes over 30 s to start."""
 END = signal.SIGINT if sys.platform == "win32" else signal.SIGTERM
 """The signal that asks a program to end."""
 
