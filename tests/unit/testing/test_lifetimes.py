@@ -18,6 +18,7 @@ import pytest
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server as RunningServer
+from pyredis_cluster.testing.finalizers import FinalizerGuard
 from pyredis_cluster.testing.loop_thread import SHARED
 
 pytestmark = pytest.mark.level(2)
@@ -37,6 +38,8 @@ class Census:
 def pending_work(loop: asyncio.AbstractEventLoop) -> list[object]:
     """The pending tasks and timers of an event loop, except for the current task."""
     timers = [handle for handle in getattr(loop, "_scheduled", ()) if not handle.cancelled()]
+    # The timer of the next garbage collection belongs to the servers' thread, and not to a server.
+    timers = [handle for handle in timers if FinalizerGuard.__name__ not in repr(handle)]
     return [*(task for task in asyncio.all_tasks(loop) if task is not asyncio.current_task(loop)), *timers]
 
 
@@ -48,7 +51,7 @@ def census() -> Census:
         sorted(os.readlink(each) for each in descriptors.iterdir() if each.exists())
         if descriptors.exists()
         else [],
-        set(threading.enumerate()),
+        {thread for thread in threading.enumerate() if thread.name != "pyredis-cluster collector"},
         set(Path().iterdir()),
         sum(isinstance(each, RunningServer) for each in gc.get_objects()),
         SHARED.call(lambda: pending_work(SHARED.loop)),
