@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
-from pyredis_cluster.finders.senders import Stack, find_connections, find_sender_stacks
+from pyredis_cluster.finders.senders import find_connections, find_sender_stacks
+from pyredis_cluster.finders.stacks import Stack
 from pyredis_cluster.version import TOOL_NAME
 
 if TYPE_CHECKING:

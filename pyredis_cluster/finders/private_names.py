@@ -48,7 +48,7 @@ class PrivateName(NamedTuple):
 
 
 PRIVATE_NAMES: Final = (
-    # finders/senders.py and record/tracer.py find the code that has sent a request.
+    # finders/stacks.py, senders.py and record/tracer.py find the code that has sent a request.
     PrivateName(Part.RUNS, "sys", "_current_frames"),
     PrivateName(Part.RUNS, "sys", "_getframe"),
     PrivateName(Part.RUNS, "asyncio", "_get_running_loop"),

@@ -18,6 +18,7 @@ BuiltinImporter.exec_module(_time)
 
 monotonic: Final[Callable[[], float]] = _time.perf_counter  # time-machine 2 stops `monotonic` itself
 perf_counter_ns: Final[Callable[[], int]] = _time.perf_counter_ns
+blocking_sleep: Final[Callable[[float], None]] = _time.sleep
 
 # time-machine changes the C function of `time_ns`, so it reaches every instance of the module.
 _hatch = getattr(sys.modules.get("time_machine"), "escape_hatch", None)

@@ -17,7 +17,7 @@ from pyredis_cluster.finders.inject.call_scheduler import ScheduledCall
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
 from pyredis_cluster.finders.record import tracer
 from pyredis_cluster.finders.record.gates import GATE
-from pyredis_cluster.finders.senders import frames_from
+from pyredis_cluster.finders.stacks import frames_from
 
 _TEST_RUNNER_PACKAGES: Final = frozenset(
     {"pyredis_cluster", "_pytest", "pluggy", "xdist", "execnet", "pytest_timeout"}

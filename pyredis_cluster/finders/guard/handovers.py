@@ -30,7 +30,7 @@ from pyredis_cluster.finders.guard.policy import SideEffectPolicy
 from pyredis_cluster.finders.guard.references import find_instances
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT, Role, package_of
-from pyredis_cluster.finders.senders import frames_from
+from pyredis_cluster.finders.stacks import frames_from
 
 BACKGROUND: Final = Obstacle(
     "the calls leave work running in the background", "Call the background job directly from a test."

@@ -15,7 +15,7 @@ from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 from pyredis_cluster.finders.record.spans import Span
 from pyredis_cluster.finders.record.tracer import Tracer
-from pyredis_cluster.finders.senders import frames_from
+from pyredis_cluster.finders.stacks import frames_from
 
 CallId = tuple[SourceLocation | None, int]
 """Identifies a call across runs, by the `location` of its function and the number of its `occurrence`."""

@@ -28,7 +28,7 @@ from pyredis_cluster.finders.record.gates import GATE
 from pyredis_cluster.finders.record.incoming import IncomingRequest
 from pyredis_cluster.finders.record.recorder import Recorder
 from pyredis_cluster.finders.record.runs import Call, Run, SentRequest
-from pyredis_cluster.finders.senders import Stack, frames_from, stack_awaiting
+from pyredis_cluster.finders.stacks import Stack, frames_from, stack_awaiting
 from pyredis_cluster.finders.values import Value
 from pyredis_cluster.server import real_time
 

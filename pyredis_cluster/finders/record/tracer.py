@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import dis
 import inspect
 import itertools
 import sys
@@ -26,7 +25,13 @@ from pyredis_cluster.finders.record.failures import Failure, is_connection_error
 from pyredis_cluster.finders.record.gates import install_gates
 from pyredis_cluster.finders.record.runs import Call, ConnectionFailure, SentRequest
 from pyredis_cluster.finders.record.spans import Span, assemble_calls
-from pyredis_cluster.finders.senders import Stack, frames_from
+from pyredis_cluster.finders.stacks import (
+    ASYNC_CODE,
+    SUSPENSION_POINTS,
+    Stack,
+    frames_from,
+    last_instruction,
+)
 from pyredis_cluster.finders.values import freeze_value
 from pyredis_cluster.server import real_time
 
@@ -236,7 +241,7 @@ class Tracer:
     def _initial_call_fields(self, frame: FrameType, occurrence: int) -> dict[str, Any]:
         """Return the fields of a `Call` that are known when its frame begins."""
         code = frame.f_code
-        is_async = bool(code.co_flags & (inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR))
+        is_async = bool(code.co_flags & ASYNC_CODE)
         is_blocking = not is_async and code.co_name != "__await__"
         return {
             "occurrence": occurrence,
@@ -326,10 +331,10 @@ class _FrameTracer:
         Python sends this event for a return, an exception, a `yield` and an `await`. The frame's last
         instruction tells them apart.
         """
-        instruction = dis.opname[frame.f_code.co_code[frame.f_lasti]]
+        instruction = last_instruction(frame)
         # An exception that is thrown into a generator leaves the frame at its `yield`, too.
         is_thrown_in = value is None and frame.f_lasti == self._raised_at
-        is_suspended = instruction in ("YIELD_VALUE", "RESUME") and not is_thrown_in
+        is_suspended = instruction in SUSPENSION_POINTS and not is_thrown_in
         if is_suspended:
             self._suspend(value)
             return

@@ -39,7 +39,7 @@ from pyredis_cluster.finders.record.gates import GATE, install_gates
 from pyredis_cluster.finders.record.runs import Call, PairEvidence
 from pyredis_cluster.finders.record.spans import Span
 from pyredis_cluster.finders.record.tracer import Tracer
-from pyredis_cluster.finders.senders import frames_from
+from pyredis_cluster.finders.stacks import frames_from
 from pyredis_cluster.testing.finding.saved_data import save_data
 from pyredis_cluster.testing.loops import current_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
