@@ -20,12 +20,14 @@ from tests.deployment.test_initial_data_backups import (
     write,
 )
 from tests.deployment.test_initial_data_files import get_start_error, make_dump
+from tests.support.write_history import outlast_short_ttls
 
 pytestmark = pytest.mark.level(2)
 
 CURRENT = {"a": "1", "b": "1"}
 SLOT_OF_A = 15495
 LATER_S = 2**33
+WITH_FIELD_TTLS = [{"redis_version": "8.8"}, {"valkey_version": "9.0"}]
 FORMER = make_nodes_conf("a")
 PROMOTED = make_nodes_conf("b", epoch=2)
 REPLICA_OF = b"replicaof primary 6379\n"
@@ -147,6 +149,30 @@ def test_copies_that_differ_only_in_a_module_value_are_refused(tmp_path):
         (tmp_path / name).mkdir()
         make_dump(tmp_path / name, ["JSON.SET", "a", "$", name], modules="json")
     assert "two versions" in get_start_error(Server(load=tmp_path, modules="json"))
+
+
+@pytest.mark.parametrize("version", WITH_FIELD_TTLS)
+def test_copies_that_differ_only_in_expired_hash_fields_are_loaded(tmp_path, version):
+    write(tmp_path, {"1.aof": aof("HSET a kept 1")})
+    config = {"dir": str(tmp_path), "dbfilename": "2.rdb", "enable-debug-command": "yes"}
+    with Server(config=config, **version) as server:
+        server.run("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        server.run("HSET", "a", "kept", 1)
+        server.run("HSETEX", "a", "PX", 1, "FIELDS", 1, "expired", 1)
+        server.run("HSETEX", "b", "PX", 1, "FIELDS", 1, "expired", 1)
+        server.run("SAVE")
+    outlast_short_ttls()
+    with Server(load=tmp_path, **version) as server:
+        assert server.run("KEYS", "*") == [b"a"]
+        assert server.run("HKEYS", "a") == [b"kept"]
+
+
+@pytest.mark.parametrize("version", WITH_FIELD_TTLS)
+@pytest.mark.parametrize("change", ["HPERSIST a", f"HEXPIREAT a {LATER_S + 60}"])
+def test_copies_that_differ_only_in_the_ttl_of_a_hash_field_are_refused(tmp_path, version, change):
+    common = f"HSETEX a EXAT {LATER_S} FIELDS 1 f 1"
+    write(tmp_path, {"1.aof": aof(common), "2.aof": aof(common, f"{change} FIELDS 1 f")})
+    assert "two versions" in get_start_error(Server(load=tmp_path, **version))
 
 
 @pytest.mark.parametrize(

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.deployment.initial_data.backups import Backup
 from pyredis_cluster.keyspace.digest import value_digest
 from pyredis_cluster.keyspace.types.module_value import ModuleValue
+from pyredis_cluster.keyspace.types.timed_hash import TimedHash
 from pyredis_cluster.persistence.rdb.dump import dump_payload
 
 if TYPE_CHECKING:
@@ -55,12 +56,26 @@ def have_same_data(one: Keyspace, other: Keyspace) -> bool:
     for first, second in zip(one.databases, other.databases, strict=True):
         if set(first.values) != set(second.values):
             return False
+        if not _are_times_close(first.expires, second.expires):
+            return False
         for key in first.values:
-            if abs(first.expires.get(key, 0) - second.expires.get(key, 0)) > _EXPIRY_TOLERANCE_MS:
+            if not _are_times_close(_get_field_times(first, key), _get_field_times(second, key)):
                 return False
             if _make_fingerprint(first, key) != _make_fingerprint(second, key):
                 return False
     return True
+
+
+def _are_times_close(one: Mapping[bytes, int], other: Mapping[bytes, int]) -> bool:
+    """Return whether the same keys or fields expire, and at about the same times."""
+    if set(one) != set(other):
+        return False
+    return all(abs(one[name] - other[name]) <= _EXPIRY_TOLERANCE_MS for name in one)
+
+
+def _get_field_times(db: Database, key: bytes) -> Mapping[bytes, int]:
+    value = db.values[key]
+    return value.times if isinstance(value, TimedHash) and value.is_live else {}
 
 
 def _make_fingerprint(db: Database, key: bytes) -> bytes:

@@ -197,6 +197,7 @@ class Loader:
         for db in self.databases:
             for key in sorted(db.due_keys()):
                 db.peek(key)  # Looking up a key deletes it if it has expired.
+            db.expire_due_fields(has_time=lambda: True, after_each=lambda: None)
         self.expired_count = self.server.loading.keys_expired + count_before - state.keyspace.key_count()
 
     @contextmanager
