@@ -6,6 +6,10 @@ import contextlib
 import os
 import sys
 import time
+from collections.abc import Callable
+from typing import TypeVar
+
+_T = TypeVar("_T")
 
 _F_FULLFSYNC = 51
 """The number of `fcntl.F_FULLFSYNC`, which Python defines on macOS only."""
@@ -16,7 +20,7 @@ WRITE = os.O_WRONLY | getattr(os, "O_BINARY", 0)
 KEEPS_OPEN_FILES = sys.platform == "win32"
 """Whether the system refuses to rename, replace or remove an open file, and to truncate a mapped one."""
 
-_RENAME_DELAYS_S = (0.001, 0.004, 0.015, 0.03, 0.05, 0.1, 0.3)
+_RETRY_DELAYS_S = (0.001, 0.004, 0.015, 0.03, 0.05, 0.1, 0.3)
 
 
 def exists(path: str) -> bool:
@@ -31,17 +35,22 @@ def exists(path: str) -> bool:
     return True
 
 
-def rename(source: str, target: str) -> None:
-    """Rename a closed file, and replace `target` if it exists. Raises OSError.
+def retry_on_windows(operation: Callable[[], _T]) -> _T:
+    """Run an operation on a file, and return its result. Raises OSError.
 
-    On Windows this fails while another program, such as a virus scanner, reads one of the two files. So there
-    it is repeated for half a second.
+    Windows refuses to rename or delete a file while another program, such as a virus scanner, reads it. It
+    also refuses to open a file that is being replaced or deleted. So there, this retries for half a second.
     """
-    for delay_s in _RENAME_DELAYS_S if KEEPS_OPEN_FILES else ():
+    for delay_s in _RETRY_DELAYS_S if KEEPS_OPEN_FILES else ():
         with contextlib.suppress(PermissionError):
-            return os.replace(source, target)
+            return operation()
         time.sleep(delay_s)
-    return os.replace(source, target)
+    return operation()
+
+
+def rename(source: str, target: str) -> None:
+    """Rename a closed file, and replace `target` if it exists. Raises OSError."""
+    retry_on_windows(lambda: os.replace(source, target))
 
 
 def force_to_disk(fd: int) -> None:

@@ -23,6 +23,7 @@ from pyredis_cluster.cli.up.report import complain, is_stderr_a_terminal
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.printable import printable
+from pyredis_cluster.server.storage.files import retry_on_windows
 
 _RESPONSE_TIMEOUT_S: Final = 30.0
 """How long `down` waits for the cluster to notice its request. Saving the data then has no time limit."""
@@ -82,7 +83,7 @@ def detach(
             )
         else:
             _require_same_project(state_dir, name, [*files, *paths])
-            if state_dir.options.read_text() != digest:
+            if retry_on_windows(state_dir.options.read_text) != digest:
                 origin = "" if state_dir.belongs_to_current_directory() else f" for {running.started_in}"
                 raise UpError(
                     f"{_cluster_title(running)} is already running{origin} with other options."
@@ -145,7 +146,7 @@ def _start_and_wait(
 
     If the process exits instead, raise UpError with its output. Ctrl-C stops the process.
     """
-    state_dir.log.unlink(missing_ok=True)
+    retry_on_windows(lambda: state_dir.log.unlink(missing_ok=True))
     with state_dir.log.open("ab") as log:
         process = start_background_process(
             "pyredis_cluster", words, stdout=log, stderr=subprocess.STDOUT, **_popen_input_arguments(files)
@@ -328,6 +329,6 @@ class _ClusterOutput:
 
 def _read_log(state_dir: StateDirectory) -> bytes:
     try:
-        return state_dir.log.read_bytes()
+        return retry_on_windows(state_dir.log.read_bytes)
     except FileNotFoundError:
         return b""

@@ -14,6 +14,7 @@ from pyredis_cluster.cli.up.options import LOG_FILE
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.printable import printable
+from pyredis_cluster.server.storage.files import retry_on_windows
 
 _NOTHING_LOGGED = (
     "Nothing has been logged yet. With `up --loglevel notice`, the nodes log more than warnings."
@@ -76,7 +77,7 @@ class _LogPrinter:
     def print_new_lines(self, path: Path, prefix: str, tail: int | None) -> None:
         """Print the lines added to a file since the last call, or the last `tail` of them. Raises UpError."""
         try:
-            file = path.open("rb")
+            file = retry_on_windows(lambda: path.open("rb"))
         except FileNotFoundError:
             return
         except OSError as error:

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.server.storage.files import retry_on_windows
 
 _POLL_S: Final = 0.01
 _CLAIM_LIMIT_S: Final = 5.0
@@ -52,7 +53,7 @@ class Mailbox:
                             " or busy; try again."
                         )
                 time.sleep(_POLL_S)
-            reply = json.loads(reply_path.read_bytes())
+            reply = json.loads(retry_on_windows(reply_path.read_bytes))
         finally:
             for suffix in (".request", ".claimed", ".reply"):
                 with contextlib.suppress(OSError):
@@ -69,7 +70,8 @@ class Mailbox:
         """Yield each new request, after the path that `reply` needs."""
         for path in self.path.glob("*.request"):
             try:
-                request = json.loads(path.replace(path.with_suffix(".claimed")).read_bytes())
+                claimed = path.replace(path.with_suffix(".claimed"))
+                request = json.loads(retry_on_windows(claimed.read_bytes))
             except FileNotFoundError:  # It has just been withdrawn.
                 continue
             yield path, request

@@ -32,6 +32,7 @@ from pyredis_cluster.cli.up.background.records import DetachedCluster, Location,
 from pyredis_cluster.cli.up.config.files import current_directory
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.server.storage.files import retry_on_windows
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
 
 _RecordT = TypeVar("_RecordT", DetachedCluster, Location)
@@ -282,7 +283,7 @@ class StateDirectory:
 def _read_record(kind: type[_RecordT], path: Path) -> _RecordT | None:
     """Return the record in a JSON file, or None if the file is missing or damaged."""
     try:
-        return kind(**json.loads(path.read_bytes()))
+        return kind(**json.loads(retry_on_windows(path.read_bytes)))
     except (FileNotFoundError, ValueError, TypeError):
         return None
 
