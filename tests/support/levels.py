@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from fnmatch import fnmatch
 from functools import cache
 from pathlib import Path
@@ -25,6 +26,7 @@ _DEFAULTS = {
 """The default level of each directory and its subdirectories. The first match wins; all others have 2."""
 _RUN_FIRST = ("test_tutorial_*", "test_cluster_*_mixed.py", "test_nemesis.py")
 """The longest files run first, so that no worker is left alone with one at the end."""
+_MODULE_MARKER = re.compile(rb"^pytestmark = .*mark\.level\(", re.MULTILINE)
 
 
 @cache
@@ -39,7 +41,10 @@ def _default_level(file: Path) -> int:
 @cache
 def _may_have_level_1(file: Path) -> bool:
     """Whether level 1 collects this file. Reading a file is much faster than importing it."""
-    return _default_level(file) == 1 or b"mark.level(1)" in file.read_bytes()
+    source = file.read_bytes()
+    if b"mark.level(1)" in source:
+        return True
+    return _default_level(file) == 1 and not _MODULE_MARKER.search(source)
 
 
 @cache

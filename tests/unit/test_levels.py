@@ -57,7 +57,12 @@ def test_the_closest_marker_overrides_the_default_of_the_directory(collect, leve
 
 
 def test_level_1_does_not_import_the_files_of_other_levels(collect):
-    result = collect({"unit/test_quick": "def test(): pass", "integration/test_long": "raise ImportError"})
+    files = {
+        "unit/test_quick": "def test(): pass",
+        "unit/test_slow": "import pytest\npytestmark = pytest.mark.level(2)\nraise ImportError",
+        "integration/test_long": "raise ImportError",
+    }
+    result = collect(files)
     assert result.ret == pytest.ExitCode.OK
 
 
