@@ -12,6 +12,8 @@ from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.errors import CommandError
 from tests.support.inloop import peer
 
+pytestmark = pytest.mark.level(2)
+
 ENABLED = {"maint-notifications": True, "enable-fault-command": "yes"}
 OK = b"+OK\r\n"
 ON = ("CLIENT", "MAINT_NOTIFICATIONS", "ON")

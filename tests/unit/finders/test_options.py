@@ -14,6 +14,8 @@ from pyredis_cluster.finders.options import FrontEnd, Group, Option, OptionValue
 from pyredis_cluster.testing.finding.choices import read_option_values
 from pyredis_cluster.testing.finding.replay import replay_command
 
+pytestmark = pytest.mark.level(2)
+
 pytest_plugins = "pytester"
 
 PLUGIN = "-ppyredis_cluster.testing.plugin"
@@ -155,7 +157,6 @@ def test_the_help_of_up_and_run_lists_each_option_under_its_heading(command):
             assert option.opts[0] in section.split()
 
 
-@pytest.mark.level(2)
 def test_pytest_without_bug_finder_options_imports_only_their_option_modules(pytester, monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     program = f"import pytest, sys; pytest.main([{PLUGIN!r}]); print(*sys.modules)"

@@ -119,6 +119,7 @@ def test_snapshot_is_of_its_moment(harness: Harness) -> None:
     assert keyspace_digest(found.keyspace) == digest
 
 
+@pytest.mark.level(2)
 class TestLargeValues:
     COUNT = 1500
 
