@@ -41,7 +41,7 @@ MOVED: dict[str, str] = {
     "cli.up.node": "cli.up.nodes.process_main",
     "cli.up.obstacles": "cli.up.nodes.obstacles",
     "cli.up.processes": "cli.up.nodes.processes",
-    "cli.up.resetting": "deployment.shapes.single",
+    "cli.up.resetting": "deployment.shapes.base",
     "cli.up.sentinels": "cli.up.config.sentinels",
     "cli.up_data": "cli.up.nodes.up_server",
     "cli.up_group": "cli.up.config.sentinels found_group=write_group_files",

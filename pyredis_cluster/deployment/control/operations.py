@@ -14,7 +14,7 @@ from pyredis_cluster.server.errors import MissingError, StartError, StateError, 
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event
-    from pyredis_cluster.deployment.shapes.single import Deployment
+    from pyredis_cluster.deployment.shapes.base import Deployment
     from pyredis_cluster.deployment.time.clock import Clock
     from pyredis_cluster.execution.maintenance.replacement import Schedule
 

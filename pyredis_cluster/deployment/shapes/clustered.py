@@ -30,7 +30,7 @@ from pyredis_cluster.deployment.readiness import (
     is_ready,
     read_state,
 )
-from pyredis_cluster.deployment.shapes.single import Deployment
+from pyredis_cluster.deployment.shapes.base import Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.protocol.errors import CommandError

@@ -10,9 +10,9 @@ from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.readiness import NodeState, are_serving, collect_states, is_ready, read_state
 from pyredis_cluster.deployment.settling.conditions import Obstacle, find_first_sync, find_unready_nodes
 from pyredis_cluster.deployment.settling.status import NodeStatus
+from pyredis_cluster.deployment.shapes.base import Deployment
 from pyredis_cluster.deployment.shapes.managed_failover import ManagedFailover, OutdatedServers, set_replicaof
 from pyredis_cluster.deployment.shapes.sentinel_failover import fail_over_with_sentinel
-from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import Deadline
 from pyredis_cluster.server.errors import MissingError, UnsupportedError
 

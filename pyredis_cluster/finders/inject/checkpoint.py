@@ -22,7 +22,7 @@ from pyredis_cluster.protocol.slots import key_slot
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.data.spill_file import SpillFile
     from pyredis_cluster.deployment.node import LocalNode
-    from pyredis_cluster.deployment.shapes.single import Deployment
+    from pyredis_cluster.deployment.shapes.base import Deployment
     from pyredis_cluster.server.server import Server
 
 

@@ -29,7 +29,7 @@ from pyredis_cluster.finders.record.recording import Recording
 from pyredis_cluster.finders.record.runs import Run, SecondCall, SentRequest
 
 if TYPE_CHECKING:
-    from pyredis_cluster.deployment.shapes.single import Deployment
+    from pyredis_cluster.deployment.shapes.base import Deployment
     from pyredis_cluster.execution.interfaces.interceptor import Proceed
     from pyredis_cluster.execution.session import Request, Session
     from pyredis_cluster.execution.table import Entry

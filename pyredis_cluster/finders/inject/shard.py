@@ -27,7 +27,7 @@ from pyredis_cluster.server.errors import MissingError
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.deployment.readiness import NodeState
-    from pyredis_cluster.deployment.shapes.single import Deployment
+    from pyredis_cluster.deployment.shapes.base import Deployment
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
 

@@ -10,7 +10,7 @@ from pyredis_cluster.deployment.faults import NodeFaults
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
-    from pyredis_cluster.deployment.shapes.single import Deployment
+    from pyredis_cluster.deployment.shapes.base import Deployment
 
 _FAULT_EVENTS: Final = frozenset({
     "killed", "stopped", "paused", "started", "fault_began",

@@ -30,7 +30,7 @@ from pyredis_cluster.testing.settings import refuse_file_as_seed
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
-    from pyredis_cluster.deployment.shapes.single import Deployment
+    from pyredis_cluster.deployment.shapes.base import Deployment
     from pyredis_cluster.server.tls.certificates import Certificates
 
 _NodeT = TypeVar("_NodeT", bound=Node)

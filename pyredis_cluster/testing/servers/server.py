@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
-from pyredis_cluster.deployment.shapes.single import Deployment
+from pyredis_cluster.deployment.shapes.base import Deployment
+from pyredis_cluster.deployment.shapes.single import SingleDeployment
 from pyredis_cluster.testing.handles.blocking import BlockingServer
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.option_names import checks_option_names
@@ -141,7 +142,7 @@ class Server(ServerGroup[ServerNode]):
 
             node.deployment = ClusterDeployment(node_host, [node], 1)
         else:
-            node.deployment = Deployment(node_host, [node])
+            node.deployment = SingleDeployment(node_host, [node])
         return node.deployment
 
     def _new_node(self, port: int) -> ServerNode:

@@ -29,9 +29,10 @@ from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import is_replica
 from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.ports import PortReservation
+from pyredis_cluster.deployment.shapes.base import Deployment
 from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
 from pyredis_cluster.deployment.shapes.replicated import ReplicatedDeployment
-from pyredis_cluster.deployment.shapes.single import Deployment
+from pyredis_cluster.deployment.shapes.single import SingleDeployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.errors import StateError
@@ -122,7 +123,7 @@ class Fleet(NodeHost[Any]):
         if shape.is_cluster:
             return ClusterDeployment(self, nodes, shape.primaries)
         if len(shape.ports) == 1:
-            return Deployment(self, nodes)
+            return SingleDeployment(self, nodes)
         sentinels = [node for node in nodes if node.port in shape.sentinel_ports]
         return ReplicatedDeployment(self, [node for node in nodes if node not in sentinels], sentinels)
 
