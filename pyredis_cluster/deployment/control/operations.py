@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+import contextlib
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.deployment.node import LocalNode, Member, stop
@@ -23,6 +24,21 @@ _CANCELLED_BY_RESET = ("add", "fail_over", "migrate", "remove", "replace")
 """Operations of several steps. A reset cancels them, because their later steps would change the nodes."""
 
 
+@contextlib.contextmanager
+def failures_as_replies(operation: Operation) -> Iterator[None]:
+    """Convert the expected failures of an operation to the CommandError that FAULT replies with."""
+    try:
+        yield
+    except StartError as error:
+        reason = " ".join(str(error).split()) or "see its log"
+        raise CommandError(f"ERR a node cannot be started: {reason}") from None
+    except (MissingError, UnsupportedError, hiredis.ReplyError) as error:
+        prefix = "cannot migrate: " if operation == "migrate" else ""
+        raise CommandError(f"ERR {prefix}{str(error).removeprefix('ERR ')}") from None
+    except (StateError, OSError) as error:
+        raise CommandError(f"ERR {error}") from None
+
+
 class FaultOperations:
     """Runs the operations of the command FAULT, such as killing a node or moving slots, on a deployment.
 
@@ -40,19 +56,15 @@ class FaultOperations:
 
         Expected failures are converted to CommandError. Any other exception is a bug.
         """
-        try:
-            work = getattr(self, f"_{operation}")(*arguments)
-            if operation in _CANCELLED_BY_RESET:
-                return await self._deployment.run_unless_reset(work)
-            return await work
-        except StartError as error:
-            reason = " ".join(str(error).split()) or "see its log"
-            raise CommandError(f"ERR a node cannot be started: {reason}") from None
-        except (MissingError, UnsupportedError, hiredis.ReplyError) as error:
-            prefix = "cannot migrate: " if operation == "migrate" else ""
-            raise CommandError(f"ERR {prefix}{str(error).removeprefix('ERR ')}") from None
-        except (StateError, OSError) as error:
-            raise CommandError(f"ERR {error}") from None
+        with failures_as_replies(operation):
+            return await self.run(operation, arguments)
+
+    async def run(self, operation: Operation, arguments: Sequence[object]) -> Any:
+        """Like `perform`, but raises the original exceptions, which `failures_as_replies` lists."""
+        work = getattr(self, f"_{operation}")(*arguments)
+        if operation in _CANCELLED_BY_RESET:
+            return await self._deployment.run_unless_reset(work)
+        return await work
 
     def _find_node(self, port: int, *, is_up: bool | None = True) -> Member:
         """Return the node on `port`. Raises MissingError if there is none, or if it is in the wrong state.

@@ -24,7 +24,7 @@ from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import NodeReport, complain, saving_message
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
-from pyredis_cluster.deployment.control.operations import FaultOperations
+from pyredis_cluster.deployment.control.operations import FaultOperations, failures_as_replies
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import is_replica
 from pyredis_cluster.deployment.node_host import NodeHost
@@ -67,6 +67,8 @@ class Fleet(NodeHost[Any]):
         self.start_limit_s = math.inf  # `supervise` decides when to give up.
         self.is_restart = False
         """Whether the nodes restart from an earlier --dir. If so, they keep running even if not ready."""
+        self.print_stop_progress: Callable[[str], None] = complain
+        """Prints a line about the progress of saving at shutdown."""
         self.print_progress: Callable[[str], None] = complain
         """Called with each line that shows the progress of a slow start."""
         self.problems: list[str] = []
@@ -170,11 +172,17 @@ class Fleet(NodeHost[Any]):
 
         Raises CommandError.
         """
-        self._running_fault_operations += 1
         try:
-            return await self._operations.perform(operation, arguments)
+            with failures_as_replies(operation):
+                return await self.run_operation(operation, arguments)
         except UpError as error:
             raise CommandError(f"ERR the nodes cannot be started: {' '.join(str(error).split())}") from None
+
+    async def run_operation(self, operation: Operation, arguments: Sequence[object]) -> Any:
+        """Like `perform`, but raises UpError and the exceptions of `FaultOperations.run`."""
+        self._running_fault_operations += 1
+        try:
+            return await self._operations.run(operation, arguments)
         finally:
             self._running_fault_operations -= 1
 
@@ -318,9 +326,11 @@ class Fleet(NodeHost[Any]):
         nodes = self.deployment.nodes
         will_save = partial(UpNode.will_save, signal_name=signal_name)
         if any([await node.query(will_save) for node in nodes]):
-            complain(saving_message(signal_name))
+            self.print_stop_progress(saving_message(signal_name))
             directories = [self._directory.locate(plan.directory) for plan in self._plans]
-            self._stop_progress = StopProgress(directories, lambda: sum(node.has_ended for node in nodes))
+            self._stop_progress = StopProgress(
+                directories, lambda: sum(node.has_ended for node in nodes), self.print_stop_progress
+            )
 
     def _end_progress(self) -> None:
         if self._stop_progress is not None:

@@ -8,8 +8,7 @@ from typing import Any, Final
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.shape import UpError
-from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.server.errors import StateError
+from pyredis_cluster.server.errors import MissingError, StartError, StateError
 
 _PAST_TENSES: Final = {
     "stop": "Stopped",
@@ -42,9 +41,10 @@ async def act_on_node(fleet: Fleet, action: str, port: int) -> str:
     fleet.awaited_nodes.add(node)
     try:
         await _perform(fleet, action, node)
-    except (CommandError, StateError) as error:
-        reason = str(error).removeprefix("ERR ").removeprefix("a node cannot be started: ")
-        raise UpError(reason if address in reason else f"Cannot {action} {address}: {reason}") from None
+    except StartError as error:  # Its text names the node.
+        raise UpError(str(error)) from None
+    except (MissingError, StateError, OSError) as error:
+        raise UpError(f"Cannot {action} {address}: {error}") from None
     finally:
         if node.is_up:
             fleet.awaited_nodes.discard(node)
@@ -68,11 +68,11 @@ async def _perform(fleet: Fleet, action: str, node: Any) -> None:
             await _stop(node)
         case "restart":
             await _stop(node)
-            await fleet.perform("start", [node.port])
+            await fleet.run_operation("start", [node.port])
         case "pause":
-            await fleet.perform("pause", [node.port, math.inf])
+            await fleet.run_operation("pause", [node.port, math.inf])
         case "kill" | "start" | "resume":
-            await fleet.perform(action, [node.port])
+            await fleet.run_operation(action, [node.port])
         case _:
             raise StateError(
                 "it was started by a version of pyredis-cluster that does not support this action"

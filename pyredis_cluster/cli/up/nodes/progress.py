@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.diagnosis.wording import counted, shown_bytes
 
 if TYPE_CHECKING:
@@ -115,9 +114,12 @@ class StopProgress:
     nodes, and `count_ended` returns how many nodes have stopped.
     """
 
-    def __init__(self, directories: Iterable[str], count_ended: Callable[[], int]) -> None:
+    def __init__(
+        self, directories: Iterable[str], count_ended: Callable[[], int], print_line: Callable[[str], None]
+    ) -> None:
         self._directories = list(directories)
         self._count_ended = count_ended
+        self._print_line = print_line
         self._is_over = threading.Event()
         threading.Thread(target=self._print_periodically, daemon=True).start()
 
@@ -132,7 +134,7 @@ class StopProgress:
             line = f"Saving: {self._count_ended()} of {counted(len(self._directories), 'node')} done"
             if written := self._unfinished_bytes():
                 line += f", and {shown_bytes(written)} more written"
-            complain(f"{line}.")
+            self._print_line(f"{line}.")
 
     def _unfinished_bytes(self) -> int:
         """Return the total size of the snapshots that are still being written."""
