@@ -16,7 +16,7 @@ from pyredis_cluster.deployment.node import (
     get_data_keeper,
     set_data_keeper,
 )
-from pyredis_cluster.deployment.readiness import Shard
+from pyredis_cluster.deployment.node_state import Shard
 from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 from pyredis_cluster.server.errors import InitialDataError, StateError
 

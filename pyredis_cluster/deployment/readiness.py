@@ -1,187 +1,135 @@
-"""Decides whether nodes are ready. Each node reports a `NodeState`, and the checks use only these states."""
+"""The definition of "ready": `find_obstacles` finds nothing. Its callers choose the kinds that count."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterator, Sequence
+from enum import Flag, auto
+from itertools import permutations
+from typing import Final, NamedTuple
 
-from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver
+from pyredis_cluster.deployment.node import LocalNode, Member
+from pyredis_cluster.deployment.node_state import NodeState, ReplicationProgress, WatchedPrimary
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
-if TYPE_CHECKING:
-    from pyredis_cluster.sentinel.instance import Master
 
-ClusterView = dict[str, tuple[str, bytes | bytearray]]
-"""A node's view of its cluster. Maps each node id to a pair: the id of its primary (or ""), and its slots."""
+class Kind(Flag):
+    """The kinds of obstacles."""
 
-
-class WatchedPrimary(NamedTuple):
-    """A sentinel's view of one primary.
-
-    `is_healthy` means that the sentinel reaches the primary, and that no failover is running.
-    """
-
-    name: bytes
-    is_healthy: bool
-    port: int
-    """The port that the sentinel names to clients."""
-    replica_ports: frozenset[int]
-    """The ports of the replicas that the sentinel reaches and that are in sync."""
-    sentinel_count: int
-    """The number of other sentinels that this sentinel reaches."""
-
-
-@dataclass(slots=True)
-class NodeState:
-    """The state of a running node at one moment."""
-
-    host: str
-    port: int
-    is_paused: bool
-    """Whether the node is paused, or a fault drops all its packets."""
-    is_serving: bool
-    """Whether the node has loaded its data, is in sync if it is a replica, and sees its cluster as ok."""
-    primary: tuple[str, int] | None
-    """The host and port of the node's primary, or None if it is not a replica."""
-    offset: int
-    """How much of the replication stream a primary has written, or a replica has applied."""
-    needs_restart: bool
-    """Whether a reset must restart the node, even if it has its initial role and slots."""
-    watched: list[WatchedPrimary] | None = None
-    """The primaries that the node monitors, or None if it is not a sentinel."""
-    node_id: str = ""
-    slot_count: int = 0
-    view: ClusterView = field(default_factory=dict)
-    hidden_ids: frozenset[str] = frozenset()
-    """The ids of the replicas that this node leaves out of CLUSTER SLOTS.
-
-    A replica is listed only once the node knows that its replication offset is above 0.
-    """
+    NOT_SERVING = auto()
+    """A server refuses clients or has no link to its primary, or a sentinel misses a node."""
+    NO_PRIMARY = auto()
+    """Some keys have no primary among these nodes."""
+    SECOND_PRIMARY = auto()
+    """Outside a cluster, several servers are primaries."""
+    OTHER_PRIMARY = auto()
+    """Outside a cluster, a replica or a sentinel follows a server that is not the primary."""
+    STALE_VIEW = auto()
+    """A cluster node is wrong about the role or the slots of another."""
+    NO_CONTACT = auto()
+    """A node lacks the link to another or its epoch, or suspects it. A failover may fail for that."""
+    NOT_SYNCED = auto()
+    """One end of a replication link does not consider it to be up."""
+    UNFINISHED = auto()
+    """A step of an operation is not complete. Only the condition of that operation finds this."""
 
 
-def read_state(node: LocalNode) -> NodeState:
-    """Return the current state of a running node. O(nodes)."""
-    server = node.server
-    config, roles, maintenance = server.config, server.replication_roles, server.state.maintenance
-    faults = server.state.faults
-    # A cluster node gets its `cluster` object only during its start.
-    is_initialized = server.cluster is not None or not config.flag("cluster-enabled")
-    # An unfinished replacement would close the connections of the next test.
-    is_being_replaced = maintenance is not None and maintenance.is_replacing
-    is_loaded = is_initialized and not server.loading.is_active
-    state = NodeState(
-        host=node.host,
-        port=node.port,
-        is_paused=server.freezer.is_paused or (faults is not None and faults.is_cut_off),
-        is_serving=is_loaded and (not node.is_replica or roles.is_link_up),
-        primary=roles.primary,
-        offset=read_replication_progress(node).offset,
-        # CLIENT PAUSE would hold back the FLUSHALL of a reset.
-        needs_restart=is_being_replaced or server.state.pauses.is_active,
-        watched=[] if config.is_sentinel else None,
-    )
-    if server.sentinel is not None:
-        state.watched = list(map(_describe_watched_primary, server.sentinel.core.state.masters.values()))
-        state.needs_restart |= server.sentinel.core.state.current_epoch > 0
-    elif server.cluster is not None:
-        _add_cluster_fields(state, node)
-    return state
+ALL_KINDS: Final = ~Kind(0)
+_SEEN_BY_CLIENTS: Final = ~(Kind.NO_CONTACT | Kind.NOT_SYNCED)
 
 
-class Shard(NamedTuple):
-    """A primary with its replicas."""
+class Obstacle(NamedTuple):
+    """A reason to keep waiting: `problem` completes a sentence about `node`."""
 
-    primary: Member
-    replicas: list[Member]
+    node: NodeState
+    problem: str
+    kind: Kind = Kind.UNFINISHED
 
-    @property
-    def nodes(self) -> list[Member]:
-        """The primary, and then its replicas."""
-        return [self.primary, *self.replicas]
-
-
-def group_into_shards(nodes: Sequence[Member], states: Sequence[NodeState]) -> list[Shard]:
-    """Group the nodes into shards by their states. A sentinel counts as a primary without replicas."""
-    by_port = {node.port: node for node in nodes}
-    shards = {state.port: Shard(by_port[state.port], []) for state in states if state.primary is None}
-    for state in states:
-        if state.primary is None:
-            continue
-        _, primary_port = state.primary
-        if primary_port in shards:
-            shards[primary_port].replicas.append(by_port[state.port])
-    return list(shards.values())
+    def __str__(self) -> str:
+        return f"{self.node.address} {self.problem}."
 
 
-class ReplicationProgress(NamedTuple):
-    """The replication fields of `NodeState`, which are much cheaper to read than a whole `NodeState`."""
-
-    port: int
-    primary: tuple[str, int] | None
-    offset: int
-
-
-def read_replication_progress(node: LocalNode) -> ReplicationProgress:
-    """Return the primary and the replication offset of a running node."""
-    server = node.server
-    roles = server.replication_roles
-    offset = server.state.replication.offset if roles.primary is None else roles.processed_offset
-    return ReplicationProgress(node.port, roles.primary, offset)
-
-
-def _add_cluster_fields(state: NodeState, node: LocalNode) -> None:
-    """Fill in the fields of `state` that only a cluster node has."""
-    cluster, migrations = get_cluster_driver(node).core.state, node.server.slot_migrations
-    myself, known_nodes = cluster.myself, cluster.nodes.values()
-    is_taking_over = myself.is_replica and cluster.manual_failover
-    state.is_serving &= cluster.ok and not is_taking_over
-    is_migrating = cluster.migrating_to or cluster.importing_from or (migrations and not migrations.is_unused)
-    state.needs_restart |= bool(is_migrating)
-    state.node_id, state.slot_count = myself.node_id, myself.slot_count
-    state.view = {
-        known.node_id: (known.primary.node_id if known.primary else "", known.slots) for known in known_nodes
-    }
-    state.hidden_ids = frozenset(
-        known.node_id
-        for known in known_nodes
-        if known.is_replica and not (cluster.repl_offset() if known is myself else known.repl_offset)
-    )
-
-
-def _describe_watched_primary(master: Master) -> WatchedPrimary:
-    """Summarize a sentinel's record of one primary: its health, and the replicas and sentinels it reaches."""
-    from pyredis_cluster.sentinel.instance import DOWN, FailoverState  # only where there are sentinels
-
-    replicas, sentinels = master.replicas.values(), master.sentinels.values()
-    is_reached = master.info_ms != 0 and not master.flags & DOWN
-    reached_replicas = [replica for replica in replicas if replica.info_ms and not replica.flags & DOWN]
-    in_sync = [replica for replica in reached_replicas if replica.master_link_up]
-    return WatchedPrimary(
-        name=master.name,
-        is_healthy=is_reached and master.failover_state == FailoverState.NONE,
-        port=master.current_address.port,
-        replica_ports=frozenset(replica.address.port for replica in in_sync),
-        sentinel_count=sum(not peer.link.is_disconnected and not peer.flags & DOWN for peer in sentinels),
-    )
-
-
-async def collect_states(nodes: Iterable[Member]) -> list[NodeState]:
-    """Ask each node for its state, and return the states of the nodes that answer."""
-    return [state for node in nodes if (state := await node.query(read_state)) is not None]
-
-
-def exclude_removed_nodes(states: Sequence[NodeState]) -> Sequence[NodeState]:
-    """Return the states without those of nodes that have left their cluster, as after `del-node`.
-
-    Such a node has no slots and knows only itself. If that is true of all nodes, return all states.
-    """
-    members = [state for state in states if state.slot_count or len(state.view) != 1]
-    return members or states
+def find_obstacles(states: Sequence[NodeState], kinds: Kind = ALL_KINDS) -> Iterator[Obstacle]:
+    """Yield the obstacles of these kinds among the nodes, causes before their effects. O(nodes²)."""
+    for check, possible_kinds in _CHECKS.items():
+        if kinds & possible_kinds:
+            yield from (obstacle for obstacle in check(states) if obstacle.kind in kinds)
 
 
 def are_serving(states: Sequence[NodeState]) -> bool:
     """Return whether each data server serves clients, and each sentinel reaches all the other nodes."""
+    return not any(find_obstacles(states, Kind.NOT_SERVING))
+
+
+def is_ready(states: Sequence[NodeState]) -> bool:
+    """Return whether the nodes that are not paused have no obstacle that a client could notice."""
+    unpaused = [state for state in states if not state.is_paused]
+    return bool(unpaused) and not any(find_obstacles(unpaused, _SEEN_BY_CLIENTS))
+
+
+def _check_peers(states: Sequence[NodeState]) -> Iterator[Obstacle]:
+    for node, peer in permutations(exclude_removed_nodes(states), 2):
+        if node.is_separated_from(peer):
+            continue
+        if node.node_id:
+            yield from _compare_cluster_nodes(node, peer)
+        elif node.is_sentinel and peer.is_sentinel:
+            if node.epoch > peer.epoch:
+                yield Obstacle(node, f"has not sent its config epoch to {peer.address}", Kind.NO_CONTACT)
+        elif node.is_sentinel and peer.run_id not in node.connected_ids:
+            yield Obstacle(node, f"is not connected to {peer.address}", Kind.NO_CONTACT)
+
+
+def _compare_cluster_nodes(node: NodeState, peer: NodeState) -> Iterator[Obstacle]:
+    if peer.node_id not in node.connected_ids:
+        yield from report_missing_link(node, peer)
+    if node.view.get(peer.node_id) != peer.view.get(peer.node_id):
+        yield Obstacle(node, f"does not know the current role and slots of {peer.address}", Kind.STALE_VIEW)
+    if node.epoch < peer.epoch:
+        yield Obstacle(node, f"does not know the current epoch of {peer.address}", Kind.NO_CONTACT)
+    if peer.node_id in node.suspected_ids:
+        yield Obstacle(node, f"still considers {peer.address} down", Kind.NO_CONTACT)
+
+
+def report_missing_link(node: NodeState, peer: NodeState) -> Iterator[Obstacle]:
+    """Name both cluster nodes, because each opens its own link to the other."""
+    yield Obstacle(node, f"is not connected to {peer.address}", Kind.NO_CONTACT)
+    yield Obstacle(peer, f"is not connected to {node.address}", Kind.NO_CONTACT)
+
+
+def _check_replication(states: Sequence[NodeState]) -> Iterator[Obstacle]:
+    for replica, primary in pair_with_primaries(states):
+        if not replica.is_link_up or replica.announced_port not in primary.online_replica_ports:
+            yield Obstacle(replica, f"is not in sync with {primary.address}", Kind.NOT_SYNCED)
+
+
+def _check_slots(states: Sequence[NodeState]) -> Iterator[Obstacle]:
+    count = sum(state.slot_count for state in states)
+    kind = Kind.NO_PRIMARY if count < SLOT_COUNT else Kind.STALE_VIEW
+    for state in states:
+        if state.node_id and count != SLOT_COUNT:
+            yield Obstacle(state, f"and the other nodes claim {count} slots instead of {SLOT_COUNT}", kind)
+
+
+def _check_primary(states: Sequence[NodeState]) -> Iterator[Obstacle]:
+    if any(state.node_id for state in states):
+        return
+    primaries = [state for state in states if state.is_primary]
+    for state in states:
+        if not primaries:
+            yield Obstacle(state, "has no primary among the reachable nodes", Kind.NO_PRIMARY)
+        elif state.is_primary and state is not primaries[0]:
+            yield Obstacle(state, f"is a primary, and so is {primaries[0].address}", Kind.SECOND_PRIMARY)
+        elif not _accepts_as_primary(state, primaries[0]):
+            yield Obstacle(state, f"does not follow the primary {primaries[0].address}", Kind.OTHER_PRIMARY)
+
+
+def _accepts_as_primary(state: NodeState, primary: NodeState) -> bool:
+    if state.watched:
+        return any(watched.port == primary.port for watched in state.watched)
+    return state.primary in (None, (primary.host, primary.port))
+
+
+def _check_service(states: Sequence[NodeState]) -> Iterator[Obstacle]:
     server_ports = {state.port for state in states if state.watched is None}
     other_sentinel_count = len(states) - len(server_ports) - 1
 
@@ -192,33 +140,33 @@ def are_serving(states: Sequence[NodeState]) -> bool:
     for state in states:
         if state.watched is None:
             if not state.is_serving:
-                return False
+                yield Obstacle(state, "does not serve clients", Kind.NOT_SERVING)
         elif not any(reaches_all(watched) for watched in state.watched):
-            return False
-    return True
+            yield Obstacle(state, "does not see all nodes as healthy", Kind.NOT_SERVING)
 
 
-def is_ready(states: Sequence[NodeState]) -> bool:
-    """Return whether the nodes are serving, agree on their roles, and have a primary for all keys.
+_CHECKS: Final = {
+    _check_peers: Kind.NO_CONTACT | Kind.STALE_VIEW,
+    _check_replication: Kind.NOT_SYNCED,
+    _check_slots: Kind.NO_PRIMARY | Kind.STALE_VIEW,
+    _check_primary: Kind.NO_PRIMARY | Kind.SECOND_PRIMARY | Kind.OTHER_PRIMARY,
+    _check_service: Kind.NOT_SERVING,
+}
+"""The kinds that each check can find, so that a caller pays only for the checks that it needs."""
 
-    Paused nodes are ignored, even if the other nodes have not yet noticed that they are silent.
+
+def pair_with_primaries(states: Sequence[NodeState]) -> list[tuple[NodeState, NodeState]]:
+    """Return each replica with its primary, if that is among these nodes."""
+    return [(node, peer) for node, peer in permutations(states, 2) if node.follows(peer)]
+
+
+def exclude_removed_nodes(states: Sequence[NodeState]) -> Sequence[NodeState]:
+    """Return the states without those of nodes that have left their cluster, as after `del-node`.
+
+    Such a node has no slots and knows only itself. If that is true of all nodes, return all states.
     """
-    unpaused = [state for state in states if not state.is_paused]
-    if not (unpaused and are_serving(unpaused)):
-        return False
-    if unpaused[0].view:  # Only cluster nodes have a view.
-        covers_all_slots = sum(state.slot_count for state in unpaused) == SLOT_COUNT
-        return covers_all_slots and all(state.view == unpaused[0].view for state in unpaused)
-    servers = [state for state in unpaused if state.watched is None]
-    primaries = [(state.host, state.port) for state in servers if state.primary is None]
-    if len(primaries) != 1:
-        return False
-    host, port = primaries[0]
-    replicas_agree = all(state.primary in (None, (host, port)) for state in servers)
-    sentinels_agree = all(
-        port in [watched.port for watched in state.watched] for state in unpaused if state.watched
-    )
-    return replicas_agree and sentinels_agree
+    members = [state for state in states if state.slot_count or len(state.view) != 1]
+    return members or states
 
 
 def are_replicas_listed(states: Sequence[NodeState]) -> bool:

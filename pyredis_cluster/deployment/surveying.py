@@ -10,7 +10,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cluster import wire
-from pyredis_cluster.deployment.readiness import collect_states, is_ready
+from pyredis_cluster.deployment.fault_effects import find_blocked_peers
+from pyredis_cluster.deployment.node_state import collect_states, read_replication_progress
+from pyredis_cluster.deployment.readiness import find_obstacles, is_ready
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.diagnosis.reasons import reasons
 from pyredis_cluster.diagnosis.survey import Belief, Doubt, Facts, Link, OpenSlot, Role, Rules, Survey
@@ -43,31 +45,11 @@ async def describe_problems(nodes: Iterable[Member], *, has_managed_failover: bo
     return [reason.text for reason in reasons(survey) if reason.level != "good"]
 
 
-async def explain_why_not_ready(nodes: Sequence[Member], *, has_managed_failover: bool = False) -> list[str]:
-    """Return the reasons why these nodes are not ready, the most important first.
-
-    The list is empty if they are ready.
-    """
-    if is_ready(await collect_states(nodes)):
-        return []
-    return await describe_problems(nodes, has_managed_failover=has_managed_failover) or [
-        "A node is starting, or does not know the current roles yet."
-    ]
-
-
 def obstacles(nodes: Sequence[LocalNode]) -> Iterator[str]:
-    """Yield the reasons why these nodes are not ready, one sentence each.
-
-    This is `explain_why_not_ready` without `await`, for nodes in this process.
-    """
-    yield from at_once(explain_why_not_ready(nodes))
-
-
-def collect_node_facts(node: LocalNode) -> Facts:
-    """Return a node's state and its view of the other nodes, for the diagnosis. The node may be down."""
-    return (
-        collect_server_facts(node.server, node.address) if node.is_up else _make_unresponsive_node_facts(node)
-    )
+    """Yield the reasons why these nodes of this process are not ready, one sentence each."""
+    states = at_once(collect_states(nodes))
+    if not is_ready(states):
+        yield from at_once(describe_problems(nodes)) or map(str, find_obstacles(states))
 
 
 def _make_unresponsive_node_facts(node: Member) -> Facts:
@@ -75,11 +57,11 @@ def _make_unresponsive_node_facts(node: Member) -> Facts:
     return Facts(f"{node.host}:{node.port}", state="paused" if node.is_up else "down")
 
 
-def collect_server_facts(server: Server, address: str = "") -> Facts:
-    """Return a server's role, replication state and view of the other nodes, for the diagnosis.
-
-    The server may be running or paused. The result refers to it as `address`.
-    """
+def collect_node_facts(node: LocalNode) -> Facts:
+    """Return a node's state and its view of the other nodes, for the diagnosis. The node may be down."""
+    if not node.is_up:
+        return _make_unresponsive_node_facts(node)
+    server, address = node.server, node.address
     # A server's own `now_ms` stands still while it is idle or paused.
     now_ms = server.state.clock.unix_ns() // 1_000_000
     facts = Facts(
@@ -87,15 +69,15 @@ def collect_server_facts(server: Server, address: str = "") -> Facts:
         node_id=address,
         state="paused" if server.freezer.is_paused else "up",
         is_cluster=server.config.flag("cluster-enabled"),
-        cut_from=_find_blocked_peers(server),
+        cut_from=frozenset(f"{host}:{port}" for host, port in find_blocked_peers(server)),
     )
     if server.sentinel is not None:
         return _add_sentinel_facts(facts, server.sentinel.core.state, now_ms)
-    roles, state = server.replication_roles, server.state
+    roles = server.replication_roles
     facts = replace(
         facts,
-        keys=state.keyspace.key_count(),
-        offset=state.replication.offset if roles.primary is None else roles.processed_offset,
+        keys=server.state.keyspace.key_count(),
+        offset=read_replication_progress(node).offset,
         link=_describe_primary_link(server) if roles.primary is not None else None,
     )
     if server.cluster is not None:
@@ -107,21 +89,6 @@ def collect_server_facts(server: Server, address: str = "") -> Facts:
     if primary:
         beliefs.append(Belief(primary, primary, "primary"))
     return replace(facts, beliefs={belief.node_id: belief for belief in beliefs})
-
-
-def _find_blocked_peers(server: Server) -> frozenset[str]:
-    """Return the addresses of the peers with which a fault blocks the server's cluster bus traffic."""
-    faults = server.state.faults
-    if faults is None:
-        return frozenset()
-    peers = set()
-    for fault in faults.active.values():
-        fields = fault.describe()
-        applies_to_bus = "bus" in str(fields.get(b"wires", "bus"))  # Without `wires`, it applies to all.
-        peer = fields.get(b"peer")
-        if b"blocks" in fields and applies_to_bus and isinstance(peer, bytes):
-            peers.add(peer.decode())
-    return frozenset(peers)
 
 
 def _describe_primary_link(server: Server) -> Link:

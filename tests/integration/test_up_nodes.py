@@ -86,6 +86,15 @@ def test_a_former_primary_does_not_replace_newer_data_behind_an_endpoint(project
     assert ask(port, "GET", "key") == b"new"
 
 
+def test_ps_and_status_agree_about_two_primaries(project):
+    port = project.port
+    project.run(f"up -d --standalone --replicas 1 --port {port}")
+    ask(port + 1, "REPLICAOF", "NO", "ONE")
+    [entry] = project.json("ps")
+    assert entry["health"] == "not ready"
+    assert entry["problems"] == [project.json("status", code=1)["reason"]["text"]]
+
+
 def test_an_up_in_the_foreground_is_listed_controlled_and_stopped_with_the_others(project):
     port = project.port
     project.run(f"up -d --standalone --port {port + 6} --name cache")

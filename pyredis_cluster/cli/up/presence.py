@@ -142,13 +142,13 @@ class Presence:
 
     async def _look(self) -> View:
         """Ask each node for its state and role."""
-        from pyredis_cluster.cli.up.nodes.completeness import check_completeness
+        from pyredis_cluster.cli.up.nodes.completeness import WHILE_RUNNING, check_completeness
 
         members = list(self._fleet.deployment.nodes)
         reports = [await member.query(UpNode.report) for member in members]
         nodes = [await self._look_at_node(*pair) for pair in zip(members, reports, strict=True)]
         problems = [node.problem for node in nodes if node.problem]
-        problems = problems or (await check_completeness(members)).problems
+        problems = problems or (await check_completeness(members, WHILE_RUNNING)).problems
         problems += self._check_directory()
         running = [report for report in reports if report is not None]
         if all(report.role == SENTINEL for report in running):

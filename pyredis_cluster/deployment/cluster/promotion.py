@@ -8,10 +8,9 @@ from typing import Final
 from pyredis_cluster.cluster.election import forget_elections
 from pyredis_cluster.cluster.manual_failover import PRIMARY_DOWN
 from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver, is_replica
-from pyredis_cluster.deployment.readiness import read_state
-from pyredis_cluster.deployment.settling.conditions import Obstacle, find_unsynced_replicas
+from pyredis_cluster.deployment.node_state import NodeState, read_state
+from pyredis_cluster.deployment.readiness import Kind, Obstacle, find_obstacles
 from pyredis_cluster.deployment.settling.settler import Settler
-from pyredis_cluster.deployment.settling.status import NodeStatus
 from pyredis_cluster.deployment.waiting import Backoff, Deadline
 from pyredis_cluster.protocol.errors import CommandError
 
@@ -52,10 +51,10 @@ async def promote(replica: Member, *, force: bool, limit_s: float, nodes: Sequen
 async def wait_until_synced(replica: Member, settler: Settler[Member], deadline: Deadline) -> None:
     """Wait until the link of `replica` to its primary is up, if both are reachable. Raises TimeoutError."""
 
-    def find_obstacles(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
-        return (found for found in find_unsynced_replicas(statuses) if found.node.port == replica.port)
+    def find_unsynced(states: Sequence[NodeState]) -> Iterator[Obstacle]:
+        return (found for found in find_obstacles(states, Kind.NOT_SYNCED) if found.node.port == replica.port)
 
-    await settler.wait_for(find_obstacles, deadline, "the replica is in sync")
+    await settler.wait_for(find_unsynced, deadline, "the replica is in sync")
 
 
 async def _hold_elections(

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.node import LocalNode
-    from pyredis_cluster.deployment.settling.status import PeerName
+    from pyredis_cluster.deployment.node_state import PeerName
     from pyredis_cluster.server.cluster.driver import ClusterDriver
 
 

@@ -9,10 +9,11 @@ from functools import partial
 from typing import Final, Generic, TypeVar
 
 from pyredis_cluster.deployment.node import Member
-from pyredis_cluster.deployment.settling.conditions import Condition, Obstacle, find_disagreements, has_outage
+from pyredis_cluster.deployment.node_state import NodeState, PeerName, read_state
+from pyredis_cluster.deployment.readiness import Kind, Obstacle, find_obstacles
+from pyredis_cluster.deployment.settling.conditions import Condition
 from pyredis_cluster.deployment.settling.hurrying import forget_peers, hurry
 from pyredis_cluster.deployment.settling.reachability import select_reachable
-from pyredis_cluster.deployment.settling.status import NodeStatus, PeerName, read_status
 from pyredis_cluster.deployment.waiting import Backoff, Deadline, WaitTimeoutError, now_s
 from pyredis_cluster.server.errors import StateError
 
@@ -24,6 +25,7 @@ _BRIEF_LIMIT_S: Final = 30.0
 """A brief wait needs both its time and its checks, up to this limit. On a busy machine, checks are rare."""
 _FIRST_HURRY_INTERVAL_S: Final = 0.005
 _MAX_HURRY_INTERVAL_S: Final = 0.1
+_CAUSED_BY_ANY_NODE: Final = Kind.NOT_SERVING | Kind.NO_PRIMARY | Kind.SECOND_PRIMARY | Kind.OTHER_PRIMARY
 
 
 class Settler(Generic[_MemberT]):
@@ -36,12 +38,12 @@ class Settler(Generic[_MemberT]):
         self.before_check: list[Callable[[], Awaitable[None]]] = []
         """Called before each check, to repeat requests that nodes have missed."""
 
-    async def find_reachable(self) -> dict[_MemberT, NodeStatus]:
-        """Return the nodes that are neither down, paused nor cut off, each with its status."""
+    async def find_reachable(self) -> dict[_MemberT, NodeState]:
+        """Return the nodes that are neither down, paused nor cut off, each with its state."""
         nodes = {node.port: node for node in self._list_nodes()}
-        answers = [await node.query(read_status) for node in nodes.values()]
-        statuses = [status for status in answers if status is not None]
-        return {nodes[status.port]: status for status in select_reachable(statuses)}
+        answers = [await node.query(read_state) for node in nodes.values()]
+        states = [state for state in answers if state is not None]
+        return {nodes[state.port]: state for state in select_reachable(states)}
 
     async def require_reachable(self, *nodes: _MemberT) -> None:
         """Raise RuntimeError if one of the nodes is down, paused or cut off."""
@@ -67,12 +69,12 @@ class Settler(Generic[_MemberT]):
             reachable = await self.find_reachable()
             if await self._forget_removed(reachable):
                 reachable = await self.find_reachable()
-            statuses = list(reachable.values())
-            obstacles[:] = condition(statuses) if statuses else ()
-            may_hurry = hurries_in_outage or not has_outage(statuses)
+            states = list(reachable.values())
+            obstacles[:] = condition(states) if states else ()
+            may_hurry = hurries_in_outage or not any(find_obstacles(states, Kind.NO_PRIMARY))
             if obstacles and may_hurry and backoff.is_due():
                 await _hurry_obstacles(obstacles, reachable)
-            return bool(statuses) and not obstacles
+            return bool(states) and not obstacles
 
         try:
             await deadline.wait_until(check, what)
@@ -89,9 +91,9 @@ class Settler(Generic[_MemberT]):
         end_s = now_s() + _BRIEF_WAIT_S
         check_numbers = itertools.count()
 
-        def find_until_end(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
+        def find_until_end(states: Sequence[NodeState]) -> Iterator[Obstacle]:
             if next(check_numbers) < _BRIEF_WAIT_CHECKS or now_s() < end_s:
-                yield from condition(statuses)
+                yield from condition(states)
 
         if await self.find_reachable():
             with contextlib.suppress(WaitTimeoutError):
@@ -99,24 +101,25 @@ class Settler(Generic[_MemberT]):
 
     async def wait_for_agreement(self, limit_s: float = _BRIEF_LIMIT_S) -> None:
         """Wait briefly until the nodes are connected, and know each other's roles and slots."""
-        await self.wait_briefly(find_disagreements, limit_s)
+        await self.wait_briefly(partial(find_obstacles, kinds=Kind.NO_CONTACT | Kind.STALE_VIEW), limit_s)
 
-    async def _forget_removed(self, reachable: dict[_MemberT, NodeStatus]) -> bool:
+    async def _forget_removed(self, reachable: dict[_MemberT, NodeState]) -> bool:
         """Make the nodes forget the removed ones. Return whether any still knew one."""
-        outdated = [node for node, status in reachable.items() if status.known_peers & self.removed]
+        outdated = [node for node, state in reachable.items() if state.known_peers & self.removed]
         for node in outdated:
             await node.query(partial(forget_peers, peers=self.removed))
         return bool(outdated)
 
 
-async def _hurry_obstacles(obstacles: Sequence[Obstacle], reachable: dict[_MemberT, NodeStatus]) -> None:
-    """Make each node that has an obstacle contact the other reachable nodes."""
-    statuses = reachable.values()
+async def _hurry_obstacles(obstacles: Sequence[Obstacle], reachable: dict[_MemberT, NodeState]) -> None:
+    """Make each node that may cause an obstacle contact the other reachable nodes."""
+    states = reachable.values()
     late_ports = {obstacle.node.port for obstacle in obstacles}
-    watched = [primary for status in statuses for primary in status.state.watched or ()]
+    hurries_all = any(obstacle.kind in _CAUSED_BY_ANY_NODE for obstacle in obstacles)
+    watched = [primary for state in states for primary in state.watched or ()]
     named_ports = {primary.port for primary in watched}
     has_agreed_primary = len(named_ports) == 1 and all(primary.is_healthy for primary in watched)
-    for node, status in reachable.items():
-        if status.port in late_ports:
-            peers = {peer.name for peer in statuses if not peer.is_separated_from(status)}
+    for node, state in reachable.items():
+        if hurries_all or state.port in late_ports:
+            peers = {peer.name for peer in states if not peer.is_separated_from(state)}
             await node.query(partial(hurry, peers=peers, has_agreed_primary=has_agreed_primary))

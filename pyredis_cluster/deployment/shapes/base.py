@@ -19,19 +19,25 @@ from pyredis_cluster.deployment.node import (
     remember_initial_state,
 )
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
-from pyredis_cluster.deployment.partitions import cut, forget_cuts, join_side
-from pyredis_cluster.deployment.readiness import (
+from pyredis_cluster.deployment.node_state import (
+    Fingerprint,
     NodeState,
-    are_caught_up,
+    Shard,
     collect_states,
-    exclude_removed_nodes,
     group_into_shards,
+    read_fingerprint,
     read_replication_progress,
     read_state,
 )
-from pyredis_cluster.deployment.settling.conditions import EarlierWrites, Obstacle, find_unready_nodes
+from pyredis_cluster.deployment.partitions import cut, forget_cuts, join_side
+from pyredis_cluster.deployment.readiness import (
+    Obstacle,
+    are_caught_up,
+    exclude_removed_nodes,
+    find_obstacles,
+)
+from pyredis_cluster.deployment.settling.conditions import EarlierWrites
 from pyredis_cluster.deployment.settling.settler import Settler
-from pyredis_cluster.deployment.settling.status import NodeStatus
 from pyredis_cluster.deployment.waiting import Deadline, WaitTimeoutError, describe_timeout, now_s, until
 from pyredis_cluster.server.errors import StartError, StateError, UnsupportedError
 
@@ -65,6 +71,7 @@ class Deployment(ABC, Generic[MemberT]):
         self.on_end: list[Callable[[], object]] = []
         """The functions that `end` calls."""
         self._initial_nodes = list(nodes)
+        self._initial_fingerprints: list[Fingerprint | None] = []
         self._settler = Settler(lambda: self.nodes)
         self._operations: dict[asyncio.Task[Any], bool] = {}
         """Maps each task that is in `run_unless_reset` to whether a reset has cancelled it."""
@@ -97,7 +104,11 @@ class Deployment(ABC, Generic[MemberT]):
         """Start all nodes, and wait until they serve clients. Raises StartError."""
         await self._start_all(self._launch, forget=False)
         await self._load_initial_data()
+        await self._remember_initial_state()
+
+    async def _remember_initial_state(self) -> None:
         await self._call_each(self.running, remember_initial_state)
+        self._initial_fingerprints = await self._call_each(self.running, read_fingerprint)
 
     async def _load_initial_data(self) -> None:
         """Load the initial data, if there is any, into all nodes except sentinels."""
@@ -183,18 +194,16 @@ class Deployment(ABC, Generic[MemberT]):
         """
         writes = EarlierWrites(is_clock_frozen=self._is_clock_frozen)
 
-        def find_obstacles(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
-            yield from self._find_unready_nodes(statuses)
-            yield from writes.find_lagging_replicas(statuses)
+        def find_all(states: Sequence[NodeState]) -> Iterator[Obstacle]:
+            yield from self._find_obstacles(states)
+            yield from writes.find_lagging_replicas(states)
 
         async with self._explaining_timeouts():
-            await self._settler.wait_for(
-                find_obstacles, Deadline(limit_s), self._READY, hurries_in_outage=False
-            )
+            await self._settler.wait_for(find_all, Deadline(limit_s), self._READY, hurries_in_outage=False)
         await self.move_endpoint()
 
-    def _find_unready_nodes(self, statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
-        return find_unready_nodes(statuses)
+    def _find_obstacles(self, states: Sequence[NodeState]) -> Iterator[Obstacle]:
+        return find_obstacles(states)
 
     @contextlib.asynccontextmanager
     async def _explaining_timeouts(self) -> AsyncIterator[None]:
@@ -280,7 +289,7 @@ class Deployment(ABC, Generic[MemberT]):
             self.node_host.release_added_nodes()
             await self._start_all(self._rewind_clock_and_launch, forget=True)
             await self._load_initial_data()
-            await self._call_each(self.running, remember_initial_state)
+            await self._remember_initial_state()
             self.node_host.timeline.begin()
 
     async def _rewind_clock_and_launch(self) -> None:
@@ -300,23 +309,23 @@ class Deployment(ABC, Generic[MemberT]):
         movable = self.node_host.movable
         if self.nodes != self._initial_nodes or (movable is not None and movable.was_moved):
             return False
-        states = await collect_states(self.nodes)
-        if len(states) < len(self.nodes) or any(state.needs_restart for state in states):
+        fingerprints = [found for node in self.nodes if (found := await node.query(read_fingerprint))]
+        if len(fingerprints) < len(self.nodes) or fingerprints != self._initial_fingerprints:
             return False
-        if not self._have_initial_roles(states):
-            return False
-        await self._clear_used_shards(states)
+        if fingerprints[0].primary is not None:
+            return False  # The data comes from a primary outside the deployment.
+        await self._clear_used_shards(group_into_shards(self.nodes, fingerprints))
         self.node_host.release_added_nodes()
         self.node_host.timeline.begin()
         return True
 
-    async def _clear_used_shards(self, states: Sequence[NodeState]) -> None:
+    async def _clear_used_shards(self, shards: Sequence[Shard]) -> None:
         """Clear all nodes of each shard in which any node has been used.
 
         Whole shards are cleared, because a replica's data can only be reset through its primary.
         """
         used_shards = []
-        for shard in group_into_shards(self.nodes, states):
+        for shard in shards:
             if any([await node.call(needs_clearing) for node in shard.nodes]):
                 used_shards.append(shard)
         if self.distributor is not None:
@@ -328,10 +337,6 @@ class Deployment(ABC, Generic[MemberT]):
         await self._call_each(
             [node for shard in used_shards for node in shard.replicas], clear_to_initial_data
         )
-
-    @abstractmethod
-    def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
-        """Return whether the nodes are primaries and replicas just as they were at the start."""
 
     async def _set_nodes(self, nodes: Sequence[MemberT]) -> None:
         """Replace the deployment's list of nodes, and kill the running nodes that are not in the new list."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import copy
 from collections.abc import AsyncIterator, Iterable, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
@@ -21,15 +20,8 @@ from pyredis_cluster.deployment.cluster.slot_migration import (
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data, has_same_owners
 from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver, is_replica
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
-from pyredis_cluster.deployment.readiness import (
-    ClusterView,
-    NodeState,
-    are_replicas_listed,
-    are_serving,
-    collect_states,
-    is_ready,
-    read_state,
-)
+from pyredis_cluster.deployment.node_state import NodeState, Shard, collect_states, read_state
+from pyredis_cluster.deployment.readiness import are_replicas_listed, are_serving, is_ready
 from pyredis_cluster.deployment.shapes.base import Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.maintenance.replacement import Schedule
@@ -55,18 +47,12 @@ class ClusterDeployment(Deployment[MemberT]):
         super().__init__(node_host, nodes)
         self._primary_count = primary_count
         self._initial_nodes_conf: Sequence[str] = ()
-        self._initial_view: ClusterView = {}
         self._nodes_by_port = {node.port: node for node in nodes}
         """All nodes that the cluster has ever had, because a snapshot may bring a removed one back."""
         self._unfinished_migrations: list[Any] = []
         """The atomic migrations that `half_migrate` has begun. Finished ones have no `pending_slots`."""
         self.is_partly_created = False
         """Whether new nodes.conf files were written, but not all nodes have started with them."""
-
-    async def start(self) -> None:
-        """Start the cluster, and remember its roles and slots, so that a reset can tell if they changed."""
-        await super().start()
-        self._initial_view = copy.deepcopy((await self.nodes[0].call(read_state)).view)
 
     async def _launch(self, nodes_conf: Sequence[str] = ()) -> None:
         """Start all nodes, and wait until they serve clients and list all replicas.
@@ -107,12 +93,9 @@ class ClusterDeployment(Deployment[MemberT]):
             return True
         return False
 
-    async def _clear_used_shards(self, states: Sequence[NodeState]) -> None:
+    async def _clear_used_shards(self, shards: Sequence[Shard]) -> None:
         await promotion.allow_elections(self.nodes)
-        await super()._clear_used_shards(states)
-
-    def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
-        return are_serving(states) and all(state.view == self._initial_view for state in states)
+        await super()._clear_used_shards(shards)
 
     async def snapshot(self) -> ClusterSnapshot:
         """Copy all keys, and the roles and slots of the nodes. O(data).

@@ -10,7 +10,7 @@ from typing import Generic
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import LocalNode, run_internal
 from pyredis_cluster.deployment.node_host import MemberT
-from pyredis_cluster.deployment.readiness import NodeState, read_state
+from pyredis_cluster.deployment.node_state import NodeState, read_state
 from pyredis_cluster.protocol.request import hiredis
 
 

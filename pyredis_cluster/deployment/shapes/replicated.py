@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 
 from pyredis_cluster.deployment.node import LocalNode, is_replica, run_internal
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
-from pyredis_cluster.deployment.readiness import NodeState, are_serving, collect_states, is_ready, read_state
-from pyredis_cluster.deployment.settling.conditions import Obstacle, find_first_sync, find_unready_nodes
-from pyredis_cluster.deployment.settling.status import NodeStatus
+from pyredis_cluster.deployment.node_state import NodeState, collect_states, read_state
+from pyredis_cluster.deployment.readiness import Obstacle, are_serving, find_obstacles
+from pyredis_cluster.deployment.settling.conditions import find_first_sync
 from pyredis_cluster.deployment.shapes.base import Deployment
 from pyredis_cluster.deployment.shapes.managed_failover import ManagedFailover, OutdatedServers, set_replicaof
 from pyredis_cluster.deployment.shapes.sentinel_failover import fail_over_with_sentinel
@@ -65,11 +65,11 @@ class ReplicatedDeployment(Deployment[MemberT]):
         await self._call_each(self.sentinels, LocalNode.start)
         await self._wait_during_start(are_serving, self.nodes)
 
-    def _find_unready_nodes(self, statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
+    def _find_obstacles(self, states: Sequence[NodeState]) -> Iterator[Obstacle]:
         """Also check that a sentinel is reachable, if there are any."""
-        if self.sentinels and not any(status.is_sentinel for status in statuses):
-            yield Obstacle(statuses[0], "has only sentinels that are down, paused or cut off")
-        yield from find_unready_nodes(statuses)
+        if self.sentinels and not any(state.is_sentinel for state in states):
+            yield Obstacle(states[0], "has only sentinels that are down, paused or cut off")
+        yield from find_obstacles(states)
 
     async def _update_outdated_servers(self) -> None:
         """Without sentinels, make the servers that have missed a failover follow the new primary."""
@@ -78,9 +78,6 @@ class ReplicatedDeployment(Deployment[MemberT]):
                 primary = await self.primary()
                 if primary not in self._outdated_servers:
                     await self._outdated_servers.reconfigure(primary)
-
-    def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
-        return states[0].primary is None and is_ready(states)
 
     async def primary(self) -> MemberT:
         """Return the running primary. Raises MissingError if there is none.
@@ -127,11 +124,11 @@ class ReplicatedDeployment(Deployment[MemberT]):
             raise UnsupportedError("the primary cannot be removed: fail over first")
         await self._kill_and_remove(node)
 
-        def find_listing(statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
+        def find_listing(states: Sequence[NodeState]) -> Iterator[Obstacle]:
             # Sentinels would learn of the replica again from a primary that still lists it.
-            for status in statuses:
-                if node.port in status.replica_ports:
-                    yield Obstacle(status, "still lists the removed node")
+            for state in states:
+                if node.port in state.replica_ports:
+                    yield Obstacle(state, "still lists the removed node")
 
         await self._settler.wait_briefly(find_listing)
         self._settler.removed.add(node.port)
@@ -151,16 +148,14 @@ class ReplicatedDeployment(Deployment[MemberT]):
         deadline = Deadline(limit_s)
         async with self._explaining_timeouts():
             if await self.primary() in await self._settler.find_reachable():
-                await self._settler.wait_briefly(find_unready_nodes, limit_s)
+                await self._settler.wait_briefly(find_obstacles, limit_s)
                 await self._settler.wait_for(find_first_sync, deadline, "a replica is in sync")
             old_primary = await self.primary()
             if self.sentinels:
                 await fail_over_with_sentinel(self._settler, old_primary.port, deadline)
             else:
                 await self._fail_over_without_sentinels(old_primary, deadline)
-            await self._settler.wait_for(
-                self._find_unready_nodes, deadline, "all nodes follow the new primary"
-            )
+            await self._settler.wait_for(self._find_obstacles, deadline, "all nodes follow the new primary")
         await self.move_endpoint()
 
     async def _fail_over_without_sentinels(self, old_primary: MemberT, deadline: Deadline) -> None:

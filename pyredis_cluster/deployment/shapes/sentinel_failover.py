@@ -7,9 +7,9 @@ from functools import partial
 
 from pyredis_cluster.deployment.node import LocalNode, run_internal
 from pyredis_cluster.deployment.node_host import MemberT
-from pyredis_cluster.deployment.settling.conditions import Obstacle
+from pyredis_cluster.deployment.node_state import NodeState
+from pyredis_cluster.deployment.readiness import Obstacle
 from pyredis_cluster.deployment.settling.settler import Settler
-from pyredis_cluster.deployment.settling.status import NodeStatus
 from pyredis_cluster.deployment.waiting import Deadline
 from pyredis_cluster.server.errors import MissingError
 
@@ -21,7 +21,7 @@ async def fail_over_with_sentinel(settler: Settler[MemberT], old_port: int, dead
     """
     while True:
         reachable = await settler.find_reachable()
-        sentinels = [node for node, status in reachable.items() if status.is_sentinel]
+        sentinels = [node for node, state in reachable.items() if state.is_sentinel]
         if not sentinels:
             raise MissingError("no sentinel is running")
         # In TILT mode, a sentinel accepts the command, but does nothing for half a minute.
@@ -43,10 +43,10 @@ def _begin_failover(node: LocalNode, reachable_ports: Collection[int]) -> None:
     run_internal(node, "SENTINEL", "FAILOVER", master.name if master else b"")
 
 
-def _find_failover(leader_port: int, statuses: Sequence[NodeStatus]) -> Iterator[Obstacle]:
-    for status in statuses:
-        if status.port == leader_port and status.is_failing_over:
-            yield Obstacle(status, "has not finished the failover")
+def _find_failover(leader_port: int, states: Sequence[NodeState]) -> Iterator[Obstacle]:
+    for state in states:
+        if state.port == leader_port and state.is_failing_over:
+            yield Obstacle(state, "has not finished the failover")
 
 
 def _names_as_primary(node: LocalNode, port: int) -> bool:

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.node_host import MemberT
-from pyredis_cluster.deployment.readiness import NodeState
 from pyredis_cluster.deployment.shapes.base import Deployment
 from pyredis_cluster.server.errors import UnsupportedError
 
@@ -16,9 +13,6 @@ class SingleDeployment(Deployment[MemberT]):
 
     async def _launch(self) -> None:
         await self._call_each(self.nodes, LocalNode.start)
-
-    def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
-        return states[0].primary is None
 
     async def add_node(self, primary: MemberT | None = None) -> MemberT:
         """Raise UnsupportedError."""

@@ -7,26 +7,20 @@ import contextlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from pyredis_cluster.cluster import wire
 from pyredis_cluster.deployment.cluster.founding import announce_offset
 from pyredis_cluster.deployment.cluster.promotion import allow_elections
 from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.node import get_cluster_driver, run_internal
-from pyredis_cluster.deployment.readiness import (
-    are_caught_up,
-    are_replicas_listed,
-    is_ready,
-    is_synced_with,
-    read_state,
-)
+from pyredis_cluster.deployment.node_state import read_state
+from pyredis_cluster.deployment.readiness import are_caught_up, are_replicas_listed, is_ready, is_synced_with
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import MissingError
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.node import LocalNode
-    from pyredis_cluster.deployment.readiness import NodeState
+    from pyredis_cluster.deployment.node_state import NodeState
     from pyredis_cluster.deployment.shapes.base import Deployment
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
@@ -315,15 +309,8 @@ class Shard:
         states = _read_states(nodes)
         if not is_ready(states) or not are_replicas_listed(states):
             return False
-        return not any(self._is_suspected_by(node) for node in nodes)
-
-    def _is_suspected_by(self, observer: LocalNode) -> bool:
-        """Return whether a cluster node still flags this node as failing."""
-        for peer in get_cluster_driver(observer).core.state.nodes.values():
-            is_this_node = self.node.port in (peer.tcp_port, peer.tls_port)
-            if is_this_node and peer.flags & (wire.PFAIL | wire.FAIL):
-                return True
-        return False
+        own_id = read_state(self.node).node_id
+        return not any(own_id in state.suspected_ids for state in states)
 
     def require_running(self) -> None:
         """Raise MissingError if the test has stopped the servers, or has removed the node."""

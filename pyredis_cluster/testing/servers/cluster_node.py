@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.cluster.bitmap import ranges
-from pyredis_cluster.deployment.readiness import read_state
+from pyredis_cluster.deployment.node_state import read_state
 from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 from pyredis_cluster.testing.clients.redirections import raise_cluster_errors
 from pyredis_cluster.testing.servers.node import Node
@@ -85,5 +85,6 @@ def slot_of(key: str | bytes | int) -> int:
 def view_of(node: ClusterNode) -> frozenset[tuple[str, str, bytes]]:
     """Return the id, the primary's id and the slots of each node of the cluster, as `node` sees them."""
     return frozenset(
-        (name, primary, bytes(slots)) for name, (primary, slots) in read_state(node).view.items()
+        (name, primary, slots.to_bytes(SLOT_COUNT // 8, "little"))
+        for name, (primary, slots) in read_state(node).view.items()
     )

@@ -1,17 +1,22 @@
-"""Checks whether the nodes restarted from a --dir form a complete cluster or replication group."""
+"""Says why the nodes of `up` are not ready, after a restart from --dir and for `ps`."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.cli.up.nodes.obstacles import obstacle_message
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
-from pyredis_cluster.deployment.node import get_cluster_driver
-from pyredis_cluster.deployment.readiness import are_serving, collect_states, exclude_removed_nodes
+from pyredis_cluster.deployment.node_state import collect_states
+from pyredis_cluster.deployment.readiness import Kind, Obstacle, exclude_removed_nodes, find_obstacles
 from pyredis_cluster.deployment.surveying import collect_node_facts, describe_problems
 from pyredis_cluster.diagnosis.gaps import gaps, remarks
 from pyredis_cluster.diagnosis.survey import Survey
+
+AT_START: Final = Kind.NOT_SERVING | Kind.SECOND_PRIMARY
+"""The obstacles that `up` reports. A primary may run elsewhere, so `gaps` looks for missing ones instead."""
+WHILE_RUNNING: Final = AT_START | Kind.STALE_VIEW
+"""Just after a restart, stale views are normal: they come from the nodes' files."""
 
 
 class ReadinessMessages(NamedTuple):
@@ -21,11 +26,8 @@ class ReadinessMessages(NamedTuple):
     notes: list[str]
 
 
-async def check_completeness(nodes: Sequence[Any]) -> ReadinessMessages:
-    """Check whether the running nodes form a complete cluster or replication group. O(nodes²).
-
-    A cluster is incomplete if, for example, the primary of some slots is missing.
-    """
+async def check_completeness(nodes: Sequence[Any], kinds: Kind = AT_START) -> ReadinessMessages:
+    """Check the running nodes for obstacles of these kinds, and for slots without a primary. O(nodes²)."""
     states = exclude_removed_nodes(await collect_states(nodes))
     if not states:
         return ReadinessMessages(["No node answers."], [])
@@ -35,27 +37,19 @@ async def check_completeness(nodes: Sequence[Any]) -> ReadinessMessages:
     notes: list[str] = []
     if states[0].view:  # Only cluster nodes have a view of the cluster.
         survey = Survey([facts for node in members if (facts := await node.query(collect_node_facts))])
-        connected_ids = {
-            node_id for node in members for node_id in await node.query(_connected_node_ids) or ()
-        }
-        problems += gaps(survey, connected_ids)
-        notes += remarks(survey, connected_ids)
-    if not problems and not are_serving(states):
-        problems = await _explain_not_serving(members)
+        heard_ids = {node_id for state in states for node_id in state.heard_ids}
+        problems += gaps(survey, heard_ids)
+        notes += remarks(survey, heard_ids)
+    if not problems and (obstacle := next(find_obstacles(states, kinds), None)):
+        problems = await _explain(obstacle, members)
     return ReadinessMessages(problems, notes)
 
 
-def _connected_node_ids(node: UpNode) -> list[str]:
-    """Return the ids of the nodes that have connected to this one over the cluster bus."""
-    known_nodes = get_cluster_driver(node).core.state.nodes.values()
-    return [other.node_id for other in known_nodes if other.inbound_link is not None]
-
-
-async def _explain_not_serving(nodes: Sequence[Any]) -> list[str]:
-    """Return at least one reason why these nodes do not serve clients."""
+async def _explain(obstacle: Obstacle, nodes: Sequence[Any]) -> list[str]:
+    """Return the causes of an obstacle if any are known, and otherwise its own text."""
     messages = []
     for node in nodes:
         status = await node.query(UpNode.status)
         if status is not None and status.obstacle and not status.is_serving:
             messages.append(obstacle_message(f"{node.host}:{node.port}", status))
-    return messages or await describe_problems(nodes) or ["The nodes do not agree on their roles yet."]
+    return messages or await describe_problems(nodes) or [str(obstacle)]

@@ -15,7 +15,7 @@ from pyredis_cluster.cli.up.shape import UpError
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.nodes.progress import DataProgress, StartProgress
-    from pyredis_cluster.server.server import Server
+    from pyredis_cluster.deployment.node import LocalNode
 
 _POLL_S = 0.1
 _OBSTACLE_POLLS = 30
@@ -46,13 +46,13 @@ class StartStatus(NamedTuple):
     is_loading: bool = False
 
 
-def find_obstacle(server: Server) -> str:
-    """Return why `server` cannot become ready, or "" if it only needs more time."""
+def find_obstacle(node: LocalNode) -> str:
+    """Return why `node` cannot become ready, or "" if it only needs more time."""
     # Imported here, because most starts finish before the first poll.
-    from pyredis_cluster.deployment.surveying import collect_server_facts
+    from pyredis_cluster.deployment.surveying import collect_node_facts
     from pyredis_cluster.diagnosis.reasons import hindrance
 
-    return hindrance(collect_server_facts(server))
+    return hindrance(collect_node_facts(node))
 
 
 def obstacle_message(address: str, status: StartStatus) -> str:

@@ -17,7 +17,8 @@ from pyredis_cluster.cli.up.nodes.up_server import UpServer
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, relocate_paths
 from pyredis_cluster.cli.up.report import NodeReport, cannot_save_message, make_node_report, not_saved_message
 from pyredis_cluster.deployment.node import LocalNode
-from pyredis_cluster.deployment.readiness import are_serving, read_state
+from pyredis_cluster.deployment.node_state import read_state
+from pyredis_cluster.deployment.readiness import are_serving
 from pyredis_cluster.server.errors import StartError, StateError
 from pyredis_cluster.system import Locate, unmoved
 
@@ -116,7 +117,7 @@ class UpNode(LocalNode):
             return StartStatus(work=current_work(server), is_loading=True)
         is_serving = are_serving([read_state(self)])
         warnings = [warning for warning in self._warnings.recent if not warning.startswith("+monitor ")]
-        return StartStatus(is_serving, current_work(server), find_obstacle(server), warnings)
+        return StartStatus(is_serving, current_work(server), find_obstacle(self), warnings)
 
     async def start_if_waiting(self) -> None:
         """Start the server if it was never started. A sentinel, for example, waits for its servers first."""
