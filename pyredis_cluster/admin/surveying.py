@@ -13,9 +13,9 @@ from pyredis_cluster.protocol.slot_ranges import bits_of, ranges_of
 
 _DOUBTS: dict[str, Doubt] = {
     "fail": "failed",
+    "noaddr": "lost",
     "fail?": "suspected",
     "handshake": "joining",
-    "noaddr": "lost",
     "o_down": "failed",
     "s_down": "suspected",
 }

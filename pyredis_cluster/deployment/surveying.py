@@ -27,9 +27,9 @@ if TYPE_CHECKING:
 
 _DOUBT_BY_FLAG: Final[dict[int, Doubt]] = {
     wire.FAIL: "failed",
+    wire.NOADDR: "lost",
     wire.PFAIL: "suspected",
     wire.HANDSHAKE: "joining",
-    wire.NOADDR: "lost",
 }
 _DOUBT_FLAGS: Final = sum(_DOUBT_BY_FLAG)
 _ROLES: Final[dict[bytes, Role]] = {b"master": "primary", b"slave": "replica", b"sentinel": "sentinel"}

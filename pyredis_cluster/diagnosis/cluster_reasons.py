@@ -39,7 +39,9 @@ def _missing_owners(outlook: Outlook) -> Iterator[Reason]:
     if missing and not outlook.has_majority:
         yield _no_majority(outlook)
     for primary in missing:
-        if _is_back(outlook, primary):
+        if primary.doubt == "lost":
+            yield _lost_identity(outlook, primary)
+        elif _is_back(outlook, primary):
             text = (
                 f"{outlook.name(primary)} answers again, but stays marked as failed for two node timeouts,"
                 " so that a replica can take over."
@@ -50,6 +52,24 @@ def _missing_owners(outlook: Outlook) -> Iterator[Reason]:
             yield from [obstacle] if outlook.has_majority or obstacle.code != "replica-missing" else []
         elif outlook.has_majority:
             yield _progress(outlook, primary)
+
+
+def _lost_identity(outlook: Outlook, primary: Belief) -> Reason:
+    """A node without an address is left out of pings and gossip, so it is never marked as failed."""
+    text = (
+        f"No failover: the primary of {slots_text(primary.slots)} is gone, and is never marked as failed."
+        " A node with another id has its address, as after the loss of nodes.conf."
+    )
+    replicas = outlook.replicas_of(primary)
+    if not replicas:
+        remedy = "Give up its keys with `cluster fix --cluster-fix-with-unreachable-masters`."
+        return Reason("lost-identity", "bad", text, f"It has no replica. {remedy}")
+    replica = min(replicas, key=outlook.is_missing)
+    remedy = (
+        f"Send CLUSTER FAILOVER TAKEOVER to its replica {outlook.name(replica)}. Check its keys: it may have"
+        " replaced them with those of the new node. `cluster add-node` adds the new node."
+    )
+    return Reason("lost-identity", "bad", text, remedy)
 
 
 def _is_back(outlook: Outlook, primary: Belief) -> bool:

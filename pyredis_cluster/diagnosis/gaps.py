@@ -62,4 +62,4 @@ def _absent(survey: Survey, heard: Collection[str]) -> list[Belief]:
 
 
 def _name(node: Belief) -> str:
-    return f"Node {node.node_id[:8]}" if node.doubt == "lost" else f"Node {node.address}"
+    return f"Node {node.address}" if node.has_address else f"Node {node.node_id[:8]}"

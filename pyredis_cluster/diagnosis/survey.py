@@ -41,6 +41,11 @@ class Belief(NamedTuple):
     bus_port: int = 0
     has_info: bool = True
 
+    @property
+    def has_address(self) -> bool:
+        """False once a node with another id has answered at the address, even if this one has failed, too."""
+        return self.doubt != "lost" and self.address != ":0"
+
 
 class Link(NamedTuple):
     """A replica's link to its primary.
@@ -190,6 +195,8 @@ class Survey:
     def facts_of(self, belief: Belief) -> Facts | None:
         """The node that a belief is about; None if it was not asked, or another node has its address."""
         node = self._by_id.get(belief.node_id)
+        if not belief.has_address:
+            return node if node is not None and node.is_up else None
         if node is None and (node := self.at(belief.address)) is not None and node.is_up and node.node_id:
             return None
         return node
@@ -199,7 +206,7 @@ class Survey:
         node = self.facts_of(belief)
         if node is not None:
             return node.address
-        is_gone = belief.doubt == "lost" or (belief.doubt != "joining" and self.at(belief.address))
+        is_gone = not belief.has_address or (belief.doubt != "joining" and self.at(belief.address))
         return belief.node_id[:8] if is_gone else belief.address
 
     def name_of(self, node_id: str) -> str:

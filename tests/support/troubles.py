@@ -189,6 +189,27 @@ async def the_primary_has_just_started(stage: Stage) -> None:
 
 
 @scenario
+async def the_primary_is_back_with_another_id(stage: Stage) -> None:
+    await everywhere(stage, "CONFIG", "SET", "cluster-node-timeout", 600_000)
+    await stage.call(0, "FLUSHALL")
+    await stage.call(0, "CLUSTER", "RESET", "HARD")
+    stage.kill(0)
+    await stage.start(0)
+    for number in range(1, 6):
+        while "noaddr" not in await stage.call(number, "CLUSTER", "NODES"):
+            await stage.sleep(0.05)
+    await everywhere(stage, "CONFIG", "SET", "cluster-node-timeout", NODE_TIMEOUT_MS)
+    text = (
+        "No failover: the primary of slots 0-5460 is gone, and is never marked as failed."
+        " A node with another id has its address, as after the loss of nodes.conf."
+    )
+    await expect_no_failover(stage, "lost-identity", text)
+    assert f"TAKEOVER to its replica {stage.name(3)}." in stage.reason().remedy
+    assert await stage.call(3, "CLUSTER", "FAILOVER", "TAKEOVER") == "OK"
+    await expect(stage, "node-missing", f"All slots are served, but {stage.node_id(0)[:8]} is gone.")
+
+
+@scenario
 async def a_slot_has_no_owner(stage: Stage) -> None:
     for number in (0, 3, 1, 2, 4, 5):
         await stage.call(number, "CLUSTER", "DELSLOTS", 7)
