@@ -37,7 +37,7 @@ async def act_on_node(fleet: Fleet, action: str, port: int) -> str:
         return f"{address} is already down."
     if action in ("pause", "resume") and not node.is_up:
         raise UpError(f"{address} is down. Start it with `pyredis-cluster node start {port}`.")
-    warning = await _warn_of_resync(fleet, port) if action == "start" else ""
+    warning = await _warn_of_resync(fleet, port) if action in ("start", "restart") else ""
     fleet.awaited_nodes.add(node)
     try:
         await _perform(fleet, action, node)
