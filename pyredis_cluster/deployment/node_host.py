@@ -51,5 +51,8 @@ class NodeHost(ABC, Generic[MemberT]):
     def release_added_nodes(self) -> None:
         """Release the ports of the nodes from `new_node`, because a reset has removed these nodes."""
 
+    def record_primary(self, primary: MemberT) -> None:
+        """Remember a failover without sentinels for the next start, also for the servers that are down."""
+
     def write_files(self) -> None:
         """Write the files that the nodes need and do not have yet. This runs before all nodes start."""

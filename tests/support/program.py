@@ -91,7 +91,7 @@ def with_lasting_ports(arguments: tuple[str, ...], directory: Path) -> list[str]
     words = list(arguments)
     kept = directory / words[words.index("--dir") + 1] if "--dir" in words[:-1] else None
     if "auto" in words and kept is not None and not kept.exists():
-        reservation = reserve_free_ports(Shape(3, 1, 0, 0), at_random=True)
+        reservation = reserve_free_ports(Shape(3, 2, 0, 0), at_random=True)
         atexit.register(reservation.close)
         words[words.index("auto")] = str(min(reservation.ports))
     return words

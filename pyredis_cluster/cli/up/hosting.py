@@ -13,6 +13,7 @@ from pyredis_cluster.cli.redis_server import run_loop
 from pyredis_cluster.cli.up.config.directives import has_secrets
 from pyredis_cluster.cli.up.config.layers import foreign_address_notes, node_config
 from pyredis_cluster.cli.up.config.sentinels import rename_master
+from pyredis_cluster.cli.up.directory.data_files import mark_old_aof
 from pyredis_cluster.cli.up.directory.initial_data import finish_load
 from pyredis_cluster.cli.up.directory.last_start import LastStart, read_last_start, save_last_start
 from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
@@ -54,12 +55,14 @@ class PreparedNodes:
     options_to_save: LastStart
     not_loaded_notes: Sequence[str] = ()
     """Notes for the user about data files that are not loaded, such as --load with an already used --dir."""
+    replaced_notes: Sequence[str] = ()
+    """Notes for the user about saved data that is replaced by that of another node."""
 
     @property
     def load_notes(self) -> list[str]:
-        """Notes on the files that were loaded or skipped, and on the keys that were dropped."""
+        """Notes on the files that were loaded, skipped or replaced, and on the keys that were dropped."""
         loaded = [self.fleet.load_summary] if self.fleet.load_summary else self.not_loaded_notes
-        return [*loaded, *self.fleet.dropped_notes]
+        return [*loaded, *self.replaced_notes, *self.fleet.dropped_notes]
 
     @property
     def present_options(self) -> UpOptions:
@@ -98,7 +101,8 @@ class PreparedNodes:
             # Check the disk first, because stopping the nodes may free some space.
             failure = _add_disk_error(failure, self.directory)
             await self.end()
-            raise UpError(_explain_failed_start(failure, self.options, self.directory))
+            explanation = _explain_failed_start(failure, self.options, self.directory)
+            raise UpError("\n".join([explanation, *self.replaced_notes]))
         if not self.fleet.is_stopped:
             finish_load(self.directory)
             save_last_start(self.options.directory, self.options_to_save)
@@ -130,12 +134,19 @@ def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None
         with settle_options(request) as final, _prepare_files(final) as (plans, left_out_notes):
             options = final.options
             notes = left_out_notes + option_notes(options, final.config, final.last_start)
+            replaced_notes = _keep_newest_data(options, plans) if final.last_start else []
             make_fleet = launch(options, plans)
 
             def run(loop: asyncio.AbstractEventLoop) -> Coroutine[None, None, int]:
                 fleet = make_fleet(loop)
                 nodes = PreparedNodes(
-                    fleet, options, final.directory, notes, final.options_to_save, final.not_loaded_notes
+                    fleet,
+                    options,
+                    final.directory,
+                    notes,
+                    final.options_to_save,
+                    final.not_loaded_notes,
+                    replaced_notes,
                 )
                 return use(nodes)
 
@@ -168,6 +179,13 @@ def _prepare_files(final: FinalOptions) -> Iterator[tuple[list[NodePlan], list[s
             stack.enter_context(back_up_sentinels(directory, plans))
         _update_files(last, options, plans)
         yield plans, left_out_notes
+
+
+def _keep_newest_data(options: UpOptions, plans: Sequence[NodePlan]) -> list[str]:
+    # Imported here, because only a restart needs it.
+    from pyredis_cluster.cli.up.directory.newest_data import keep_newest_data
+
+    return keep_newest_data(options, plans)
 
 
 def _import_local_launcher() -> Launch:
@@ -207,8 +225,6 @@ def _add_missing_aof_marks(options: UpOptions, plans: Sequence[NodePlan]) -> Non
 
     Directories from older versions of `up` lack this file.
     """
-    from pyredis_cluster.cli.up.nodes.up_server import mark_old_aof
-
     for node in plans:
         if not node.is_sentinel:
             mark_old_aof(node_config(options, node))

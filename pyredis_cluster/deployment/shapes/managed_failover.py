@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Generic
 
@@ -17,7 +17,8 @@ from pyredis_cluster.protocol.request import hiredis
 class OutdatedServers(Generic[MemberT]):
     """The servers that have missed a promotion, and must follow the new primary when they are back."""
 
-    def __init__(self) -> None:
+    def __init__(self, record_primary: Callable[[MemberT], None]) -> None:
+        self._record_primary = record_primary
         self._servers: list[MemberT] = []
 
     def __contains__(self, server: MemberT) -> bool:
@@ -28,6 +29,7 @@ class OutdatedServers(Generic[MemberT]):
 
     def note_promotion(self, primary: MemberT, servers: Iterable[MemberT]) -> None:
         """Consider all `servers` but the new `primary` outdated."""
+        self._record_primary(primary)
         self._servers = [server for server in servers if server is not primary]
 
     async def reconfigure(self, primary: MemberT) -> None:

@@ -27,7 +27,7 @@ class ReplicatedDeployment(Deployment[MemberT]):
         self._sentinels = list(sentinels)
         self._managed_failover: ManagedFailover[MemberT] | None = None
         """Replaces a failed primary if there is an endpoint but no sentinels; otherwise None."""
-        self._outdated_servers: OutdatedServers[MemberT] = OutdatedServers()
+        self._outdated_servers = OutdatedServers(node_host.record_primary)
         self._settler.before_check.append(self._update_outdated_servers)
 
     @property
@@ -50,7 +50,7 @@ class ReplicatedDeployment(Deployment[MemberT]):
         # A replica that cannot connect to its primary tries again only after a second, and a sentinel that
         # finds a disconnected replica looks again even later. So each group waits for the one before it.
         servers = self.servers
-        self._outdated_servers = OutdatedServers()
+        self._outdated_servers = OutdatedServers(self.node_host.record_primary)
         if self.endpoint and not self.sentinels:
             self._managed_failover = ManagedFailover(self.endpoint, self._outdated_servers)
         are_replicas = await self._call_each(servers, _prepare)

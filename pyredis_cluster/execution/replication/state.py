@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from pyredis_cluster.replication.backlog import Backlog
 from pyredis_cluster.system import Random
 
@@ -24,12 +26,19 @@ class ReplicationState:
         self.second_replid = NO_ID
         self.second_offset = -1
         self.backlog: Backlog | None = None
+        self.on_new_id: list[Callable[[], None]] = []
+        """Callbacks that run after `replid` has been set."""
         self.change_id(random)
 
     def change_id(self, random: Random) -> None:
         """Start a new history, so that no replica can resume an earlier one."""
         self.replid = _new_id(random)
         self.forget_second_id()
+        self._announce_id()
+
+    def _announce_id(self) -> None:
+        for callback in self.on_new_id:
+            callback()
 
     def forget_second_id(self) -> None:
         """Forget the earlier history, so that no replica can resume it."""
@@ -51,6 +60,7 @@ class ReplicationState:
         self.second_replid = self.replid
         self.second_offset = self.offset + 1
         self.replid = replid
+        self._announce_id()
 
     def begin_after(self, replid: str, offset: int) -> None:
         """After a restart: let replicas resume the history `replid` at `offset`, where the loaded data ends.
@@ -73,6 +83,7 @@ class ReplicationState:
         self.forget_second_id()
         if self.backlog is not None:
             self.backlog = Backlog(self.backlog.size, offset)
+        self._announce_id()
 
     def make_backlog(self, size: int) -> None:
         """Create a backlog, unless there is one."""

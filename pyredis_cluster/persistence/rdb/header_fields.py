@@ -11,12 +11,24 @@ from pyredis_cluster.persistence.rdb.strings import read_string
 
 def read_header_fields(content: bytes) -> dict[bytes, bytes]:
     """Return the auxiliary fields before the first key. Damaged data is ignored; loading reports it."""
+    fields, _ = _read_header(content)
+    return fields
+
+
+def has_only_header(content: bytes) -> bool:
+    """Whether the data ends after its auxiliary fields: it has no keys, functions or data of modules."""
+    _, end = _read_header(content)
+    return end > 0 and content[end : end + 1] == bytes([opcodes.OPCODE_EOF])
+
+
+def _read_header(content: bytes) -> tuple[dict[bytes, bytes], int]:
+    """Return the auxiliary fields, and the position after them."""
     if not content.startswith((b"REDIS", b"VALKEY")):
-        return {}
+        return {}, 0
     fields = {}
     position = opcodes.HEADER_BYTES
     with contextlib.suppress(RdbError, IndexError):
         while content[position] == opcodes.OPCODE_AUX:
             name, position = read_string(content, position + 1)
             fields[name], position = read_string(content, position)
-    return fields
+    return fields, position

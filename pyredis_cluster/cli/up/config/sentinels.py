@@ -45,12 +45,10 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     sentinels = [node for node in plans if node.is_sentinel]
     sentinels_know_primary = bool(_read_agreed_primary_port(sentinels, options.monitoring.master_name))
     primary_port = read_primary_port(options, plans)
-    for node in servers:
-        # Correct the role in each file: if a failover happened just before the nodes stopped, the file of
-        # the old primary may still lack its `replicaof` line.
-        if sentinels_know_primary or not exists(node.conf_file):
-            is_primary = node.port == primary_port
-            _set_line(node.conf_file, ("replicaof",), "" if is_primary else f"{options.host} {primary_port}")
+    # Correct the role in each file: if a failover happened just before the nodes stopped, the file of
+    # the old primary may still lack its `replicaof` line.
+    outdated = [node for node in servers if sentinels_know_primary or not exists(node.conf_file)]
+    write_roles(options, outdated, primary_port)
     if not sentinels:
         return
     config, inherited = node_config(options, servers[0]), inherited_config(options, servers[0])
@@ -60,6 +58,14 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
         if not exists(node.conf_file):
             _create_sentinel_file(options, node, primary_port, ids)
         _apply_options(options, node.conf_file, login)
+
+
+def write_roles(options: UpOptions, servers: Sequence[NodePlan], primary_port: int) -> None:
+    """Name the primary in the configuration files of these servers. Raises OSError and UpError."""
+    # The primary comes first, so that a kill in between cannot leave only replicas.
+    for node in sorted(servers, key=lambda node: node.port != primary_port):
+        is_primary = node.port == primary_port
+        _set_line(node.conf_file, ("replicaof",), "" if is_primary else f"{options.host} {primary_port}")
 
 
 def _create_sentinel_file(

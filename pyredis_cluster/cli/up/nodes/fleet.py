@@ -11,12 +11,13 @@ import shutil
 import time
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.cli.up.config.files import current_directory
 from pyredis_cluster.cli.up.config.layers import node_config
-from pyredis_cluster.cli.up.config.sentinels import write_group_files
+from pyredis_cluster.cli.up.config.sentinels import write_group_files, write_roles
 from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
 from pyredis_cluster.cli.up.nodes.progress import StartProgress, StopProgress
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
@@ -166,6 +167,15 @@ class Fleet(NodeHost[Any]):
     def write_files(self) -> None:
         if not self.options.shape.is_cluster:
             write_group_files(self.options, self._plans)
+
+    def record_primary(self, primary: Any) -> None:
+        if not self.is_kept:
+            return
+        plans = [replace(plan, directory=self.locate(plan.directory)) for plan in self._plans]
+        try:
+            write_roles(self.options, plans, primary.port)
+        except (OSError, UpError) as error:
+            complain(f"Cannot record that {primary.host}:{primary.port} is the primary now: {error}")
 
     async def perform(self, operation: Operation, arguments: Sequence[object]) -> Any:
         """Carry out an operation of the FAULT command, such as a reset or a failover, and return its result.

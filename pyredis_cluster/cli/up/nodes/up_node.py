@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from pyredis_cluster.cli.up.config.layers import inherited_config, load_chosen_profile, node_config
 from pyredis_cluster.cli.up.config.sentinels import sentinel_config
+from pyredis_cluster.cli.up.directory.history import HistoryRecorder
 from pyredis_cluster.cli.up.nodes.logs import LogBuffer, RecentWarnings, start_log
 from pyredis_cluster.cli.up.nodes.obstacles import StartStatus, find_obstacle
 from pyredis_cluster.cli.up.nodes.progress import current_work
@@ -84,6 +85,16 @@ class UpNode(LocalNode):
         self._settings = self._settings or {**config.values, "appendonly": wants_aof}
         return server
 
+    def _on_started(self) -> None:
+        self._record_history()
+
+    def _record_history(self) -> None:
+        """With --dir, begin the record that tells the next start which server has the newest data."""
+        if self._options.directory is None or self._plan.is_sentinel or len(self._options.shape.ports) == 1:
+            return
+        if self.is_up and self.server.has_loaded and not self._is_starting:
+            HistoryRecorder(self.server).begin()
+
     def _delete_files(self, *, only_snapshot: bool) -> None:
         with contextlib.suppress(FileNotFoundError):
             if only_snapshot:
@@ -109,6 +120,7 @@ class UpNode(LocalNode):
             self._log_buffer.keep_only(0)
         self._log_buffer.release()
         self.report_to(self._event_sink)
+        self._record_history()
 
     def status(self) -> StartStatus:
         """Return the state of the starting node: its progress, and why it is not ready yet."""

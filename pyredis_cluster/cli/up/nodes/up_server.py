@@ -13,21 +13,19 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.cli.up.config.own_file import keep_only_changes
+from pyredis_cluster.cli.up.directory.data_files import AOF_MARK_TEXT, has_aof, is_aof_newest
 from pyredis_cluster.config.config import ApplyError
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server
-from pyredis_cluster.server.storage.aof_mark import AOF_MARK, is_newer_than_aof
+from pyredis_cluster.server.storage.aof_mark import AOF_MARK
 from pyredis_cluster.server.storage.files import exists
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
-
-_MARK_TEXT = "The append-only file ends at the time of this file. Snapshots from later are newer.\n"
 
 
 class UpServer(Server):
@@ -126,8 +124,8 @@ class UpServer(Server):
         if self.config.flag("appendonly") or self._has_mark_file:
             return
         try:
-            if _has_aof(self.config):
-                self.disk.replace_content(self._mark_path, _MARK_TEXT.encode())
+            if has_aof(self.config):
+                self.disk.replace_content(self._mark_path, AOF_MARK_TEXT.encode())
                 self._has_mark_file = True
         except OSError as error:
             # Without the mark, the next start would prefer the AOF to all later snapshots.
@@ -142,55 +140,3 @@ class UpServer(Server):
             with contextlib.suppress(OSError):  # The next fsync tries again.
                 Path(self._mark_path).unlink(missing_ok=True)
                 self._has_mark_file = False
-
-
-def is_aof_newest(config: Config) -> bool:
-    """Whether a starting server should load its AOF rather than its snapshot. Raises OSError.
-
-    The file with the newer data wins. If neither file exists, `appendonly` decides.
-    """
-    if not _has_aof(config):
-        return config.flag("appendonly") and not exists(config.path("dbfilename"))
-    return not is_newer_than_aof(config.path("dbfilename"), config.in_directory(AOF_MARK))
-
-
-def mark_old_aof(config: Config) -> None:
-    """Write the mark file, which says when the AOF was turned off, if an older version of `up` wrote none.
-
-    This is done only if the snapshot is newer than the AOF: the AOF was then off when the server ended.
-    """
-    if not _has_aof(config) or exists(config.in_directory(AOF_MARK)):
-        return
-    with contextlib.suppress(OSError):
-        mtimes_ns = [
-            entry.stat().st_mtime_ns for entry in os.scandir(config.in_directory(_aof_directory(config)))
-        ]
-        aof_mtime_ns = max(mtimes_ns, default=0)
-        if os.stat(config.path("dbfilename")).st_mtime_ns > aof_mtime_ns:
-            path = config.in_directory(AOF_MARK)
-            with open(path, "w", encoding="ascii") as file:
-                file.write(_MARK_TEXT)
-            os.utime(path, ns=(aof_mtime_ns, aof_mtime_ns))
-
-
-def _aof_directory(config: Config) -> str:
-    return config.text("appenddirname")
-
-
-def _has_aof(config: Config) -> bool:
-    """Whether the server's directory has the files of an AOF. Raises OSError.
-
-    Incremental files without a manifest count too. They cannot be loaded, and the start reports that.
-    """
-    aof_name = config.text("appendfilename")
-    if exists(config.locate(config.in_directory(aof_name))):
-        return True  # the single AOF file of Redis before version 7
-    try:
-        file_names = os.listdir(config.locate(config.in_directory(_aof_directory(config))))
-    except (FileNotFoundError, NotADirectoryError):
-        return False
-    # If the first rewrite is interrupted, it leaves only a base file. That does not count as an AOF yet.
-    return any(
-        file_name.startswith(aof_name) and (file_name.endswith((".manifest", ".incr.aof")))
-        for file_name in file_names
-    )
