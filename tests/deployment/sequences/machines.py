@@ -8,7 +8,7 @@ import copy
 
 import hiredis
 import pytest
-from hypothesis import note
+from hypothesis import currently_in_test_context, note
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 
@@ -43,7 +43,8 @@ class Operations(RuleBasedStateMachine):
 
     def do(self, operation, *arguments):
         """Run an operation of the driver. FAULT goes to a server that it does not name, if there is one."""
-        note(f"    {operation}{arguments}")
+        if currently_in_test_context():
+            note(f"    {operation}{arguments}")
         if self.uses_fault:
             servers = filter(self.model.answers, self.model.primary_of)
             self.driver.port = min(servers, key=lambda port: port in arguments)

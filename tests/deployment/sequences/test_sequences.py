@@ -10,8 +10,10 @@ from hypothesis.stateful import run_state_machine_as_test
 
 from pyredis_cluster import Cluster, SentinelGroup
 from tests.deployment.drivers import ByFault, ByPython
+from tests.deployment.sequences.kept import KeptClusterOperations, KeptGroupOperations
 from tests.deployment.sequences.machines import ClusterOperations, GroupOperations
 from tests.deployment.sequences.model import Model
+from tests.support.detached import DetachedUp
 from tests.support.program import wait_until
 from tests.support.seed import SEED
 from tests.support.up import up_with_faults
@@ -22,6 +24,7 @@ CONFIG = {
     "save": "3600 1",  # A primary keeps its keys in a restart.
     "cluster-migration-barrier": "99",  # Replicas do not change their shard by themselves.
 }
+DIRECTIVES = [word for name, value in CONFIG.items() for word in (f"--{name}", value)]
 SHAPES = {
     "cluster": (Cluster, {"node_timeout_ms": 2000}, "--cluster-node-timeout 2000"),
     "cluster-2": (
@@ -38,6 +41,7 @@ SHAPES = {
     "replicas": (SentinelGroup, {"sentinels": 0}, "--standalone --replicas 2"),
 }
 MACHINES = {Cluster: ClusterOperations, SentinelGroup: GroupOperations}
+KEPT_MACHINES = {Cluster: KeptClusterOperations, SentinelGroup: KeptGroupOperations}
 
 
 def run_sequences(create_machine, count):
@@ -83,10 +87,39 @@ def test_methods_work_in_any_order(shape):
 @pytest.mark.parametrize("shape", SHAPES)
 def test_fault_commands_work_in_any_order_on_processes(shape, tmp_path):
     kind, options, words = SHAPES[shape]
-    directives = [word for name, value in CONFIG.items() for word in (f"--{name}", value)]
-    with up_with_faults(tmp_path, "--processes", *words.split(), *directives) as (_, ports):
+    with up_with_faults(tmp_path, "--processes", *words.split(), *DIRECTIVES) as (_, ports):
         endpoint_port = ports[0] - 1 if options.get("endpoint") else None
         initial = Model.observe(ports)
         # These sequences take much longer, because their time cannot be skipped.
         count = max(2, SEQUENCES // 20)
         run_sequences(lambda: MACHINES[kind](ByFault(ports), initial, endpoint_port), count)
+
+
+@pytest.fixture(params=["snapshots", "aof", "snapshots-processes", "aof-processes"])
+def start_with_directory(request, shape, tmp_path_factory):
+    """A function that starts a deployment in a new --dir, and returns its state machine."""
+    kind, _, words = SHAPES[shape]
+    options = [*words.split(), *DIRECTIVES, "--appendonly", "yes" if "aof" in request.param else "no"]
+    hosting = ["--processes"] if "processes" in request.param else []
+    return lambda: KEPT_MACHINES[kind](DetachedUp(tmp_path_factory.mktemp("project"), *hosting), options)
+
+
+@pytest.mark.level(3)
+@pytest.mark.parametrize("shape", SHAPES)
+def test_down_and_up_keep_all_keys_at_any_step(start_with_directory):
+    run_sequences(start_with_directory, max(2, SEQUENCES // 80))
+
+
+@pytest.mark.level(3)
+@pytest.mark.parametrize("shape", SHAPES)
+def test_down_and_up_keep_all_keys_after_and_before_a_failover(start_with_directory):
+    machine = start_with_directory()
+    try:
+        machine.fill()
+        machine.lose_node(0, "kill")
+        machine.write("b")
+        machine.down_and_up(None)
+        machine.write("b")
+        machine.down_and_up("b")
+    finally:
+        machine.teardown()
