@@ -55,6 +55,17 @@ def test_killed_primary_gets_the_snapshot_of_its_replica(nodes):
     assert list_copied_keys(nodes, notes) == {"old"}
 
 
+def test_repeated_up_starts_a_stopped_shard_with_its_newest_data(nodes):
+    nodes.up(*PAIR)
+    restart(nodes)  # The next `up` must have the same options.
+    primary, replica = nodes.ports
+    write("key", primary, replica)
+    nodes.run("node", "kill", primary)
+    nodes.run("node", "stop", replica)
+    nodes.up()
+    assert list_keys(primary) == {"key"}
+
+
 def test_deleted_keys_stay_deleted(nodes):
     nodes.up(*PAIR)
     primary, replica = nodes.ports

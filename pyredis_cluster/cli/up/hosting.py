@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.cli.redis_server import run_loop
 from pyredis_cluster.cli.up.config.directives import has_secrets
 from pyredis_cluster.cli.up.config.layers import foreign_address_notes, node_config
-from pyredis_cluster.cli.up.config.sentinels import rename_master
+from pyredis_cluster.cli.up.config.sentinels import rename_master, write_group_files
 from pyredis_cluster.cli.up.directory.data_files import mark_old_aof
 from pyredis_cluster.cli.up.directory.initial_data import finish_load
 from pyredis_cluster.cli.up.directory.last_start import LastStart, read_last_start, save_last_start
@@ -212,12 +212,14 @@ def _import_process_launcher() -> Launch:
 
 
 def _update_files(last: LastStart, options: UpOptions, plans: Sequence[NodePlan]) -> None:
-    """Adapt the files of the last start to this version of `up`, and to a changed --master-name."""
+    """Adapt the files of the last start to this version of `up`, its options and the latest roles."""
     if not last.host:  # Older versions of `up` did not store the host.
         _add_missing_aof_marks(options, plans)
     name = options.monitoring.master_name
     if name != last.monitoring.master_name:
         rename_master(plans, last.monitoring.master_name, name)
+    if not options.shape.is_cluster:
+        write_group_files(options, plans)
 
 
 def _add_missing_aof_marks(options: UpOptions, plans: Sequence[NodePlan]) -> None:

@@ -123,11 +123,11 @@ class Presence:
     async def _start_ended_nodes(self) -> list[str]:
         """Start the nodes that have ended, and wait until all are ready. Return a sentence about each."""
         deployment = self._fleet.deployment
-        sentences = []
         limit_s = _RECOVERY_LIMIT_S
         # The endpoint's primary comes first, so that a server with older data does not replace it.
         holder = deployment.endpoint and deployment.endpoint.holder
         ended = [node for node in deployment.nodes if node.has_ended]
+        sentences = self._fleet.keep_newest_data() if len(ended) > 1 else []
         for node in sorted(ended, key=lambda node: node is not holder):
             try:
                 sentences.append(await act_on_node(self._fleet, "start", node.port))

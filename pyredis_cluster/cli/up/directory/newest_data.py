@@ -19,7 +19,7 @@ from typing import Final
 
 from pyredis_cluster.cli.taken_ports import taken
 from pyredis_cluster.cli.up.config.layers import node_config
-from pyredis_cluster.cli.up.config.sentinels import write_group_files, write_roles
+from pyredis_cluster.cli.up.config.sentinels import write_roles
 from pyredis_cluster.cli.up.directory.saved_data import SavedData, read_saved_data
 from pyredis_cluster.cli.up.directory.saved_roles import find_shards, find_unrecorded_primary
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
@@ -33,9 +33,7 @@ def keep_newest_data(options: UpOptions, plans: Sequence[NodePlan]) -> list[str]
     server_plans = [plan for plan in plans if not plan.is_sentinel]
     if len(server_plans) < 2:
         return []
-    if not options.shape.is_cluster:
-        write_group_files(options, plans)
-    # A server whose port is taken cannot start, and another `up` may be using its files.
+    # A server whose port is taken is using its files, or else cannot start.
     taken_ports = taken(options.host, [plan.port for plan in server_plans])
     free_plans = [plan for plan in server_plans if plan.port not in taken_ports]
     servers = [read_saved_data(node_config(options, plan)) for plan in free_plans]

@@ -21,7 +21,7 @@ from pyredis_cluster.cli.up.config.sentinels import write_group_files, write_rol
 from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
 from pyredis_cluster.cli.up.nodes.progress import StartProgress, StopProgress
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
-from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions
+from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions, relocate_options
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import NodeReport, complain, saving_message
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
@@ -171,11 +171,24 @@ class Fleet(NodeHost[Any]):
     def record_primary(self, primary: Any) -> None:
         if not self.is_kept:
             return
-        plans = [replace(plan, directory=self.locate(plan.directory)) for plan in self._plans]
         try:
-            write_roles(self.options, plans, primary.port)
+            write_roles(self.options, self._locate_plans(), primary.port)
         except (OSError, UpError) as error:
             complain(f"Cannot record that {primary.host}:{primary.port} is the primary now: {error}")
+
+    def keep_newest_data(self) -> list[str]:
+        """Prepare the files of all ended nodes for their start. Return notes for the user. Raises UpError."""
+        from pyredis_cluster.cli.up.directory.newest_data import keep_newest_data
+
+        if not self.is_kept:
+            return []
+        try:
+            return keep_newest_data(relocate_options(self.options, self.locate), self._locate_plans())
+        except OSError as error:
+            raise UpError(f"No node was started, because saved data could be lost: {error}") from None
+
+    def _locate_plans(self) -> list[NodePlan]:
+        return [replace(plan, directory=self.locate(plan.directory)) for plan in self._plans]
 
     async def perform(self, operation: Operation, arguments: Sequence[object]) -> Any:
         """Carry out an operation of the FAULT command, such as a reset or a failover, and return its result.
