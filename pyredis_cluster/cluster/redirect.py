@@ -14,6 +14,13 @@ from pyredis_cluster.cluster.advertised_addresses import AS_ANNOUNCED, Advertise
 from pyredis_cluster.cluster.node import KnownNode
 from pyredis_cluster.cluster.settings import EndpointType
 from pyredis_cluster.cluster.state import ClusterState
+from pyredis_cluster.protocol.errors import (
+    CLUSTER_DOWN,
+    CLUSTER_DOWN_FOR_WRITES,
+    SLOT_NOT_SERVED,
+    TRY_AGAIN,
+    CommandError,
+)
 
 
 class Redirect(Enum):
@@ -34,6 +41,18 @@ class Redirection(NamedTuple):
     kind: Redirect
     text: bytes
     node_id: str = ""
+    constant: CommandError | None = None
+    """The shared error of a reply that names no node. Scripts recognize the cause by this object."""
+
+    @classmethod
+    def of(cls, constant: CommandError) -> Redirection:
+        """Return the refusal that replies with a constant of `protocol.errors`."""
+        return cls(Redirect(constant.code.decode()), constant.message, constant=constant)
+
+    @property
+    def error(self) -> CommandError:
+        """The reply to the client."""
+        return self.constant or CommandError(self.text)
 
 
 class Query(NamedTuple):
@@ -55,12 +74,10 @@ class Query(NamedTuple):
     is_exec: bool = False
 
 
-_DOWN = Redirection(Redirect.CLUSTERDOWN, b"CLUSTERDOWN The cluster is down")
-_DOWN_FOR_WRITES = Redirection(
-    Redirect.CLUSTERDOWN, b"CLUSTERDOWN The cluster is down and only accepts read commands"
-)
-UNBOUND = Redirection(Redirect.CLUSTERDOWN, b"CLUSTERDOWN Hash slot not served")
-_TRY_AGAIN = Redirection(Redirect.TRYAGAIN, b"TRYAGAIN Multiple keys request during rehashing of slot")
+_DOWN = Redirection.of(CLUSTER_DOWN)
+_DOWN_FOR_WRITES = Redirection.of(CLUSTER_DOWN_FOR_WRITES)
+UNBOUND = Redirection.of(SLOT_NOT_SERVED)
+_TRY_AGAIN = Redirection.of(TRY_AGAIN)
 
 
 def redirect(state: ClusterState, slot: int, query: Query, *, tls: bool = False) -> Redirection | None:

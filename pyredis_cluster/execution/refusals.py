@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from pyredis_cluster.protocol.errors import CommandError, former_unknown_command, unknown_command
+from pyredis_cluster.protocol.errors import (
+    CLUSTER_DOWN,
+    CLUSTER_DOWN_FOR_WRITES,
+    CROSS_SLOT,
+    SLOT_NOT_SERVED,
+    TRY_AGAIN,
+    CommandError,
+    former_unknown_command,
+    unknown_command,
+)
 from pyredis_cluster.version import Version, has, version
 
 
@@ -17,10 +26,10 @@ class Refusals:
     allowed_subscribed: str
     """The commands that the error for a subscribed client lists as allowed, before PING, QUIT and RESET."""
     replica_touches_no_keys: CommandError
-    not_local_in_script: tuple[tuple[bytes, str], ...] = ()
+    not_local_in_script: tuple[tuple[CommandError, str], ...] = ()
     """Replacement texts for cluster errors, such as CROSSSLOT, when the command is called from a script.
 
-    Each pair is the prefix of the normal error and the text for scripts. `%s` stands for the command's name.
+    Each pair is the normal error and the text for scripts. `%s` stands for the command's name.
     """
     needs_memory_to_queue: bool = True
     """Whether requests after MULTI are refused while memory is short, even if they need no memory."""
@@ -81,10 +90,10 @@ _REDIS_7_0 = replace(
 _SINCE_7_4 = replace(
     _REDIS_7_2,
     not_local_in_script=(
-        (b"CROSSSLOT", "Command '%s' in script attempted to access keys that don't hash to the same slot"),
-        (b"CLUSTERDOWN Hash slot", "Script attempted to access a slot not served"),
+        (CROSS_SLOT, "Command '%s' in script attempted to access keys that don't hash to the same slot"),
+        (SLOT_NOT_SERVED, "Script attempted to access a slot not served"),
         (
-            b"TRYAGAIN",
+            TRY_AGAIN,
             "Unable to execute command '%s' in script because undeclared keys were accessed during rehashing "
             "of the slot",
         ),
@@ -110,10 +119,10 @@ _VALKEY_9_1 = replace(
     tracks_despite_overlap=False,
     not_local_in_script=(
         (
-            b"CLUSTERDOWN The cluster is down and",
+            CLUSTER_DOWN_FOR_WRITES,
             "Can not execute a write command '%s' while the cluster is down and readonly",
         ),
-        (b"CLUSTERDOWN The", "Can not execute a command '%s' while the cluster is down"),
+        (CLUSTER_DOWN, "Can not execute a command '%s' while the cluster is down"),
     ),
 )
 _BEFORE_7_0 = Refusals(

@@ -15,6 +15,8 @@ from pyredis_cluster.execution.interfaces.connection import NoConnection
 from pyredis_cluster.execution.session import Request, Session
 from pyredis_cluster.execution.table import key_positions
 from pyredis_cluster.protocol.errors import (
+    CLUSTER_DOWN,
+    CLUSTER_DOWN_FOR_WRITES,
     CROSS_SLOT_IN_SCRIPT,
     NOT_FROM_SCRIPT,
     OUT_OF_MEMORY,
@@ -288,11 +290,13 @@ class ScriptSession(Session):
 
     def _not_local(self, entry: Entry, redirected: CommandError) -> CommandError:
         """The error that a script gets instead of a redirection."""
-        for start, text in self.server.refusals.not_local_in_script:
-            if redirected.message.startswith(start):
+        for error, text in self.server.refusals.not_local_in_script:
+            if redirected is error:
                 return CommandError("ERR " + text.replace("%s", entry.command.name))
-        if redirected.message.startswith(b"CLUSTERDOWN The cluster is down"):
-            return _DOWN_FOR_WRITES if b"only accepts read" in redirected.message else _DOWN
+        if redirected is CLUSTER_DOWN:
+            return _DOWN
+        if redirected is CLUSTER_DOWN_FOR_WRITES:
+            return _DOWN_FOR_WRITES
         return _NOT_LOCAL
 
     def _cluster_refusal(self, run: ScriptRun, entry: Entry, argv: Request) -> CommandError | None:

@@ -345,13 +345,13 @@ class ClusterDriver(Cluster):
         self, session: Session, slot: int, query: Query, argv: Sequence[bytes]
     ) -> CommandError | None:
         redirection = redirect(self._cluster, slot, query, tls=session.uses_tls)
-        return CommandError(redirection.text) if redirection is not None else None
+        return redirection.error if redirection is not None else None
 
     def refusal_of_crossing(self, slot: int) -> CommandError:
         # If the slot of the first key has no owner, Redis reports only that, and not that the keys have
         # different slots.
         is_unbound = self.core.state.slots[slot] is None
-        return CommandError(UNBOUND.text) if is_unbound else CROSS_SLOT
+        return UNBOUND.error if is_unbound else CROSS_SLOT
 
     # Methods for the CLUSTER commands
 
