@@ -19,7 +19,7 @@ _NODES_FILE = "nodes.json"
 def backup(environment: Environment, address: Address, directory: str) -> Outcome:
     """Write `redis-node-<host>-<port>-<id>.rdb` for each primary, and `nodes.json`, into a directory.
 
-    Raises AdminError.
+    If a shard is missing, the others are saved, and the outcome is a failure. Raises AdminError.
     """
     console = environment.console
     if not os.path.isdir(directory):
@@ -34,13 +34,20 @@ def backup(environment: Environment, address: Address, directory: str) -> Outcom
                 file.write(backup_text(cluster.nodes, len(findings.errors)))
         except OSError as error:
             raise AdminError(f"Could not write {error.filename}: {error.strerror}") from None
+    missing = [str(node) for node in cluster.missing_shards()]
+    details = {"files": [*files, path], "missing_masters": missing, **findings.as_json()}
+    if missing:
+        console.error(
+            f"[ERR] The backup in {directory} is incomplete. It lacks the keys of {', '.join(missing)}."
+        )
+        return Outcome(ok=False, details=details)
     if not findings.is_clean:
         console.warning(
             "*** Cluster seems to have some problems, please be aware of it if you're going to restore this "
             "backup."
         )
     console.success(f"[OK] Backup created into: {directory}")
-    return Outcome(details={"files": [*files, path], **findings.as_json()})
+    return Outcome(details=details)
 
 
 def _save_data(environment: Environment, cluster: LiveCluster, directory: str) -> list[str]:

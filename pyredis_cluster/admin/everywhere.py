@@ -27,17 +27,21 @@ def call(
 ) -> Outcome:
     """Send a command to all nodes and print their replies. Raises AdminError.
 
-    With `errors_count`, an error from any node makes the outcome a failure. By default errors are only
-    printed, as in redis-cli.
+    With `errors_count`, an error or an unreachable node makes the outcome a failure. By default these are
+    only printed, as in redis-cli: scripts use `call` to make all nodes forget a dead one.
     """
+
+    def is_selected(node: Node) -> bool:
+        return not (only_primaries if node.is_replica else only_replicas)
+
     console = environment.console
     with loaded(environment, address) as cluster:
         console.info(">>> Calling " + " ".join(words))
         replies: list[dict[str, object]] = []
-        failed = False
-        for node in cluster.nodes:
-            if (only_primaries and node.is_replica) or (only_replicas and not node.is_replica):
-                continue
+        unreachable = [str(node) for node in cluster.unreachable if is_selected(node)]
+        failed = bool(unreachable)
+        for node in filter(is_selected, cluster.nodes):
+            cluster.links[node].lift_time_limit()  # The user's command, such as SAVE, may take any time.
             entry: dict[str, object] = {"name": node.node_id, "address": str(node)}
             try:
                 reply = cluster.call(node, *(word.encode(errors="surrogateescape") for word in words))
@@ -52,13 +56,13 @@ def call(
                 entry["error"] = "Failed!"
                 failed = True
             replies.append(entry)
-        return Outcome(not (failed and errors_count), {"replies": replies})
+        return Outcome(not (failed and errors_count), {"replies": replies, "unreachable": unreachable})
 
 
 def set_timeout(environment: Environment, address: Address, timeout_ms: int) -> Outcome:
     """Set `cluster-node-timeout` on all nodes and in their configuration files.
 
-    Nodes that refuse are reported. Raises AdminError.
+    Nodes that refuse are reported. An unreachable node makes the outcome a failure. Raises AdminError.
     """
     console = environment.console
     if timeout_ms < LOWEST_TIMEOUT_MS:
@@ -68,6 +72,7 @@ def set_timeout(environment: Environment, address: Address, timeout_ms: int) -> 
     with loaded(environment, address) as cluster:
         console.info(">>> Reconfiguring node timeout in every cluster node...")
         refused = {}
+        unreachable = [str(node) for node in cluster.unreachable]
         for node in cluster.nodes:
             try:
                 _configure(cluster, node, timeout_ms)
@@ -76,9 +81,13 @@ def set_timeout(environment: Environment, address: Address, timeout_ms: int) -> 
                 text = error.text if isinstance(error, ReplyError) else str(error)
                 console.error(f"ERR setting node-timeout for {node}: {text}")
                 refused[str(node)] = text
+                if isinstance(error, UnreachableError):
+                    unreachable.append(str(node))
         done = len(cluster.nodes) - len(refused)
         console.info(f">>> New node timeout set. {done} OK, {len(refused)} ERR.")
-        return Outcome(details={"done": done, "refused": refused})
+        if unreachable:
+            console.error(f"[ERR] Could not set the timeout of unreachable nodes: {', '.join(unreachable)}")
+        return Outcome(not unreachable, {"done": done, "refused": refused, "unreachable": unreachable})
 
 
 def _configure(cluster: LiveCluster, node: Node, timeout_ms: int) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import math
 import re
 import socket
 from collections.abc import Sequence
@@ -25,6 +26,8 @@ Word: TypeAlias = bytes | str | int
 Reply: TypeAlias = "bytes | int | ReplyError | list[Reply] | None"
 
 _CONNECT_LIMIT_S = 10.0
+_REPLY_LIMIT_S = 30.0
+"""How long a node that has answered before may be silent. It may be busy with a large key."""
 _PARAMETERS = inspect.signature(AbstractConnection).parameters
 """The options that connections have in the installed version of redis-py."""
 _FAILURES = (
@@ -100,6 +103,9 @@ class Link(Protocol):
     def receive(self, count: int) -> list[Reply]:
         """The next `count` replies, with errors among them. Raises UnreachableError."""
 
+    def lift_time_limit(self) -> None:
+        """Wait for all further replies as long as they take."""
+
     def close(self) -> None:
         """Close the connection."""
 
@@ -107,8 +113,9 @@ class Link(Protocol):
 class NodeLink(Link):
     """A connection to a node, opened when the object is created.
 
-    Each reply may take `limit_s` seconds, or any time if that is None. Raises UnreachableError, and
-    ReplyError if the login fails.
+    Each reply may take `limit_s` seconds. Without that, the connection and the first reply may each take
+    `connect_limit_s`, and later replies at least 30 seconds. A MIGRATE may take its own timeout in addition.
+    If both limits are None, there is none. Raises UnreachableError, and ReplyError if the login fails.
     """
 
     def __init__(
@@ -123,6 +130,10 @@ class NodeLink(Link):
         self._naming: list[Sequence[Word]] = [("CLIENT", "SETNAME", TOOL_NAME)]
         """Goes before the first request. By this name, a server with a profile lets our tools do anything."""
         self._unwanted_replies = 0
+        self._socket_limit_s = limit_s or connect_limit_s
+        self._reply_limit_s = limit_s or _REPLY_LIMIT_S
+        self._migration_limit_s = 0.0
+        self._has_answered = False
         # Stop redis-py from sending its library name (CLIENT SETINFO) when it connects: a node with a
         # password refuses that command before login.
         introduction = ("driver_info",) if "driver_info" in _PARAMETERS else ("lib_name", "lib_version")
@@ -133,10 +144,8 @@ class NodeLink(Link):
             port=address.port,
             username=credentials.user if credentials.password is not None else None,
             password=credentials.password,
-            # Moving the keys of a slot may take as long as --cluster-timeout allows, so there is no limit by
-            # default.
-            socket_timeout=limit_s,
-            socket_connect_timeout=limit_s or connect_limit_s,
+            socket_timeout=self._socket_limit_s,
+            socket_connect_timeout=self._socket_limit_s,
             socket_keepalive=True,
             retry=Retry(NoBackoff(), 0),
             **{name: value for name, value in newer.items() if name in _PARAMETERS},
@@ -153,6 +162,8 @@ class NodeLink(Link):
 
     def send(self, requests: Sequence[Sequence[Word]]) -> None:
         """Send requests without waiting for replies, which `receive` returns. Raises UnreachableError."""
+        # This applies to all replies, because a node may send those of one batch together.
+        self._migration_limit_s = sum(map(_migration_timeout_s, requests))
         try:
             packed = self._connection.pack_commands([*self._naming, *requests])
             self._unwanted_replies += len(self._naming)
@@ -165,9 +176,13 @@ class NodeLink(Link):
         """The next `count` replies, with errors among them. Raises UnreachableError."""
         try:
             unwanted, self._unwanted_replies = self._unwanted_replies, 0
-            return [self._read() for _ in range(unwanted + count)][unwanted:]
+            return [self._wait_for_reply() for _ in range(unwanted + count)][unwanted:]
         except _FAILURES as error:
             raise self._lost(error) from None
+
+    def lift_time_limit(self) -> None:
+        """Wait for all further replies as long as they take."""
+        self._reply_limit_s = math.inf
 
     def close(self) -> None:
         """Close the connection."""
@@ -178,6 +193,30 @@ class NodeLink(Link):
         if isinstance(error, redis.exceptions.InvalidResponse):
             return NotRedisError(f"The server at {self._name} does not speak the protocol of Redis: {error}")
         return UnreachableError(f"The connection to Redis at {self._name} was lost: {_reason_of(error)}")
+
+    def _wait_for_reply(self) -> Reply:
+        """Read a reply, and try again after each timeout of the socket until the time is up."""
+        limit_s = self._migration_limit_s + (self._reply_limit_s if self._has_answered else 0.0)
+        waited_s = 0.0
+        while True:
+            try:
+                reply = self._read()
+            except redis.exceptions.TimeoutError:
+                if self._socket_limit_s is None:  # The operating system has given up on the connection.
+                    raise
+                waited_s += self._socket_limit_s
+                if waited_s >= limit_s:
+                    raise self._give_up(waited_s) from None
+            else:
+                self._has_answered = True
+                return reply
+
+    def _give_up(self, waited_s: float) -> UnreachableError:
+        self.close()
+        text = f"Node {self._name} does not answer: Timeout after {waited_s:g} s"
+        if self._migration_limit_s:
+            text += ". If it is still moving large keys, raise --cluster-timeout."
+        return UnreachableError(text)
 
     def _read(self) -> Reply:
         try:
@@ -200,6 +239,15 @@ class NodeLink(Link):
         if reply is None or isinstance(reply, (bytes, int)):
             return reply
         raise UnreachableError(f"Redis at {self._name} sent a reply of an unexpected kind.")
+
+
+def _migration_timeout_s(request: Sequence[Word]) -> float:
+    """The timeout argument of a MIGRATE request; 0 for any other request."""
+    match request:
+        case ["MIGRATE", _host, _port, _key, _database, int(timeout_ms), *_]:
+            return timeout_ms / 1000
+        case _:
+            return 0.0
 
 
 def resolve(host: str) -> str:

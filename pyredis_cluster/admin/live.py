@@ -23,12 +23,20 @@ class LiveCluster(Topology):
     def __init__(self) -> None:
         super().__init__(())
         self.links: dict[Node, Link] = {}
+        self.unreachable: list[Node] = []
+        """The nodes that do not answer or have failed, as the first node describes them."""
         self._has_databases: dict[Node, bool] = {}
 
     def add(self, node: Node, link: Link) -> None:
         """Add a node with its connection."""
         self.nodes.append(node)
         self.links[node] = link
+
+    def missing_shards(self) -> list[Node]:
+        """The unreachable primaries that may have keys: they own a slot, or one is migrating to them."""
+        uncovered = set(self.uncovered_slots())
+        target_ids = {node_id for node in self.nodes for node_id in node.migrating.values()}
+        return [node for node in self.unreachable if node.slots & uncovered or node.node_id in target_ids]
 
     def call(self, node: Node, *words: Word) -> Reply:
         """Send a request to a node and return the reply. Raises ReplyError, UnreachableError."""
@@ -217,6 +225,7 @@ def load_into(cluster: LiveCluster, environment: Environment, address: Address) 
     cluster.add(first, link)
     for seen in nodes:
         if not seen.is_myself and not _add_friend(cluster, environment, seen):
+            cluster.unreachable.append(seen)
             cluster.unreachable_primaries += not seen.is_replica
     for node in cluster.count_replicas():
         environment.console.warning(
@@ -241,7 +250,9 @@ def _add_friend(cluster: LiveCluster, environment: Environment, seen: Node) -> b
         return False
     try:
         node = _itself(ask_nodes(link), seen.address)
-    except AdminError:
+    except AdminError as error:
+        if isinstance(error, UnreachableError):
+            environment.console.complain(str(error))
         environment.console.error(f"[ERR] Unable to load info for node {seen.address}")
         link.close()
         return False

@@ -122,6 +122,10 @@ def del_node(environment: Environment, address: Address, node_id: str) -> Outcom
             cluster.call(node, "CLUSTER", "FORGET", leaving.node_id)
         console.info(">>> Sending CLUSTER RESET SOFT to the deleted node.")
         cluster.call(leaving, "CLUSTER", "RESET", "SOFT")
+        for node in cluster.unreachable:
+            console.warning(
+                f"*** {node} is unreachable. When it is back, send it CLUSTER FORGET {leaving.node_id}"
+            )
         return Outcome(details={"node": node_as_json(leaving)})
 
 

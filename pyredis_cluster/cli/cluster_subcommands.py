@@ -303,7 +303,12 @@ def del_node_command(common: Common, address: str, node_id: str) -> int:
 @click.argument("words", nargs=-1, required=True, metavar="COMMAND ARG ...")
 @click.option("--cluster-only-masters", is_flag=True, help="Run only on masters.")
 @click.option("--cluster-only-replicas", is_flag=True, help="Run only on replicas.")
-@click.option("-e", "errors_count", is_flag=True, help="Exit with code 1 if a node replies with an error.")
+@click.option(
+    "-e",
+    "errors_count",
+    is_flag=True,
+    help="Exit with code 1 if a node replies with an error or is unreachable.",
+)
 def call_command(
     common: Common,
     address: str,
