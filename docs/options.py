@@ -32,7 +32,7 @@ VARIABLES = {
     ),
     "PYREDIS_CLUSTER_HOME": (
         "`up`, `down`, `logs`, `ps`, `node`, `status`",
-        "Holds the files of [detached clusters](up.md#in-the-background).",
+        "Holds the files of [detached deployments](up.md#in-the-background).",
     ),
     "PYREDIS_CLUSTER_SHARED_PORTS": (
         "pytest",

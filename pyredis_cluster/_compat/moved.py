@@ -29,7 +29,7 @@ MOVED: dict[str, str] = {
     "cli.up.apart": "deployment.control.requests",
     "cli.up.arguments": "cli.up.request.arguments",
     "cli.up.data": "cli.up.nodes.up_server cli.up.directory.data_files",
-    "cli.up.detaching": "cli.up.background.detaching",
+    "cli.up.detaching": "cli.up.background.detaching cli.up.background.stopping",
     "cli.up.files": "cli.up.config.files",
     "cli.up.free_ports": "cli.up.request.free_ports",
     "cli.up.home": "cli.up.background.state_directory",

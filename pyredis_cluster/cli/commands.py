@@ -74,15 +74,15 @@ class _UpCommand(DirectivesCommand):
     "-d",
     heading=Heading.COMMON,
     is_flag=True,
-    help="Run in the background, and return once the nodes are ready. Stop them with `down`. If the cluster"
-    " is already running, restart its stopped nodes.",
+    help="Run in the background, and return once the nodes are ready. Stop them with `down`. If the"
+    " deployment is already running, restart its stopped nodes.",
 )
 @grouped_option(
     "--name",
     heading=Heading.COMMON,
     default="",
     metavar="NAME",
-    help="Give the cluster a name when using --detach, so that several can run side by side. `down`,"
+    help="Give the deployment a name when using --detach, so that several can run side by side. `down`,"
     " `logs` and `status` find it from any directory.",
 )
 @grouped_option(
@@ -160,21 +160,21 @@ def _parent_pid(*, detach: bool) -> int:
 
 
 _name_option = click.option(
-    "--name", metavar="NAME", help="Choose the cluster with this name, like the argument NAME."
+    "--name", metavar="NAME", help="Choose the deployment with this name, like the argument NAME."
 )
 _directory_option = click.option(
-    "--dir", "directory", metavar="DIR", help="Choose the cluster that was started with this --dir."
+    "--dir", "directory", metavar="DIR", help="Choose the deployment that was started with this --dir."
 )
 
 
 def _selector_options(function: Callable[..., int]) -> Callable[..., int]:
-    """Add NAME, --name and --dir, which choose a detached cluster, to a command."""
+    """Add NAME, --name and --dir, which choose a detached deployment, to a command."""
     function = _name_option(_directory_option(function))
     return click.argument("argument", required=False, metavar="[NAME]")(function)
 
 
 def _read_selector(argument: str | None, name: str | None, directory: str | None) -> ClusterSelector:
-    """Return a `ClusterSelector` for the detached cluster that NAME, --name or --dir chooses.
+    """Return a `ClusterSelector` for the detached deployment that NAME, --name or --dir chooses.
 
     Raises click.UsageError if more than one of them is given, or if --name or --dir is empty.
     """
@@ -191,19 +191,19 @@ def _read_selector(argument: str | None, name: str | None, directory: str | None
 @_selector_options
 @click.option("--all", "stops_all", is_flag=True, help="Stop all deployments that `ps` lists.")
 def down(argument: str | None, name: str | None, directory: str | None, stops_all: bool) -> int:
-    """Stop a cluster that was started with `up --detach`.
+    """Stop a deployment that was started with `up --detach`.
 
-    By default, stops the cluster that was started from the current directory. If you started it with
+    By default, stops the deployment that was started from the current directory. If you started it with
     `up --dir`, its data is saved first, and the exit code is 1 if that fails. The exit code is 0 if no
-    cluster is running.
+    deployment is running.
     """
-    from pyredis_cluster.cli.up.background import detaching
+    from pyredis_cluster.cli.up.background import stopping
 
     if not stops_all:
-        return detaching.down(_read_selector(argument, name, directory))
+        return stopping.down(_read_selector(argument, name, directory))
     if (argument, name, directory) != (None, None, None):
         raise click.UsageError("--all cannot be used with NAME, --name or --dir.")
-    return detaching.down_all()
+    return stopping.down_all()
 
 
 @program.command()
@@ -221,11 +221,11 @@ def ps(is_json: bool) -> int:
 
 @program.command(no_args_is_help=True)
 @click.argument("action", type=click.Choice(["stop", "kill", "start", "restart", "pause", "resume"]))
-@click.argument("ports", nargs=-1, required=True, type=int, metavar="PORT...")
+@click.argument("addresses", nargs=-1, required=True, metavar="[HOST:]PORT...")
 @click.option(
     "--name", metavar="NAME", default="", help="Choose the deployment by name, if several use the same port."
 )
-def node(action: str, ports: tuple[int, ...], name: str) -> int:
+def node(action: str, addresses: tuple[str, ...], name: str) -> int:
     """Stop, start or pause nodes of a running `up`, detached or not.
 
     `stop` shuts a node down, which saves its data if you used `up --dir`. `kill` stops it without saving, as
@@ -235,24 +235,28 @@ def node(action: str, ports: tuple[int, ...], name: str) -> int:
     To see a failover, kill a primary, as in `node kill 7000`, and run `status --watch`. In a cluster, it
     begins after 15 seconds, unless you give `up` a shorter --cluster-node-timeout.
     """
-    from pyredis_cluster.cli.up.background.node_control import control_nodes
+    from pyredis_cluster.cli.up.background.node_control import NodeSelector, control_nodes
 
-    control_nodes(action, ports, name)
+    try:
+        selectors = [NodeSelector.parse(address) for address in addresses]
+    except ValueError as error:
+        raise click.UsageError(str(error)) from None
+    control_nodes(action, selectors, name)
     return 0
 
 
 @program.command()
 @_selector_options
-@click.option("-f", "--follow", is_flag=True, help="Keep printing new lines until the cluster stops.")
+@click.option("-f", "--follow", is_flag=True, help="Keep printing new lines until the deployment stops.")
 @click.option(
     "-n", "--tail", type=click.IntRange(0, 10**9), metavar="N", help="Show only the last N lines of each log."
 )
 def logs(
     argument: str | None, name: str | None, directory: str | None, follow: bool, tail: int | None
 ) -> int:
-    """Show the events and logs of a cluster that was started with `up --detach`.
+    """Show the events and logs of a deployment that was started with `up --detach`.
 
-    By default, shows the cluster that was started from the current directory.
+    By default, shows the deployment that was started from the current directory.
     """
     from pyredis_cluster.cli.up.background.logs import show_logs
 
@@ -367,9 +371,9 @@ def status(
 ) -> int:
     """Show a cluster's nodes, slots and replication lag.
 
-    Pass the address or redis:// URL of any node or sentinel, or the name of a detached cluster. By default,
-    `status` checks the cluster that you started from this directory with `up`. If there is none, it
-    connects to 127.0.0.1:7000. The exit code is 1 if there are problems, or if the cluster is not running.
+    Pass the address or redis:// URL of any node or sentinel, or the name of a detached deployment. By
+    default, `status` checks the deployment that you started from this directory with `up`. If there is none,
+    it connects to 127.0.0.1:7000. The exit code is 1 if there are problems, or if it is not running.
     """
     from pyredis_cluster.admin.errors import UsageError
     from pyredis_cluster.admin.link import Credentials

@@ -13,6 +13,11 @@ from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.roster import Roster
 from pyredis_cluster.admin.tls import TlsOptions
+from pyredis_cluster.cli.up.background.messages import (
+    explain_os_errors,
+    not_running_message,
+    starting_or_stopping_message,
+)
 from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_running
 from pyredis_cluster.cli.up.background.state_directory import StateDirectory, is_valid_name
 from pyredis_cluster.cli.up.background.view import View, look_at
@@ -61,18 +66,13 @@ def find_detached_node(selector: ClusterSelector, given: Credentials) -> Target:
 
     Raises UpError if that cluster is not running, or is starting or stopping.
     """
-    from pyredis_cluster.cli.up.background.detaching import explain_os_errors, not_running_message
-
     with explain_os_errors():
         state_directory = selector.home()
         if state_directory is None or not state_directory.is_occupied():
             raise UpError(not_running_message(selector))
         cluster = state_directory.find()
         if cluster is None:
-            raise UpError(
-                "The cluster is starting or stopping. Try again in a moment, or see its log:"
-                f" {state_directory.log}"
-            )
+            raise UpError(starting_or_stopping_message(state_directory))
         return _target_of(look_at(state_directory, cluster), given)
 
 

@@ -54,13 +54,13 @@ def test_detached_cluster_starts_once_and_is_found_by_status_and_down(
     assert first.stdout.startswith("The cluster is ready: 3 primaries")
     assert first.stdout.endswith("`pyredis-cluster down` ends it.\n")
     again = call(*options, "--json")
-    assert (again.returncode, again.stderr) == (0, "The cluster of this directory is already running.\n")
+    assert (again.returncode, again.stderr) == (0, "The deployment of this directory is already running.\n")
     told = json.loads(again.stdout)
     assert told["startup_nodes"][0] in first.stdout
     assert call("status").returncode == call("status", told["url"], directory="other").returncode == 0
     other = call(*DETACH)
     assert (other.returncode, "with other options" in other.stderr) == (1, True)
-    assert "No cluster that was started from this directory" in call("down", directory="other").stderr
+    assert "No deployment that was started from this directory" in call("down", directory="other").stderr
     assert listens(told["nodes"][0]["port"])
     assert call("down").stdout == "Stopped 3 nodes.\n"
     assert not any(listens(node["port"]) for node in told["nodes"])
@@ -86,10 +86,10 @@ def test_status_finds_a_cluster_by_name_or_directory_until_it_is_stopped(call: C
     assert call("status", "--dir", "kept").returncode == 0
     assert call("down", "cache").returncode == 0
     stopped = call("status", "cache")
-    assert (stopped.returncode, stopped.stderr) == (1, "No cluster named cache is running.\n")
+    assert (stopped.returncode, stopped.stderr) == (1, "No deployment named cache is running.\n")
     stopped = call("status", "--dir", "kept", "--json")
     assert stopped.returncode == 1
-    assert json.loads(stopped.stdout) == {"ok": False, "error": "No cluster with --dir kept is running."}
+    assert json.loads(stopped.stdout) == {"ok": False, "error": "No deployment with --dir kept is running."}
 
 
 def test_logs_and_down_without_a_name_say_how_to_choose_a_named_cluster(call: Call) -> None:
@@ -98,7 +98,7 @@ def test_logs_and_down_without_a_name_say_how_to_choose_a_named_cluster(call: Ca
         done = call(subcommand)
         headline, cluster, advice = done.stderr.splitlines()
         assert done.returncode == exit_code
-        assert headline.startswith("No cluster without a name is running")
+        assert headline.startswith("No deployment without a name is running")
         assert cluster.startswith("  cache: 127.0.0.1:")
         assert advice == "Choose one with --name NAME."
     assert call("down", "cache").returncode == 0
@@ -114,7 +114,7 @@ def test_logs_follow_says_at_once_that_the_log_is_empty(call: Call) -> None:
         finally:
             call("down", "cache")
         assert first_line.startswith("Nothing has been logged yet.")
-        assert logs.stderr.read() == "The cluster named cache has stopped.\n"
+        assert logs.stderr.read() == "The deployment named cache has stopped.\n"
 
 
 @pytest.mark.skipif(os.name != "posix", reason="Windows reports a closed pipe differently")
@@ -151,7 +151,7 @@ def test_down_does_not_signal_a_reused_pid_after_a_crash(call: Call, tmp_path: P
         done = call("down", "old")
         assert done.returncode == 0
         assert done.stderr.startswith(
-            "No cluster named old is running.\nThe last cluster did not shut down cleanly."
+            "No deployment named old is running.\nThe last deployment did not shut down cleanly."
         )
         stranger.communicate(b"\n")
     assert stranger.returncode == 0
@@ -255,7 +255,7 @@ def test_taken_port_message_names_the_detached_cluster(call: Call, tmp_path: Pat
     port = json.loads(call(*DETACH, "--replicas", "0", "--processes", "--json").stdout)["nodes"][0]["port"]
     failed = call("up", "--replicas", "0", "--port", str(port), directory="other")
     assert failed.stderr.splitlines()[:2] == [
-        f"Port {port} is taken by the detached cluster started in {tmp_path / 'project'},"
+        f"Port {port} is taken by the detached deployment started in {tmp_path / 'project'},"
         " along with 5 more of the required ports.",
         "`pyredis-cluster down` in that directory stops it.",
     ]
@@ -271,7 +271,7 @@ def test_a_named_cluster_is_found_by_its_process_or_ports(call, monkeypatch, sho
     with socket.create_server(("127.0.0.1", 0)) as server:
         foreign = server.getsockname()[1]
         assert own_ports.describe_own_ports([port, foreign]) == (
-            [f"Port {port} is taken by the detached cluster demo.\n`pyredis-cluster down demo` stops it."],
+            [f"Port {port} is taken by the detached deployment demo.\n`pyredis-cluster down demo` stops it."],
             [foreign],
         )
     assert call("down", "demo").returncode == 0

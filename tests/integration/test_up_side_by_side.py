@@ -43,7 +43,7 @@ def test_clusters_run_side_by_side_and_are_stopped_by_name(call, rows):
     high = rows[0] + BUS_PORT_OFFSET
     assert call(*SMALL, "--name", "high", "--port", str(high), "--cluster-port", str(bus + 3)).returncode == 0
     refused = call(*SMALL, "--name", "low", "--port", str(low))
-    assert f"Port {high + 1} is taken by the detached cluster high" in refused.stderr
+    assert f"Port {high + 1} is taken by the detached deployment high" in refused.stderr
     assert "`--cluster-port N`" in refused.stderr
     assert call(*SMALL, "--name", "low", "--port", str(low), "--cluster-port", str(bus)).returncode == 0
     assert (bus_ports(low), bus_ports(high)) == ([bus, bus + 1], [bus + 3, bus + 4])
@@ -70,7 +70,7 @@ def test_directory_remembers_its_bus_ports_and_selects_its_cluster(call, rows, t
     bus, kept = rows[0], str(tmp_path / "project" / "kept")
     started = call(*SMALL, "--dir", "kept", "--port", "auto", "--cluster-port", str(bus))
     port = json.loads(started.stdout)["nodes"][0]["port"]
-    assert "No cluster with --dir kept" in call("down", "--dir", "kept", directory="other").stderr
+    assert "No deployment with --dir kept" in call("down", "--dir", "kept", directory="other").stderr
     assert call("down", "--dir", kept, directory="other").returncode == 0
     assert call("up", "--dir", "kept", "--name", "again", "-d").returncode == 0
     assert bus_ports(port) == [bus, bus + 1]
@@ -97,7 +97,7 @@ def test_directory_remembers_its_bus_ports_and_selects_its_cluster(call, rows, t
         ("up --name a --requirepass -d", 2, "--name needs --detach"),
         ("down a --name b", 2, "Give only one of"),
         ("down --dir=", 2, "not empty"),
-        ("logs --name nobody", 1, "No cluster named nobody is running"),
+        ("logs --name nobody", 1, "No deployment named nobody is running"),
     ],
 )
 def test_wrong_command_lines_name_the_cause(call, capsys, words, exit_code, message):

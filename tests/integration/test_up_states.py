@@ -124,10 +124,10 @@ def test_up_says_whose_cluster_it_is_and_that_its_file_has_changed(project, tmp_
     config.write_text("maxmemory 100mb\n")
     up = f"up -d --standalone --port {project.port} --name server --config ../shared.conf"
     project.run(up)
-    assert project.run(up).stderr == "The cluster server is already running.\n"
+    assert project.run(up).stderr == "The deployment server is already running.\n"
     config.write_text("maxmemory 200mb\n")
     notes = Project(tmp_path / "second", project.port).run(up).stderr
-    assert f"The cluster was started in {project.folder}" in notes
+    assert f"The deployment was started in {project.folder}" in notes
     assert "configuration file has changed" in notes
 
 
@@ -142,7 +142,7 @@ def test_a_copy_at_the_old_path_of_a_moved_project_is_another_project(project):
     copy = Project(shutil.copytree(project.folder, old_folder), project.port)
     (copy.folder / "redis.conf").write_text("maxmemory 200000000\n")
 
-    assert "No cluster" in copy.run("down").stderr
+    assert "No deployment" in copy.run("down").stderr
     project.run(f"node restart {project.port}")
     assert ask(project.port, "CONFIG", "GET", "maxmemory")[1] == b"100000000"
     project.run("down")

@@ -95,7 +95,7 @@ def test_a_cluster_that_a_release_has_detached(
                 *options.split(),
             ]
             again = subprocess.run(words, capture_output=True, text=True, timeout=LIMIT_S)
-            assert again.stderr.startswith("The cluster kept is already running.\n")
+            assert again.stderr.startswith("The deployment kept is already running.\n")
             assert (again.returncode, " is down." in again.stdout) == (3, True)  # The test plays no nodes.
             [listed] = json.loads(subprocess.check_output([*our_program().argv, "ps", "--json"]))
             assert (listed["name"], listed["ports"][0], listed["project"]) == ("kept", 17000, str(tmp_path))

@@ -11,7 +11,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
-from pyredis_cluster.cli.up.background.detaching import down_command
+from pyredis_cluster.cli.up.background.messages import down_command
 from pyredis_cluster.cli.up.background.records import DetachedCluster, Location
 from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
 from pyredis_cluster.cli.up.background.view import NodeView, View

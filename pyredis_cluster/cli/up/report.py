@@ -230,7 +230,7 @@ def format_table(
 
 def not_ready_message(options: UpOptions, problems: Sequence[str]) -> str:
     """Return the message for nodes that are not ready, with `problems` as the reasons."""
-    subject = "cluster" if options.shape.is_cluster else "group"
+    subject = "cluster" if options.shape.is_cluster else "deployment"
     return "\n! ".join([f"The {subject} is not ready:", *map(printable, problems)])
 
 
@@ -247,7 +247,7 @@ def _headline(options: UpOptions, reports: Sequence[NodeReport]) -> str:
         counts.append(_format_count(shape.sentinels, "sentinel", "sentinels"))
     if shape.is_cluster:
         counts.append("all slots")
-    return f"The {'cluster' if shape.is_cluster else 'group'} is ready: {', '.join(counts)}."
+    return f"The {'cluster' if shape.is_cluster else 'deployment'} is ready: {', '.join(counts)}."
 
 
 def _format_count(number: int, one: str, many: str) -> str:

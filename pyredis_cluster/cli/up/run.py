@@ -132,6 +132,8 @@ def bring_up_detached(request: UpRequest, name: str) -> int:
     state_dir = StateDirectory.for_name(name)
 
     async def run(nodes: PreparedNodes) -> int:
+        nodes.fleet.print_progress = state_dir.report_progress
+        nodes.fleet.print_stop_progress = state_dir.report_progress
         presence = Presence(state_dir, name, nodes, _handle_signals(nodes))
         with _in_background(presence.serve()):
             return await _serve(nodes, request, presence.publish)

@@ -1,1 +1,1 @@
-"""Detached clusters: `up --detach`, `down` and `logs`."""
+"""Commands that manage running deployments: `up --detach`, `down`, `logs`, `ps` and `node`."""

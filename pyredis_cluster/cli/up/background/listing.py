@@ -7,7 +7,7 @@ from collections import Counter
 from dataclasses import asdict
 from typing import Any
 
-from pyredis_cluster.cli.up.background.detaching import explain_os_errors
+from pyredis_cluster.cli.up.background.messages import explain_os_errors
 from pyredis_cluster.cli.up.background.state_directory import StateDirectory
 from pyredis_cluster.cli.up.background.view import View, look_at_all
 from pyredis_cluster.cli.up.report import align_columns, complain

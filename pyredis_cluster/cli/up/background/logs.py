@@ -1,4 +1,4 @@
-"""`pyredis-cluster logs`: prints the output of a detached cluster, and with --dir the logs of its nodes."""
+"""`pyredis-cluster logs`: prints the output of a detached deployment, and with --dir its nodes' logs."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import time
 from collections import deque
 from pathlib import Path
 
-from pyredis_cluster.cli.up.background.detaching import explain_os_errors, not_running_message
+from pyredis_cluster.cli.up.background.messages import explain_os_errors, not_running_message
 from pyredis_cluster.cli.up.background.selection import ClusterSelector
 from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
 from pyredis_cluster.cli.up.options import LOG_FILE
@@ -22,7 +22,7 @@ _NOTHING_LOGGED = (
 
 
 def show_logs(selector: ClusterSelector, *, follow: bool, tail: int | None = None) -> None:
-    """Print the logs of a detached cluster, also after its end. Raises UpError.
+    """Print the logs of a detached deployment, also after its end. Raises UpError.
 
     With `tail`, begin with only that many lines of each log. With `follow`, keep printing new lines until the
     cluster stops.
@@ -47,7 +47,7 @@ def show_logs(selector: ClusterSelector, *, follow: bool, tail: int | None = Non
         is_first_pass = False
         time.sleep(2 * POLL_S)
     if state_dir is not None and not is_running:
-        complain(f"The cluster {selector} has stopped.")
+        complain(f"The deployment {selector} has stopped.")
 
 
 def _find_logs(state_dir: StateDirectory | None, given_directory: str) -> dict[str, Path]:

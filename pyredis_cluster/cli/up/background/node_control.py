@@ -2,24 +2,50 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
 
-from pyredis_cluster.cli.up.background.detaching import explain_os_errors, not_running_message
+from pyredis_cluster.cli.up.background.messages import explain_os_errors, not_running_message
 from pyredis_cluster.cli.up.background.selection import ClusterSelector
 from pyredis_cluster.cli.up.background.state_directory import StateDirectory
-from pyredis_cluster.cli.up.background.view import View, look_at, look_at_all
+from pyredis_cluster.cli.up.background.view import NodeView, View, look_at, look_at_all
 from pyredis_cluster.cli.up.shape import UpError
 
 
-@explain_os_errors()
-def control_nodes(action: str, ports: Sequence[int], name: str = "") -> None:
-    """Carry out an action, such as `kill`, on the nodes with these ports. Raises UpError.
+class NodeSelector(NamedTuple):
+    """An argument of `node`. Without a `host`, it selects the node with this port on any address."""
 
-    `name` limits the search to that deployment. If one of the ports is not found, no node is changed.
+    host: str
+    port: int
+
+    @classmethod
+    def parse(cls, text: str) -> NodeSelector:
+        """Parse PORT or HOST:PORT. An IPv6 address may be in brackets. Raises ValueError."""
+        host, _, port = text.rpartition(":")
+        try:
+            return cls(host.strip("[]").lower(), int(port))
+        except ValueError:
+            raise ValueError(f"{text!r} is neither PORT nor HOST:PORT.") from None
+
+    def __str__(self) -> str:
+        return f"{self.host}:{self.port}" if self.host else f"port {self.port}"
+
+    def matches(self, node: NodeView) -> bool:
+        """Return whether this selects `node`. No name is resolved, except for `localhost`."""
+        hosts = {self.host, node.host.lower()}
+        is_same_host = len(hosts) == 1 or hosts in ({"localhost", "127.0.0.1"}, {"localhost", "::1"})
+        return node.port == self.port and (is_same_host or not self.host)
+
+
+@explain_os_errors()
+def control_nodes(action: str, selectors: Sequence[NodeSelector], name: str = "") -> None:
+    """Carry out an action, such as `kill`, on the selected nodes. Raises UpError.
+
+    `name` limits the search to that deployment. If one of the nodes is not found, no node is changed.
     """
     views = _look_at_named(name) if name else look_at_all()
-    owners = {port: _find_owner(port, views) for port in ports}
-    for port, state_dir in owners.items():
+    targets = [(_find_owner(selector, views), selector.port) for selector in selectors]
+    for state_dir, port in dict.fromkeys(targets):
         print(state_dir.ask("node", action, port))
 
 
@@ -31,24 +57,31 @@ def _look_at_named(name: str) -> dict[StateDirectory, View]:
     return {state_dir: look_at(state_dir, cluster)}
 
 
-def _find_owner(port: int, views: Mapping[StateDirectory, View]) -> StateDirectory:
-    """Return the deployment that has a node on `port`. Of several, prefer that of the current directory."""
-    owners = [state_dir for state_dir, view in views.items() if any(node.port == port for node in view.nodes)]
+def _find_owner(selector: NodeSelector, views: Mapping[StateDirectory, View]) -> StateDirectory:
+    """Return the deployment that has the node. Of several, prefer that of the current directory."""
+    owners = [state_dir for state_dir, view in views.items() if any(map(selector.matches, view.nodes))]
     if not owners:
-        if any(view.cluster.details.get("endpoint", "").endswith(f":{port}") for view in views.values()):
-            raise UpError(
-                f"Port {port} is an endpoint, not a node. `pyredis-cluster status` shows the nodes."
-            )
-        raise UpError(f"Found no node on port {port}. `pyredis-cluster ps` lists your deployments and ports.")
+        raise UpError(_explain_missing_node(selector, views.values()))
     owner, *others = [state_dir for state_dir in owners if state_dir.belongs_to_current_directory()] or owners
     if others:
         raise UpError(
-            f"Several deployments have a node on port {port}."
+            f"Several deployments have a node on {selector}."
             " Choose one with --name, or run this command in its project folder."
         )
     if not owner.takes_requests():
         raise UpError(
-            f"The node on port {port} was started by an earlier version of pyredis-cluster, which has no"
+            f"The node on {selector} was started by an earlier version of pyredis-cluster, which has no"
             " `node` command. Restart its deployment with `down` and `up`."
         )
     return owner
+
+
+def _explain_missing_node(selector: NodeSelector, views: Iterable[View]) -> str:
+    port = selector.port
+    for view in views:
+        if view.cluster.details.get("endpoint", "").endswith(f":{port}"):
+            return f"Port {port} is an endpoint, not a node. `pyredis-cluster status` shows the nodes."
+        for node in view.nodes:
+            if node.port == port:
+                return f"Found no node on {selector}. Did you mean {node.host}:{port}?"
+    return f"Found no node on {selector}. `pyredis-cluster ps` lists your deployments and ports."

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from urllib.parse import urlsplit
 
 from pyredis_cluster.cli.taken_ports import find_own_program, owner_of
-from pyredis_cluster.cli.up.background.detaching import down_command
+from pyredis_cluster.cli.up.background.messages import down_command
 from pyredis_cluster.cli.up.background.records import DetachedCluster
 from pyredis_cluster.cli.up.background.selection import list_detached_clusters
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
@@ -42,7 +42,7 @@ def _find_holder(port: int, detached: Sequence[DetachedCluster]) -> tuple[str, s
     """
     owner = owner_of(port)
     if owner is None:
-        # The system does not say which process has the port, so compare with the clusters' own records.
+        # The system does not say which process has the port, so compare with the deployments' own records.
         for cluster in detached:
             if port in _initial_ports(cluster):
                 return _name_and_stop_advice(cluster)
@@ -60,15 +60,15 @@ def _find_holder(port: int, detached: Sequence[DetachedCluster]) -> tuple[str, s
 def _name_and_stop_advice(cluster: DetachedCluster) -> tuple[str, str]:
     command = down_command(cluster.name)
     if cluster.name:
-        return f"the detached cluster {cluster.name}", f"`{command}` stops it."
+        return f"the detached deployment {cluster.name}", f"`{command}` stops it."
     return (
-        f"the detached cluster started in {cluster.started_in}",
+        f"the detached deployment started in {cluster.started_in}",
         f"`{command}` in that directory stops it.",
     )
 
 
 def _initial_ports(cluster: DetachedCluster) -> set[int | None]:
-    """Return the client, sentinel, cluster bus and endpoint ports that the cluster had at its start."""
+    """Return the client, sentinel, cluster bus and endpoint ports that the deployment had at its start."""
     details = cluster.details
     ports = {node["port"] for node in details["nodes"] + details.get("sentinels", [])}
     # Only cluster nodes have an id, and only they have a bus port.

@@ -14,24 +14,24 @@ from pyredis_cluster.cli.up.background.state_directory import (
 
 @dataclass(frozen=True, slots=True)
 class ClusterSelector:
-    """Selects a detached cluster by its name or its --dir.
+    """Selects a detached deployment by its name or its --dir.
 
-    With neither, it selects the unnamed cluster that was started from the current directory.
+    With neither, it selects the unnamed deployment that was started from the current directory.
     """
 
     name: str = ""
     directory: str = ""
 
     def __str__(self) -> str:
-        """Return the words that follow "cluster" in a message, such as "named shop"."""
+        """Return the words that follow "deployment" in a message, such as "named shop"."""
         if self.directory:
             return f"with --dir {self.directory}"
         return f"named {self.name}" if self.name else "that was started from this directory"
 
     def home(self) -> StateDirectory | None:
-        """Return the state directory of the selected cluster. Raises UpError and OSError.
+        """Return the state directory of the selected deployment. Raises UpError and OSError.
 
-        Return None if no cluster uses the given --dir, or if the name is taken by another project.
+        Return None if no deployment uses the given --dir, or if the name is taken by another project.
         """
         if not self.directory:
             state_dir = StateDirectory.for_name(self.name)
@@ -39,7 +39,7 @@ class ClusterSelector:
         matches = [
             state_dir for state_dir in list_state_directories() if state_dir.has_directory(self.directory)
         ]
-        # Prefer a running cluster: the state files of a killed cluster may still name the same --dir.
+        # Prefer a running deployment: the state files of a killed deployment may still name the same --dir.
         return max(matches, key=StateDirectory.is_occupied, default=None)
 
 
@@ -53,5 +53,5 @@ def list_running() -> dict[StateDirectory, DetachedCluster]:
 
 
 def list_detached_clusters() -> list[DetachedCluster]:
-    """Return all running detached clusters of this user. Raises OSError."""
+    """Return all running detached deployments of this user. Raises OSError."""
     return [cluster for state_dir, cluster in list_running().items() if state_dir.is_detached]

@@ -56,6 +56,8 @@ class StateDirectory:
         self.path = path
         self.log = path / "log"
         """The output of the cluster's process: the events of its nodes, and errors."""
+        self.progress = path / "progress"
+        """The lines that `up --detach` and `down` show while they wait. Releases before 0.10 log them."""
         self.options = path / "options"
         """A hash of the options with which the cluster was started."""
         self.stop = path / "stop"
@@ -220,6 +222,11 @@ class StateDirectory:
         text = json.dumps(asdict(cluster))
         self._contents_to_restore[self._ready] = text.encode()
         write_privately(str(self._ready), text)
+
+    def report_progress(self, line: str) -> None:
+        """Pass a line to the `up --detach` or `down` that waits. It is dropped if it cannot be written."""
+        with contextlib.suppress(OSError), self.progress.open("ab") as file:
+            file.write(f"{line}\n".encode(errors="replace"))
 
     def find(self) -> DetachedCluster | None:
         """Return the description of the cluster, or None if it is not running or is still starting."""

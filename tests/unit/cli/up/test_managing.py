@@ -33,7 +33,12 @@ def test_a_stopped_node_is_reported_and_started_again(project, run):
     up = f"up -d --sentinels 1 --replicas 1 --port {port} --dir data"
     project.run(up)
     assert "Found no node on port 1." in run("node stop 1", code=1)
-    assert run(f"node stop {port + 1}") == f"Stopped 127.0.0.1:{port + 1}.\n"
+    assert f"Did you mean 127.0.0.1:{port}?" in run(f"node stop {port} 127.0.0.2:{port}", code=1)
+    assert "neither PORT nor HOST:PORT" in run("node stop 127.0.0.1", code=2)
+    assert (
+        run(f"node stop 127.0.0.1:{port + 1} localhost:{port + 1} {port + 1}")
+        == f"Stopped 127.0.0.1:{port + 1}.\n"
+    )
     assert "1 of 3 down" in run("ps")
     assert f"127.0.0.1:{port + 1} no answer" in run("status", code=1)
     assert "other options" in run(f"{up} --maxmemory 1gb", code=1)

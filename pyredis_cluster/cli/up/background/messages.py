@@ -1,0 +1,58 @@
+"""Messages that several of the commands for running deployments share."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_detached_clusters
+from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE, StateDirectory
+from pyredis_cluster.cli.up.shape import UpError
+
+
+@contextlib.contextmanager
+def explain_os_errors() -> Iterator[None]:
+    """Turn an OSError into an UpError. If it names a file, add how to choose another state directory."""
+    try:
+        yield
+    except BrokenPipeError:  # The reader of the output, such as `head`, has left. `main` exits quietly.
+        raise
+    except OSError as error:
+        if error.filename is None:
+            raise UpError(str(error)) from None
+        raise UpError(
+            f"{error.filename}: {error.strerror}. Set {HOME_VARIABLE} to keep the state files in another"
+            " directory."
+        ) from None
+
+
+def not_running_message(selector: ClusterSelector) -> str:
+    """Return the message that the selected deployment is not running, with a list of the running deployments.
+
+    Raises OSError.
+    """
+    others = list_detached_clusters()
+    for other in others:
+        if selector.name and other.name == selector.name:
+            return (
+                f"The deployment {other.name} belongs to {other.started_in}. To reach it, go to that folder."
+            )
+    if not others:
+        return f"No deployment {selector} is running."
+    lines = [f"  {other.name or other.started_in}: {other.details['startup_nodes'][0]}" for other in others]
+    if selector.name or selector.directory or not any(other.name for other in others):
+        return "\n".join([f"No deployment {selector} is running. These are:", *lines])
+    headline = "No deployment without a name is running for this directory. These are running:"
+    return "\n".join([headline, *lines, "Choose one with --name NAME."])
+
+
+def down_command(name: str, directory: str = "") -> str:
+    """Return the command line that stops the deployment with this name or --dir."""
+    if directory:
+        return f"pyredis-cluster down --dir {directory}"
+    return f"pyredis-cluster down {name}".rstrip()
+
+
+def starting_or_stopping_message(state_dir: StateDirectory) -> str:
+    """Return the message for a deployment whose process runs, but has no addresses to offer."""
+    return f"The deployment is starting or stopping. Try again in a moment, or see its log: {state_dir.log}"
