@@ -56,6 +56,7 @@ RELEASES = {
     "39c15b2b": {*REPORTS} - {"pytest-cursor"},
     "548cbe35": {*REPORTS},
     "58c4feae": {*REPORTS},
+    "bdf9b7ee": {*REPORTS},
 }
 """The stored runs of each release. The baselines of the first name kinds of faults, later ones rules."""
 

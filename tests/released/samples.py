@@ -43,11 +43,13 @@ SADD {b}integers 3 1 2 | ? SMEMBERS {b}integers
 ZADD {b}sorted 1.5 a -inf b | ? ZRANGE {b}sorted 0 -1 WITHSCORES
 ? DBSIZE
 """
-_STREAMS_AND_FUNCTIONS = r"""
+_STREAMS = """
 XADD {b}stream 1-1 a 1 | XADD {b}stream 2-1 b 2 | XADD {b}stream 3-1 a 3 | XDEL {b}stream 3-1
 XGROUP CREATE {b}stream group 0 | XREADGROUP GROUP group reader COUNT 1 STREAMS {b}stream >
 ? XRANGE {b}stream - + | ? XINFO GROUPS {b}stream | ? XPENDING {b}stream group
 PFADD {b}visitors a b c | ? PFCOUNT {b}visitors
+"""
+_FUNCTIONS = r"""
 FUNCTION LOAD "#!lua name=library\nredis.register_function('answer', function() return 42 end)"
 ? FCALL answer 0 | ? FUNCTION LIST WITHCODE
 """
@@ -127,7 +129,8 @@ _TWO = "--primaries 2 --replicas 0"
 _WATCHED = "--sentinels 1 --replicas 1"
 _AOF = "--appendonly yes --appendfsync always"
 _FAULT = "--enable-fault-command yes"
-_NEWER = _CLASSIC + _STREAMS_AND_FUNCTIONS + _FIELD_TIMES
+_REDIS_6_2 = _CLASSIC.replace("| ? PEXPIRETIME {b}text", "") + _STREAMS
+_NEWER = _CLASSIC + _STREAMS + _FUNCTIONS + _FIELD_TIMES
 _NEWEST = _NEWER + _VECTORS + _MODULES + _ARRAYS + _REDIS_8_10
 
 
@@ -164,12 +167,12 @@ RELEASES = {
         "cluster-rdb": Sample(f"{_ONE} --redis-version 8.8", _NEWER + _VECTORS + _MODULES + _ARRAYS + "SAVE"),
         "endpoint-aof": Sample(
             f"--standalone --replicas 1 --endpoint keep {_AOF}",
-            _CLASSIC + _STREAMS_AND_FUNCTIONS + "? 1> DBSIZE | ? 2> CONFIG GET replicaof",
+            _CLASSIC + _STREAMS + _FUNCTIONS + "? 1> DBSIZE | ? 2> CONFIG GET replicaof",
         ),
         "hosted": Sample(f"--hosted azure-managed {_AOF}", _CLASSIC + "? CONFIG GET timeout"),
     },
     "a760c98e": {
-        "moving-slot": Sample(_TWO, _CLASSIC + _STREAMS_AND_FUNCTIONS + _NODES + _MOVING + "SAVE | 1> SAVE"),
+        "moving-slot": Sample(_TWO, _CLASSIC + _STREAMS + _FUNCTIONS + _NODES + _MOVING + "SAVE | 1> SAVE"),
         "modules-aof": Sample(f"{_ONE} {_AOF} --redis-version 8.8", _NEWER + _VECTORS + _MODULES + _ARRAYS),
         "valkey-replica": Sample(f"--standalone --replicas 1 {_AOF} --valkey-version 9.1", _NEWER),
         "hosted-version": Sample(
@@ -179,7 +182,7 @@ RELEASES = {
         "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + "SAVE"),
     },
     "39c15b2b": {
-        "moving-slot": Sample(_TWO, _CLASSIC + _STREAMS_AND_FUNCTIONS + _NODES + _MOVING + "SAVE | 1> SAVE"),
+        "moving-slot": Sample(_TWO, _CLASSIC + _STREAMS + _FUNCTIONS + _NODES + _MOVING + "SAVE | 1> SAVE"),
         "modules-aof": Sample(f"{_ONE} {_AOF} --redis-version 8.8", _NEWER + _VECTORS + _MODULES + _ARRAYS),
         "endpoint-rdb": Sample(
             "--standalone --replicas 1 --endpoint keep --valkey-version 9.1", _NEWER + "SAVE"
@@ -205,6 +208,14 @@ RELEASES = {
         "modules-aof": Sample(
             f"{_ONE} {_AOF} --redis-version 8.10 --cluster-port {_LAST_PORT}",
             _NEWEST + "? CONFIG GET cluster-port",
+        ),
+        "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + "SAVE"),
+    },
+    "bdf9b7ee": {
+        "rdb-9": Sample(f"{_ONE} --redis-version 6.2", _REDIS_6_2 + "SAVE"),
+        "import-log": Sample(f"{_TWO} {_FAULT} --redis-version 8.10", _IMPORTED),
+        "endpoint-aof": Sample(
+            f"--standalone --replicas 1 --endpoint keep {_AOF} --redis-version 6.2", _REDIS_6_2
         ),
         "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + "SAVE"),
     },

@@ -59,6 +59,11 @@ def test_a_sample_has_a_migrated_key_in_no_snapshot(name: str, key: bytes, patte
     assert file.match(pattern)
 
 
+def test_a_sample_has_rdb_format_9() -> None:
+    (file,) = (HERE / "bdf9b7ee" / "rdb-9").glob("*/dump.rdb")
+    assert file.read_bytes().startswith(b"REDIS0009")
+
+
 def test_a_sample_has_a_padded_nodes_conf() -> None:
     texts = [path.read_text() for path in (HERE / "98d70bf" / "moving-slot").glob("*/nodes.conf")]
     assert ["    \n" in text and "[7365-" in text for text in texts] == [True, True]

@@ -4,6 +4,7 @@
 that was deleted on purpose. `40686fb` called all but the testing API private, so its file lists only the
 import paths of packages that were rearranged since. Later files list the documented testing API;
 that of `39c15b2b` is the same as that of `a760c98e`, and from `548cbe35` on they list only what has changed.
+In `bdf9b7ee`, nothing has.
 `released/options/` has the result of `surface.options`.
 """
 
@@ -86,7 +87,7 @@ def test_every_call_is_still_possible():
     assert broken == []
 
 
-@pytest.mark.parametrize("release", ["22644c7f", "a760c98e", "39c15b2b", "548cbe35", "58c4feae"])
+@pytest.mark.parametrize("release", ["22644c7f", "a760c98e", "39c15b2b", "548cbe35", "58c4feae", "bdf9b7ee"])
 def test_every_option_is_still_declared(release):
     here = Path(__file__).parent
     now = options(here.parent.parent)
