@@ -137,8 +137,10 @@ def _headline(status: Status, width: int) -> list[Line]:
     facts = []
     if status.is_cluster:
         facts.append(Span("cluster ok", "good") if status.is_ok else Span("cluster down", "bad"))
+    elif status.sentinels:
+        facts.append(Span("sentinel group", "head"))
     else:
-        facts.append(Span("no cluster", "head"))
+        facts.append(Span("replication" if len(status.members) > 1 else "standalone", "head"))
     primaries = status.primaries
     replicas = len(status.members) - len(primaries)
     facts.append(
