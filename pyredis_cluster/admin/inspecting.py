@@ -16,11 +16,7 @@ from pyredis_cluster.protocol.slots import SLOT_COUNT
 def info(environment: Environment, address: Address) -> Outcome:
     """Print the keys, slots and replicas of each primary. Raises AdminError."""
     with loaded(environment, address) as cluster:
-        outcome = _show_info(environment, cluster)
-        missing = [str(node) for node in cluster.missing_shards()]
-    if missing:
-        environment.console.error(f"[ERR] The keys of {', '.join(missing)} could not be counted.")
-    return Outcome(not missing, outcome.details | {"missing_masters": missing})
+        return _show_info(environment, cluster)
 
 
 def check(environment: Environment, address: Address, *, searches_owners: bool) -> Outcome:

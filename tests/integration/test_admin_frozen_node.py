@@ -12,7 +12,7 @@ pytestmark = pytest.mark.level(3)
 COMMANDS = {
     "create {new} {frozen} {entry}": (1, 1),
     "check {entry}": (1, 0),
-    "info {entry}": (1, 0),
+    "info {entry}": (0, 0),
     "fix {entry}": (1, 0),
     "reshard {entry} --cluster-from all --cluster-to {entry_id} --cluster-slots 1 --cluster-yes": (1, 0),
     "rebalance {entry}": (1, 0),
