@@ -110,7 +110,7 @@ def test_a_second_checkout_neither_gets_nor_stops_the_server_of_the_first(projec
     up = f"up -d --standalone --port {project.port} --name server --dir data"
     project.run(up)
     second = Project(tmp_path / "second", project.port)
-    assert f"taken by a cluster that was started in {project.folder}" in second.run(up, code=1).stderr
+    assert f"taken by a deployment that was started in {project.folder}" in second.run(up, code=1).stderr
     assert f"belongs to {project.folder}" in second.run("down server").stderr
     assert listens(project.port)
     Project(tmp_path / "elsewhere", project.port).run("down server")
