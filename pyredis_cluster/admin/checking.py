@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from pyredis_cluster.admin.census import Census
 from pyredis_cluster.admin.describe import describe_node, describe_slots, node_as_json
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import ReplyError
+from pyredis_cluster.admin.holdings import Holding
 from pyredis_cluster.admin.joining import is_consistent
 from pyredis_cluster.admin.live import LiveCluster
-from pyredis_cluster.admin.open_slots import Holding
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 
@@ -97,18 +98,22 @@ class Checker:
         else:
             self._console.success(f"[OK] All {SLOT_COUNT} slots covered.")
 
-    def find_multiple_owners(self) -> dict[int, list[Holding]]:
-        """The slots that more than one primary owns or has keys of, each with its state on every primary."""
+    def find_multiple_owners(self, census: Census | None = None) -> dict[int, list[Holding]]:
+        """The slots that more than one primary owns or has keys of, each with its state on every primary.
+
+        Without a `census`, the nodes are only read, and Redis 8.4 and later do not report all their keys.
+        """
         self._console.info(">>> Check for multiple slot owners...")
+        source = census or self._cluster
         return {
             slot: holdings
-            for slot, holdings in self._cluster.holdings(range(SLOT_COUNT)).items()
-            if sum([held.owns or held.key_count > 0 for held in holdings]) > 1
+            for slot, holdings in source.holdings(range(SLOT_COUNT)).items()
+            if sum(held.may_have_keys for held in holdings) > 1
         }
 
     def say_owners(self, slot: int, holdings: list[Holding]) -> None:
         """Print the primaries that own a slot or have keys of it."""
-        owners = [held.node for held in holdings if held.owns or held.key_count]
+        owners = [held.node for held in holdings if held.may_have_keys]
         self._console.error(f"[WARNING] Slot {slot} has {len(owners)} owners:")
         for node in owners:
             self._console.error(f"    {node}")

@@ -5,14 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from pyredis_cluster.admin.open_slots import Holding, gather_steps, most_keys
-from pyredis_cluster.admin.steps import (
-    AssignSlot,
-    Say,
-    Step,
-    TakeSlot,
-    Tone,
-)
+from pyredis_cluster.admin.holdings import Holding, choose_roles, most_keys
+from pyredis_cluster.admin.open_slots import merging_steps, serving_steps
+from pyredis_cluster.admin.steps import Say, Step, TakeSlot, Tone
 from pyredis_cluster.admin.topology import Node
 
 
@@ -63,14 +58,10 @@ def cover_multiple(multiple: dict[int, list[Holding]]) -> tuple[list[list[Step]]
     """
     plans, moves = [], []
     for slot, holdings in multiple.items():
-        owner = most_keys(holdings)
-        others = [held.node for held in holdings if held.node is not owner]
-        steps: list[Step] = [
-            Say(Tone.INFO, f">>> Covering slot {slot} moving keys to {owner}"),
-            TakeSlot(owner, slot, closes=True),
-        ]
-        plans.append([*steps, *[AssignSlot(node, slot, owner) for node in others]])
-        moves.append([step for node in others for step in gather_steps(node, owner, slot)])
+        roles = choose_roles(holdings)
+        heading = Say(Tone.INFO, f">>> Covering slot {slot} moving keys to {most_keys(holdings)}")
+        plans.append([heading, *serving_steps(slot, roles)])
+        moves.append(merging_steps(slot, roles))
     return plans, moves
 
 

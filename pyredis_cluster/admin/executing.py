@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import ReplyError
-from pyredis_cluster.admin.link import Word
+from pyredis_cluster.admin.joining import wait_for_epoch
+from pyredis_cluster.admin.link import Reply, Word
 from pyredis_cluster.admin.live import LiveCluster
 from pyredis_cluster.admin.moving import MoveOptions, SlotMover
 from pyredis_cluster.admin.steps import (
     AssignSlot,
+    AwaitEpoch,
+    Change,
     CloseSlot,
     ForgetSlot,
+    GatherKeys,
     ImportSlot,
+    MigrateSlot,
     MoveSlot,
     Say,
     Step,
     TakeSlot,
+    Together,
     Tone,
 )
 
@@ -31,6 +37,7 @@ class Executor:
     """
 
     def __init__(self, environment: Environment, cluster: LiveCluster, options: MoveOptions) -> None:
+        self._environment = environment
         self._console = environment.console
         self._cluster = cluster
         self._mover = SlotMover(environment, cluster, options)
@@ -41,25 +48,21 @@ class Executor:
             self._take(step)
 
     def _take(self, step: Step) -> None:
-        call = self._cluster.call
         match step:
             case Say(tone, text):
                 self._say(tone, text)
-            case TakeSlot():
-                self._take_slot(step)
-            case AssignSlot(node, slot, owner):
-                call(node, "CLUSTER", "SETSLOT", slot, "NODE", owner.node_id)
-                node.slots.discard(slot)
-            case ImportSlot(node, slot, source):
-                call(node, "CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id)
-                node.importing[slot] = source.node_id
-            case CloseSlot(node, slot):
-                call(node, "CLUSTER", "SETSLOT", slot, "STABLE")
-                node.close(slot)
-            case ForgetSlot(node, slot):
-                self._forget(step)
-            case MoveSlot(source, target, slot, keys_only):
-                (self._mover.move_keys if keys_only else self._mover.move)(source, target, slot)
+            case AwaitEpoch(node, owner):
+                wait_for_epoch(self._environment, self._cluster, node, owner)
+            case GatherKeys(source, target, slot):
+                self._mover.gather_keys(source, target, slot)
+            case MoveSlot(source, target, slot, keys_only=True):
+                self._mover.move_keys(source, target, slot)
+            case MoveSlot(source, target, slot):
+                self._mover.move(source, target, slot)
+            case Together(changes):
+                self._apply(changes)
+            case _:
+                self._apply([step])
 
     def _say(self, tone: Tone, text: str) -> None:
         match tone:
@@ -70,33 +73,59 @@ class Executor:
             case Tone.PLAIN:
                 self._console.write(f"{text}\n")
 
-    def _take_slot(self, step: TakeSlot) -> None:
-        """Make a node the owner of a slot in one transaction, so that the slot always has an owner.
+    def _apply(self, changes: Sequence[Change]) -> None:
+        requests = [request for change in changes for request in _requests_for(change)]
+        _raise_errors(self._cluster.call_all(changes[0].node, requests))
+        for change in changes:
+            _update_node(change)
 
-        Raises ReplyError if ADDSLOTS or SETSLOT fails. Errors of DELSLOTS and BUMPEPOCH are ignored.
-        """
-        slot = step.slot
-        requests: list[tuple[Word, ...]] = [
-            ("MULTI",),
-            ("CLUSTER", "DELSLOTS", slot),
-            ("CLUSTER", "ADDSLOTS", slot),
-            ("CLUSTER", "BUMPEPOCH"),
-            ("EXEC",),
-        ]
-        *_, results = self._cluster.call_all(step.node, requests)
-        if isinstance(results, ReplyError):
-            raise results
-        if isinstance(results, list) and isinstance(results[1], ReplyError):
-            raise results[1]
-        step.node.slots.add(slot)
-        if step.closes:
-            # Send CLUSTER SETSLOT STABLE outside MULTI/EXEC, because in Valkey it waits for the replicas.
-            self._take(CloseSlot(step.node, slot))
 
-    def _forget(self, step: ForgetSlot) -> None:
-        try:
-            self._cluster.call(step.node, "CLUSTER", "DELSLOTS", step.slot)
-        except ReplyError as error:
-            if _NOBODY_HAS_IT not in error.text:
-                raise
-        step.node.slots.discard(step.slot)
+def _requests_for(change: Change) -> list[tuple[Word, ...]]:
+    match change:
+        case TakeSlot(node, slot, closes):
+            # One transaction, so that the slot always has an owner.
+            requests: list[tuple[Word, ...]] = [
+                ("MULTI",),
+                ("CLUSTER", "DELSLOTS", slot),
+                ("CLUSTER", "ADDSLOTS", slot),
+                ("CLUSTER", "BUMPEPOCH"),
+                ("EXEC",),
+            ]
+            if closes:
+                requests += _requests_for(CloseSlot(node, slot))
+            return requests
+        case AssignSlot(_, slot, owner):
+            return [("CLUSTER", "SETSLOT", slot, "NODE", owner.node_id)]
+        case ImportSlot(_, slot, source):
+            return [("CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id)]
+        case MigrateSlot(_, slot, target):
+            return [("CLUSTER", "SETSLOT", slot, "MIGRATING", target.node_id)]
+        case CloseSlot(_, slot):
+            return [("CLUSTER", "SETSLOT", slot, "STABLE")]
+        case ForgetSlot(_, slot):
+            return [("CLUSTER", "DELSLOTS", slot)]
+
+
+def _raise_errors(replies: Sequence[Reply]) -> None:
+    """Raise the first error, also from a transaction. DELSLOTS may find that the slot has no owner."""
+    for reply in replies:
+        if isinstance(reply, list):
+            _raise_errors(reply)
+        elif isinstance(reply, ReplyError) and _NOBODY_HAS_IT not in reply.text:
+            raise reply
+
+
+def _update_node(change: Change) -> None:
+    match change:
+        case TakeSlot(node, slot, closes):
+            node.slots.add(slot)
+            if closes:
+                node.close(slot)
+        case AssignSlot(node, slot) | ForgetSlot(node, slot):
+            node.slots.discard(slot)
+        case ImportSlot(node, slot, source):
+            node.importing[slot] = source.node_id
+        case MigrateSlot(node, slot, target):
+            node.migrating[slot] = target.node_id
+        case CloseSlot(node, slot):
+            node.close(slot)

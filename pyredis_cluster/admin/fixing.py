@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
+from pyredis_cluster.admin.census import Census
 from pyredis_cluster.admin.checking import Checker, Findings
 from pyredis_cluster.admin.console import confirm
 from pyredis_cluster.admin.coverage import cover_empty, cover_multiple, cover_single, sort_uncovered
@@ -9,6 +12,7 @@ from pyredis_cluster.admin.describe import describe_slots
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import AdminError, ReplyError
 from pyredis_cluster.admin.executing import Executor
+from pyredis_cluster.admin.holdings import Holding, choose_roles, find_risks
 from pyredis_cluster.admin.joining import wait_until_agreed, wait_until_up
 from pyredis_cluster.admin.live import LiveCluster
 from pyredis_cluster.admin.moving import MoveOptions
@@ -33,6 +37,7 @@ class Fixer:
         self._cluster = cluster
         self._forces = forces
         self._checker = Checker(environment, cluster)
+        self._census = Census(cluster)
         self._executor = Executor(environment, cluster, options)
         self._is_mended = False
         self._postponed: list[int] = []
@@ -50,53 +55,70 @@ class Fixer:
             self._fix_coverage(findings.uncovered)
         if self._postponed:
             self._finish_open_slots()
-        if searches_owners:
+        if findings.open_slots and not self._has_failed:
+            self._close_on_replicas(findings.open_slots)
+        if searches_owners and not self._has_failed:
             self._fix_multiple_owners()
         if self._is_mended and not self._has_failed:
-            self._check_agreement_again()
+            self._verify(sorted({*findings.open_slots, *findings.uncovered, *findings.multiple_owners}))
         return findings, not self._has_failed and (findings.agrees or self._is_mended)
 
     def _fix_open_slots(self, slots: list[int]) -> None:
         self._require_all_primaries("open slots")
-        holdings = self._cluster.holdings(slots)
         for slot in slots:
             try:
-                self._executor.run(self._close_on_replicas(slot))
-                self._execute(plan_open_slot(slot, holdings[slot]))
+                self._execute(plan_open_slot(slot, self._examine(slot)))
             except ReplyError as error:
                 if not error.text.startswith(_CLUSTER_DOWN):
                     self._fail(error)
                     return
                 # Nodes move no keys while any slot lacks an owner. So repair this slot later, when all slots
                 # have one.
-                self._console.error(str(error))
+                self._console.warning(f"*** The cluster is down. Slot {slot} is repaired when it is up.")
                 self._postponed.append(slot)
             except AdminError as error:
                 self._fail(error)
                 return
 
-    def _close_on_replicas(self, slot: int) -> list[Step]:
-        """Steps that clear a slot's migrating or importing state where a replica has it but not its primary.
-
-        In Valkey, a CLUSTER SETSLOT that timed out can leave that state.
-        """
-        marked = [node for node in self._cluster.nodes if slot in node.migrating or slot in node.importing]
-        followed = {node.primary_id for node in marked}
-        primaries = self._cluster.primaries
-        return [
-            CloseSlot(node, slot) for node in primaries if node.node_id in followed and node not in marked
-        ]
-
     def _finish_open_slots(self) -> None:
-        holdings = self._cluster.holdings(self._postponed)
+        wait_until_up(self._environment, self._cluster)
         for slot in self._postponed:
-            if not self._carry_out(plan_open_slot(slot, holdings[slot])):
+            if not self._carry_out(plan_open_slot(slot, self._examine(slot))):
                 return
+
+    def _examine(self, slot: int) -> list[Holding]:
+        """Return the present state of a slot, which gossip may have changed, and warn of its risks."""
+        self._cluster.refresh()
+        holdings = self._census.holdings([slot])[slot]
+        if holdings:
+            self._warn_of_risks(slot, holdings)
+        return holdings
+
+    def _warn_of_risks(self, slot: int, holdings: Sequence[Holding]) -> None:
+        risks = find_risks(choose_roles(holdings), self._census.count_duplicates(holdings))
+        if risks:
+            self._console.warning(f"*** Slot {slot} cannot be repaired safely while clients write to it:")
+        for risk in risks:
+            self._console.warning(f"    {risk}")
+
+    def _close_on_replicas(self, slots: Sequence[int]) -> None:
+        """Close the slots that are still open on replicas, by way of their primaries.
+
+        In Valkey, a CLUSTER SETSLOT that timed out can leave a mark on the replica alone.
+        """
+        self._cluster.refresh()
+        for primary in self._cluster.primaries:
+            replicas = [node for node in self._cluster.nodes if node.primary_id == primary.node_id]
+            for slot in slots:
+                if any(slot in node.migrating or slot in node.importing for node in replicas):
+                    self._executor.run([CloseSlot(primary, slot)])
 
     def _fix_coverage(self, slots: list[int]) -> None:
         self._require_all_primaries("slots coverage")
         self._console.info(">>> Fixing slots coverage...")
-        uncovered = sort_uncovered(self._cluster.holdings(slots))
+        uncovered = sort_uncovered(self._census.holdings(slots))
+        for slot, holdings in uncovered.multiple.items():
+            self._warn_of_risks(slot, holdings)
         primaries = self._cluster.primaries
         cover_these, moves = cover_multiple(uncovered.multiple)
         choices = (
@@ -132,15 +154,25 @@ class Fixer:
             wait_until_up(self._environment, self._cluster)
             self._carry_out_all("Moving keys", moves)
 
-    def _check_agreement_again(self) -> None:
-        """Wait until all nodes agree on the owners of the slots. If they do not, the repair has failed."""
+    def _verify(self, slots: Sequence[int]) -> None:
+        """Fail unless all nodes come to agree on the owners, and only the owners have keys in `slots`."""
         try:
-            agrees = wait_until_agreed(self._environment, self._cluster)
+            if wait_until_agreed(self._environment, self._cluster):
+                self._require_no_hidden_keys(slots)
+            else:
+                self._fail(AdminError("[ERR] Nodes don't agree about configuration!"))
         except AdminError as error:
             self._fail(error)
-            return
-        if not agrees:
-            self._fail(AdminError("[ERR] Nodes don't agree about configuration!"))
+
+    def _require_no_hidden_keys(self, slots: Sequence[int]) -> None:
+        self._cluster.refresh()
+        for slot, holdings in self._census.holdings(slots).items():
+            for held in holdings:
+                if held.key_count and not held.owns:
+                    raise AdminError(
+                        f"[ERR] Node {held.node} still has {held.key_count} key(s) of slot {slot}, which it "
+                        "does not own. Run fix again with --cluster-search-multiple-owners."
+                    )
 
     def _carry_out_all(self, label: str, plans: list[list[Step]]) -> bool:
         with self._console.progress(label, len(plans)) as progress:
@@ -151,11 +183,12 @@ class Fixer:
         return True
 
     def _fix_multiple_owners(self) -> None:
-        found = self._checker.find_multiple_owners()
+        self._cluster.refresh()
+        found = self._checker.find_multiple_owners(self._census)
         self._checker.findings.multiple_owners = found
         for slot, holdings in found.items():
             self._checker.say_owners(slot, holdings)
-            if not self._carry_out(plan_multiple_owners(slot, holdings)):
+            if not self._carry_out(plan_multiple_owners(slot, self._examine(slot))):
                 self._console.error(f"Failed to fix multiple owners for slot {slot}")
                 return
         self._console.success("[OK] No multiple owners found.")

@@ -15,6 +15,7 @@ _POLL_S = 0.1
 _POLLS_PER_DOT = 10
 _MOST_POLLS_FOR_UP = 100
 _MOST_POLLS_FOR_AGREEMENT = 100
+_MOST_POLLS_FOR_EPOCH = 300
 _DOTS_BEFORE_WARNING = 20
 _DOTS_MORE_PER_NODE = 0.15
 _WARNINGS = 6
@@ -78,6 +79,21 @@ def wait_until_agreed(environment: Environment, cluster: LiveCluster) -> bool:
             return True
         environment.sleep(_POLL_S)
     return False
+
+
+def wait_for_epoch(environment: Environment, cluster: LiveCluster, node: Node, owner: Node) -> None:
+    """Wait until `node` has heard of the config epoch of `owner`, and does not have the same one.
+
+    Raises AdminError after about 30 seconds.
+    """
+    for _ in range(_MOST_POLLS_FOR_EPOCH):
+        owner_epoch = int(info_field(text_of(cluster.call(owner, "CLUSTER", "INFO")), "cluster_my_epoch"))
+        info = text_of(cluster.call(node, "CLUSTER", "INFO"))
+        has_heard = int(info_field(info, "cluster_current_epoch")) >= owner_epoch
+        if has_heard and int(info_field(info, "cluster_my_epoch")) != owner_epoch:
+            return
+        environment.sleep(_POLL_S)
+    raise AdminError(f"[ERR] Node {node} does not hear from {owner}. Check the cluster bus, and try again.")
 
 
 def is_consistent(views: Sequence[Sequence[Node]]) -> bool:

@@ -9,8 +9,8 @@ from dataclasses import replace
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import AdminError, NotANodeError, ReplyError, UnreachableError
+from pyredis_cluster.admin.holdings import Holding
 from pyredis_cluster.admin.link import Link, Reply, Word
-from pyredis_cluster.admin.open_slots import Holding
 from pyredis_cluster.admin.topology import Node, Topology, parse_nodes
 
 _BATCH = 1024
@@ -110,6 +110,11 @@ class LiveCluster(Topology):
     def views(self) -> list[list[Node]]:
         """The reply of each node to CLUSTER NODES. Raises ReplyError, UnreachableError, AdminError."""
         return [ask_nodes(self.links[node]) for node in self.nodes]
+
+    def refresh(self) -> None:
+        """Read the role, epoch, slots and open slots of each node again. Raises AdminError."""
+        for node, view in zip(self.nodes, self.views(), strict=True):
+            node.update(_itself(view, node.address))
 
     def holdings(self, slots: Sequence[int]) -> dict[int, list[Holding]]:
         """The state and key count of each slot on every primary. Raises ReplyError, UnreachableError."""

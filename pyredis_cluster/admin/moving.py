@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from pyredis_cluster.admin.comparing import find_different
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import AdminError, ReplyError
 from pyredis_cluster.admin.link import Reply, Word
 from pyredis_cluster.admin.live import LiveCluster, ask_nodes
 from pyredis_cluster.admin.topology import Node
 
-_NO_VALUE = b"0" * 40
 _POLL_S = 0.1
 _MOST_POLLS = 30
 
@@ -20,8 +20,8 @@ _MOST_POLLS = 30
 class MoveOptions:
     """Options for moving keys. `pipeline` is the number of keys in one MIGRATE.
 
-    `replaces` overwrites keys that the target has already; `fixes` makes the target the owner of a slot that
-    has none.
+    If both nodes have a key with different values, `replaces` allows dropping the copy that clients do not
+    see. `fixes` makes the target the owner of a slot that has none.
     """
 
     timeout_ms: int = 60_000
@@ -59,7 +59,7 @@ class SlotMover:
         self._announce(source, target, slot, quiet)
         self._call(target, "CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id)
         self._call(source, "CLUSTER", "SETSLOT", slot, "MIGRATING", target.node_id)
-        count = self._move_keys(source, target, slot, quiet)
+        count = self._move_keys(source, target, slot, self._migrate, quiet)
         self._call(target, "CLUSTER", "SETSLOT", slot, "NODE", target.node_id)
         self._tell_others(target, slot)
         source.slots.discard(slot)
@@ -72,7 +72,13 @@ class SlotMover:
         """Move the keys of a slot without changing its owner. Returns the number of keys."""
         self._require_databases(source, target)
         self._announce(source, target, slot, False)
-        return self._move_keys(source, target, slot, False)
+        return self._move_keys(source, target, slot, self._migrate, quiet=False)
+
+    def gather_keys(self, source: Node, target: Node, slot: int) -> int:
+        """Like `move_keys`, for keys that clients cannot see: they never replace the keys of `target`."""
+        self._require_databases(source, target)
+        self._announce(source, target, slot, False)
+        return self._move_keys(source, target, slot, self._migrate_hidden, quiet=False)
 
     def _require_databases(self, source: Node, target: Node) -> None:
         """Raises AdminError if the target lacks a database in which the source has keys.
@@ -93,14 +99,21 @@ class SlotMover:
         if not quiet:
             self._console.write(f"Moving slot {slot} from {source} to {target}: ")
 
-    def _move_keys(self, source: Node, target: Node, slot: int, quiet: bool) -> int:
+    def _move_keys(
+        self,
+        source: Node,
+        target: Node,
+        slot: int,
+        migrate: Callable[[Node, Node, int, Sequence[bytes], int], None],
+        quiet: bool,
+    ) -> int:
         count = 0
         is_line_open = not quiet
         try:
             # The source accepts no new keys in this slot any more, so this list of databases stays complete.
             for database in self._cluster.databases(source):
                 while keys := self._keys(source, slot, database):
-                    self._migrate(source, target, slot, keys, database)
+                    migrate(source, target, slot, keys, database)
                     count += len(keys)
                     if not quiet:
                         self._console.write("." * len(keys))
@@ -131,9 +144,7 @@ class SlotMover:
             migrate(replaces=False)
         except ReplyError as error:
             if "BUSYKEY" in error.text:
-                self._console.warning("\n*** Target key exists")
-                if not self._options.replaces:
-                    self._require_same_values(source, target, keys, database)
+                self._check_duplicates(source, target, keys, database)
                 self._console.warning("*** Replacing target keys...")
                 migrate(replaces=True)
             elif not self._is_served(source, slot):
@@ -143,6 +154,31 @@ class SlotMover:
                 migrate(replaces=False)
             else:
                 raise
+
+    def _migrate_hidden(
+        self, source: Node, target: Node, slot: int, keys: Sequence[bytes], database: int
+    ) -> None:
+        """Move keys with MIGRATE, and delete those that the target has already."""
+
+        def is_accepted(batch: Sequence[bytes]) -> bool:
+            try:
+                words = self._migrate_words(target, batch, database, replaces=False)
+                self._cluster.call_in(source, database, *words)
+            except ReplyError as error:
+                if "BUSYKEY" in error.text:
+                    return False
+                raise
+            return True
+
+        if is_accepted(keys):
+            return
+        # MIGRATE reports only its first error, and does not name the key.
+        duplicates = [key for key in keys if not is_accepted([key])]
+        if duplicates:
+            self._check_duplicates(source, target, duplicates, database)
+            self._console.warning(f"*** Keeping the keys of slot {slot} that clients see on {target}...")
+        for key in duplicates:
+            self._cluster.call_all_in(source, database, [("ASKING",), ("DEL", key)])
 
     def _migrate_words(
         self, target: Node, keys: Sequence[bytes], database: int, *, replaces: bool
@@ -155,23 +191,17 @@ class SlotMover:
             *keys,
         ]
 
-    def _require_same_values(self, source: Node, target: Node, keys: Sequence[bytes], database: int) -> None:
-        """Raises AdminError if any key has different values on the two nodes."""
+    def _check_duplicates(self, source: Node, target: Node, keys: Sequence[bytes], database: int) -> None:
+        """Raises AdminError if any key has different values on the two nodes, unless `replaces` is set."""
+        self._console.warning("\n*** Target key exists")
+        if self._options.replaces:
+            return
         self._console.warning("*** Checking key values on both nodes...")
         try:
-            digests = [
-                self._cluster.call_in(node, database, "DEBUG", "DIGEST-VALUE", *keys)
-                for node in (source, target)
-            ]
+            different = find_different(self._cluster, source, target, keys, database)
         except ReplyError:
             self._console.error("*** Value check failed!")
             raise
-        here, there = [reply if isinstance(reply, list) else [] for reply in digests]
-        different = [
-            key
-            for key, one, other in zip(keys, here, there, strict=True)
-            if one != other and _NO_VALUE not in (one, other)
-        ]
         if different:
             names = "".join([f"    - {key.decode(errors='backslashreplace')}\n" for key in different])
             raise _DifferentValuesError(

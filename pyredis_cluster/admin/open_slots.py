@@ -1,6 +1,15 @@
 """Plans for a slot that is migrating or importing on some node, or that has several owners.
 
-The cases, the order of the steps and the texts are those of redis-cli's `fix`, except where noted.
+Clients may use the slot meanwhile, and the command may be killed after any step. So each plan follows these
+rules:
+
+1. An interrupted move is finished. Closing the slot first would end the ASK redirections, and hide the keys
+   that have moved.
+2. Stray keys go to the node that has all visible keys, and never replace one of them.
+3. The slot stays open on some node until one node has all its keys, so that the next `fix` finds it.
+4. Only the target imports the slot when the owner gives it up. In Valkey, any importing node would claim it.
+
+The texts and the numbers of the cases are those of redis-cli's `fix`.
 """
 
 from __future__ import annotations
@@ -8,42 +17,25 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from pyredis_cluster.admin.holdings import Holding, Roles, choose_roles
+from pyredis_cluster.admin.holdings import most_keys as most_keys  # released under this path
 from pyredis_cluster.admin.steps import (
     AssignSlot,
+    AwaitEpoch,
+    Change,
     CloseSlot,
     ForgetSlot,
+    GatherKeys,
     ImportSlot,
+    MigrateSlot,
     MoveSlot,
     Say,
     Step,
     TakeSlot,
+    Together,
     Tone,
 )
 from pyredis_cluster.admin.topology import Node
-
-
-@dataclass(frozen=True, slots=True)
-class Holding:
-    """The state of a slot on one primary: owned, migrating or importing, and the number of its keys there."""
-
-    node: Node
-    slot: int
-    key_count: int
-
-    @property
-    def owns(self) -> bool:
-        """Whether the node considers itself the owner of the slot."""
-        return self.slot in self.node.slots
-
-    @property
-    def migrates_to(self) -> str | None:
-        """The id of the node that the slot is migrating to, or None."""
-        return self.node.migrating.get(self.slot)
-
-    @property
-    def imports(self) -> bool:
-        """Whether the node is importing the slot."""
-        return self.slot in self.node.importing and self.migrates_to is None
 
 
 @dataclass(slots=True)
@@ -58,233 +50,140 @@ class FixPlan:
         self.steps.append(Say(tone, text))
 
 
-def most_keys(holdings: Sequence[Holding]) -> Node:
-    """The node with the most keys; the first one in case of a tie. Precondition: `holdings` is not empty."""
-    return max(holdings, key=lambda held: held.key_count).node
-
-
 def plan_open_slot(slot: int, holdings: Sequence[Holding]) -> FixPlan:
     """Plan to end the migration of a slot: finish it, gather the keys on one node, or cancel it.
 
     `holdings` has the state of the slot on every primary.
     """
-    plan = FixPlan()
     if not holdings:
-        plan.failure = "[ERR] Can't select a slot owner. Impossible to fix."
-        return plan
+        return FixPlan(failure="[ERR] Can't select a slot owner. Impossible to fix.")
+    roles = choose_roles(holdings)
+    plan = FixPlan()
     plan.say(Tone.INFO, f">>> Fixing open slot {slot}")
-    _OpenSlot(slot, holdings, plan).fix()
+    _describe_state(plan, slot, holdings)
+    if sum(held.owns for held in holdings) != 1:
+        plan.say(Tone.WARNING, f"*** Configuring {roles.owner.node} as the slot owner")
+    plan.steps += serving_steps(slot, roles)
+    if roles.target is not None:
+        _finish_move(plan, slot, roles, roles.target.node)
+    elif roles.owner.owns and roles.owner.is_open:
+        _cancel_move(plan, slot, roles)
+    else:
+        _keep_owner(plan, slot, roles, holdings)
     return plan
-
-
-class _OpenSlot:
-    """The working state of `plan_open_slot`: the nodes that own, migrate or import the slot."""
-
-    def __init__(self, slot: int, holdings: Sequence[Holding], plan: FixPlan) -> None:
-        self.slot = slot
-        self.holdings = holdings
-        self.plan = plan
-        self.keys = {held.node: held.key_count for held in holdings}
-        self.owners: list[Node] = []
-        self.migrating: list[Node] = []
-        self.importing: list[Node] = []
-
-    def fix(self) -> None:
-        self._find_owners()
-        owner = self.owners[0] if len(self.owners) == 1 else None
-        self._find_movers(owner)
-        # Save the addresses of the migrating and importing nodes for later messages, because planning the
-        # repair changes both lists of nodes.
-        migrating, importing = _addresses(self.migrating), _addresses(self.importing)
-        if migrating:
-            self.plan.say(Tone.PLAIN, f"Set as migrating in: {migrating}")
-        if importing:
-            self.plan.say(Tone.PLAIN, f"Set as importing in: {importing}")
-        if owner is None:
-            owner = self._choose_owner()
-        if len(self.owners) > 1:
-            self._demote_other_owners(owner)
-        if not self._close(owner):
-            self.plan.failure = (
-                "[ERR] Sorry, redis-cli can't fix this slot yet (work in progress). Slot is set as migrating "
-                f"in {migrating}, as importing in {importing}, owner is {owner}"
-            )
-
-    def _find_owners(self) -> None:
-        for held in self.holdings:
-            if held.owns:
-                self.owners.append(held.node)
-            elif held.key_count:
-                self.plan.say(
-                    Tone.WARNING, f"*** Found keys about slot {self.slot} in non-owner node {held.node}!"
-                )
-                self.owners.append(held.node)
-
-    def _find_movers(self, owner: Node | None) -> None:
-        for held in self.holdings:
-            if held.migrates_to is not None:
-                self.migrating.append(held.node)
-            elif held.imports:
-                self.importing.append(held.node)
-            elif held.node is not owner and held.key_count:
-                self.plan.say(Tone.WARNING, f"*** Found keys about slot {self.slot} in node {held.node}!")
-                self.importing.append(held.node)
-
-    def _choose_owner(self) -> Node:
-        self.plan.say(Tone.INFO, ">>> No single clear owner for the slot, selecting an owner by # of keys...")
-        owner = most_keys(self.holdings)
-        self.plan.say(Tone.WARNING, f"*** Configuring {owner} as the slot owner")
-        self.plan.steps += [CloseSlot(owner, self.slot), *_takeover_steps(owner, self.slot, self.holdings)]
-        _discard(self.migrating, owner)
-        _discard(self.importing, owner)
-        return owner
-
-    def _demote_other_owners(self, owner: Node) -> None:
-        """Add the steps that make `owner` the only owner of the slot.
-
-        The other owners are set to import the slot from `owner`. Later steps of the plan end that state.
-        """
-        for node in self.owners:
-            if node is owner:
-                continue
-            self.plan.steps += [
-                ForgetSlot(node, self.slot),
-                AssignSlot(node, self.slot, owner),
-                ImportSlot(node, self.slot, owner),
-            ]
-            _discard(self.importing, node)
-            self.importing.append(node)
-            _discard(self.migrating, node)
-
-    def _close(self, owner: Node) -> bool:
-        """Add the steps that end the migration of the slot. Returns False if it cannot be repaired."""
-        match len(self.migrating), len(self.importing):
-            case 1, 1:
-                self._finish_move()
-            case 0, 0:
-                # No node is migrating or importing the slot, and the plan already gives it one owner, so the
-                # repair is complete. redis-cli takes the same steps, but then reports a failure.
-                return True
-            case 0, _:
-                self._gather_keys(owner)
-            case 1, 0:
-                return self._call_off(owner)
-            case 1, _:
-                return self._choose_target()
-            case _:
-                return False
-        return True
-
-    def _finish_move(self) -> None:
-        source, target = self.migrating[0], self.importing[0]
-        self.plan.say(Tone.INFO, f">>> Case 1: Moving slot {self.slot} from {source} to {target}")
-        self.plan.steps.append(MoveSlot(source, target, self.slot))
-
-    def _gather_keys(self, owner: Node) -> None:
-        """Move the keys from all importing nodes to the owner.
-
-        Used if no node is migrating the slot, probably because a node ended during the migration.
-        """
-        slot = self.slot
-        self.plan.say(Tone.INFO, f">>> Case 2: Moving all the {slot} slot keys to its owner {owner}")
-        for node in self.importing:
-            if node is owner:
-                continue
-            self.plan.steps.append(MoveSlot(node, owner, slot, keys_only=True))
-            self.plan.say(Tone.INFO, f">>> Setting {slot} as STABLE in {node}")
-            self.plan.steps.append(CloseSlot(node, slot))
-        self.plan.steps += [
-            AssignSlot(held.node, slot, owner) for held in self.holdings if held.node is not owner
-        ]
-
-    def _choose_target(self) -> bool:
-        """Of several importing nodes, give the slot to the one that the migrating node names as its target.
-
-        If it names none of them, cancel the migration. Returns False if an importing node has keys already.
-        """
-        if any(self.keys[node] for node in self.importing):
-            return False
-        slot = self.slot
-        source = self.migrating[0]
-        wanted = source.migrating[slot]
-        target = next((node for node in self.importing if node.node_id == wanted), None)
-        if target is None:
-            self.plan.say(
-                Tone.INFO, f">>> Case 3: Closing slot {slot} on both migrating and importing nodes."
-            )
-            self.plan.steps.append(CloseSlot(source, slot))
-        else:
-            self.plan.say(
-                Tone.INFO,
-                f">>> Case 3: Moving slot {slot} from {source} to {target} and closing it on all the other "
-                "importing nodes.",
-            )
-            self.plan.steps.append(MoveSlot(source, target, slot))
-        self.plan.steps += [CloseSlot(node, slot) for node in self.importing if node is not target]
-        return True
-
-    def _call_off(self, owner: Node) -> bool:
-        """Cancel a migration. As no node is importing the slot, no key has been moved yet.
-
-        Returns False if the migrating node has keys but is not the owner.
-        """
-        node = self.migrating[0]
-        if node is not owner and self.keys[node]:
-            return False
-        self.plan.say(Tone.INFO, f">>> Case 4: Closing slot {self.slot} on {node}")
-        self.plan.steps.append(CloseSlot(node, self.slot))
-        return True
-
-
-def _takeover_steps(owner: Node, slot: int, holdings: Sequence[Holding]) -> list[Step]:
-    """Return the steps that make `owner` claim a slot, while the other nodes keep their keys.
-
-    A node that learns from gossip that it has lost a slot deletes the slot's keys. So an old owner with keys
-    gives the slot up first. redis-cli tells it only afterwards, and loses the keys if gossip is faster.
-    """
-    old_owners = [held.node for held in holdings if held.owns and held.key_count and held.node is not owner]
-    return [*(ForgetSlot(node, slot) for node in old_owners), TakeSlot(owner, slot)]
-
-
-def gather_steps(node: Node, owner: Node, slot: int) -> list[Step]:
-    """Return the steps that move the keys of a slot from `node`, which does not own the slot, to `owner`.
-
-    `node` is first set to importing, although it sends the keys: in any other state it would answer MIGRATE
-    with a redirection. redis-cli does this only for slots without an owner, so it cannot move the keys of a
-    slot that has several owners.
-    """
-    return [
-        ImportSlot(node, slot, owner),
-        MoveSlot(node, owner, slot, keys_only=True),
-        CloseSlot(node, slot),
-    ]
 
 
 def plan_multiple_owners(slot: int, holdings: Sequence[Holding]) -> FixPlan:
     """Plan the repair of a slot that several primaries own or have keys in.
 
-    The primary with the most keys in the slot becomes its only owner.
-
     `holdings` has the state of the slot on every primary.
     """
+    roles = choose_roles(holdings)
+    final_owner = roles.target or roles.owner
     plan = FixPlan()
     plan.say(Tone.INFO, f">>> Fixing multiple owners for slot {slot}...")
-    owner = most_keys([held for held in holdings if held.owns or held.key_count])
-    plan.say(Tone.INFO, f">>> Setting slot {slot} owner: {owner}")
-    plan.steps += _takeover_steps(owner, slot, holdings)
-    for held in holdings:
-        if held.node is owner:
-            continue
-        plan.steps += [ForgetSlot(held.node, slot), AssignSlot(held.node, slot, owner)]
-        if held.key_count:
-            plan.steps += gather_steps(held.node, owner, slot)
+    plan.say(Tone.INFO, f">>> Setting slot {slot} owner: {final_owner.node}")
+    plan.steps += [*serving_steps(slot, roles), *merging_steps(slot, roles)]
     return plan
 
 
-def _addresses(nodes: Sequence[Node]) -> str:
-    return ",".join([str(node) for node in nodes])
+def serving_steps(slot: int, roles: Roles) -> list[Step]:
+    """Return the steps after which the slot has one owner, which redirects clients to the target, if any.
+
+    They move no keys, so they also work while the cluster is down.
+    """
+    owner = roles.owner.node
+    # Other owners give the slot up at once, before gossip makes them delete their keys.
+    steps: list[Step] = [_start_import(held.node, owner, slot) for held in roles.others if held.owns]
+    claim = TakeSlot(owner, slot, closes=True)
+    if roles.target is None:
+        return steps if roles.owner.owns else [claim]
+    start_import = _start_import(roles.target.node, owner, slot)
+    start_migration = MigrateSlot(owner, slot, roles.target.node)
+    if roles.owner.owns:
+        return [*steps, start_import, start_migration]
+    # The import comes last here: in Valkey, an importing node claims a slot that its source does not own.
+    return [Together([claim, start_migration]), start_import]
 
 
-def _discard(nodes: list[Node], node: Node) -> None:
-    if node in nodes:
-        nodes.remove(node)
+def merging_steps(slot: int, roles: Roles) -> list[Step]:
+    """Return the steps that follow `serving_steps`: they move all keys to one node, and close the slot."""
+    owner = roles.owner.node
+    final_owner = (roles.target or roles.owner).node
+    strays = [held.node for held in roles.others if held.may_have_keys]
+    steps: list[Step] = []
+    if strays and roles.target is not None:
+        steps.append(MoveSlot(owner, final_owner, slot, keys_only=True))
+    for node in strays:
+        steps += gather_steps(node, owner, slot, target=final_owner)
+    steps += [CloseSlot(held.node, slot) for held in roles.others if not held.may_have_keys]
+    if roles.target is not None:
+        steps += [AwaitEpoch(final_owner, owner), MoveSlot(owner, final_owner, slot)]
+    return steps
+
+
+def gather_steps(node: Node, owner: Node, slot: int, *, target: Node | None = None) -> list[Step]:
+    """Return the steps that move the stray keys of `node` to `target`, which is `owner` by default.
+
+    `node` is first set to importing, although it sends the keys: in any other state it would answer MIGRATE
+    with a redirection.
+    """
+    return [_start_import(node, owner, slot), GatherKeys(node, target or owner, slot), CloseSlot(node, slot)]
+
+
+def _start_import(node: Node, owner: Node, slot: int) -> Together:
+    """Return the step that makes `node` import a slot from `owner`, from any state, and keeps its keys."""
+    changes: list[Change] = []
+    if slot in node.slots:
+        # A node that learns from gossip that it has lost a slot deletes the slot's keys.
+        changes.append(ForgetSlot(node, slot))
+    if slot in node.migrating:
+        changes.append(CloseSlot(node, slot))
+    # Redis ignores gossip about a slot that it imports, so the node may have missed the owner's failover.
+    return Together([*changes, AssignSlot(node, slot, owner), ImportSlot(node, slot, owner)])
+
+
+def _describe_state(plan: FixPlan, slot: int, holdings: Sequence[Holding]) -> None:
+    for held in holdings:
+        if held.key_count and not held.owns:
+            plan.say(Tone.WARNING, f"*** Found keys about slot {slot} in non-owner node {held.node}!")
+    if migrating := [str(held.node) for held in holdings if held.migrates_to is not None]:
+        plan.say(Tone.PLAIN, f"Set as migrating in: {','.join(migrating)}")
+    if importing := [str(held.node) for held in holdings if held.imports]:
+        plan.say(Tone.PLAIN, f"Set as importing in: {','.join(importing)}")
+
+
+def _finish_move(plan: FixPlan, slot: int, roles: Roles, target: Node) -> None:
+    move = f"Moving slot {slot} from {roles.owner.node} to {target}"
+    if any(held.imports for held in roles.others):
+        plan.say(Tone.INFO, f">>> Case 3: {move} and closing it on all the other importing nodes.")
+    else:
+        plan.say(Tone.INFO, f">>> Case 1: {move}")
+    plan.steps += merging_steps(slot, roles)
+
+
+def _cancel_move(plan: FixPlan, slot: int, roles: Roles) -> None:
+    """Close a slot whose owner redirects clients to a node that does not import it. No key has moved."""
+    owner = roles.owner.node
+    if any(held.imports for held in roles.others):
+        plan.say(Tone.INFO, f">>> Case 3: Closing slot {slot} on both migrating and importing nodes.")
+    else:
+        plan.say(Tone.INFO, f">>> Case 4: Closing slot {slot} on {owner}")
+    plan.steps += [CloseSlot(owner, slot), *merging_steps(slot, roles)]
+
+
+def _keep_owner(plan: FixPlan, slot: int, roles: Roles, holdings: Sequence[Holding]) -> None:
+    """Move stray keys to an owner that redirects no client, and close the slot on the other nodes."""
+    owner = roles.owner.node
+    senders = [held for held in roles.others if held.may_have_keys or held.imports]
+    if senders:
+        plan.say(Tone.INFO, f">>> Case 2: Moving all the {slot} slot keys to its owner {owner}")
+    # The nodes with a mark come last, because of rule 3.
+    for held in sorted(senders, key=lambda held: held.is_open):
+        plan.steps += gather_steps(held.node, owner, slot)
+        plan.say(Tone.INFO, f">>> Setting {slot} as STABLE in {held.node}")
+    for held in roles.others:
+        if held not in senders:
+            plan.say(Tone.INFO, f">>> Case 4: Closing slot {slot} on {held.node}")
+            plan.steps.append(CloseSlot(held.node, slot))
+    plan.steps += [AssignSlot(held.node, slot, owner) for held in holdings if held is not roles.owner]

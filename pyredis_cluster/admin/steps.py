@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import TypeAlias
@@ -57,6 +58,15 @@ class ImportSlot:
 
 
 @dataclass(frozen=True, slots=True)
+class MigrateSlot:
+    """A step that marks a slot on `node` as migrating to `target` (CLUSTER SETSLOT MIGRATING)."""
+
+    node: Node
+    slot: int
+    target: Node
+
+
+@dataclass(frozen=True, slots=True)
 class CloseSlot:
     """A step that ends the migrating or importing state of a slot on `node` (CLUSTER SETSLOT STABLE)."""
 
@@ -75,11 +85,46 @@ class ForgetSlot:
     slot: int
 
 
+Change: TypeAlias = TakeSlot | AssignSlot | ImportSlot | MigrateSlot | CloseSlot | ForgetSlot
+"""A step that changes the state of a slot on one node."""
+
+
+@dataclass(frozen=True, slots=True)
+class Together:
+    """A step that sends several changes to the same node in one write, so that a kill cannot separate them.
+
+    It uses no transaction, because in Valkey CLUSTER SETSLOT waits for the replicas.
+    """
+
+    changes: Sequence[Change]
+
+
+@dataclass(frozen=True, slots=True)
+class AwaitEpoch:
+    """A step that waits until `node` can take a slot from `owner` with a higher config epoch.
+
+    With a lower epoch, it could lose the slot again through gossip, and would then delete the slot's keys.
+    """
+
+    node: Node
+    owner: Node
+
+
+@dataclass(frozen=True, slots=True)
+class GatherKeys:
+    """A step that moves hidden keys from `source` to `target`. If both have a key, that of `target` wins."""
+
+    source: Node
+    target: Node
+    slot: int
+
+
 @dataclass(frozen=True, slots=True)
 class MoveSlot:
     """A step that moves the keys of a slot from `source` to `target`.
 
-    Unless `keys_only` is set, `target` also becomes the owner of the slot.
+    If both have a key, that of `source` wins. Unless `keys_only` is set, `target` also becomes the owner
+    of the slot.
     """
 
     source: Node
@@ -88,4 +133,4 @@ class MoveSlot:
     keys_only: bool = False
 
 
-Step: TypeAlias = Say | TakeSlot | AssignSlot | ImportSlot | CloseSlot | ForgetSlot | MoveSlot
+Step: TypeAlias = Say | Change | Together | AwaitEpoch | GatherKeys | MoveSlot

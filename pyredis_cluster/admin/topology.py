@@ -53,6 +53,15 @@ class Node:
         """Whether the cluster has marked the node as failed, or does not know its address."""
         return "fail" in self.flags or "noaddr" in self.flags
 
+    def update(self, newer: Node) -> None:
+        """Copy the role, epoch, slots and open slots from a newer description of this node."""
+        self.flags = newer.flags
+        self.primary_id = newer.primary_id
+        self.config_epoch = newer.config_epoch
+        self.slots = newer.slots
+        self.migrating = newer.migrating
+        self.importing = newer.importing
+
     def close(self, slot: int) -> None:
         """Note that the slot is neither migrating nor importing any more."""
         self.migrating.pop(slot, None)

@@ -118,7 +118,11 @@ def info_command(common: Common, address: tuple[str, ...]) -> int:
 )
 @_TIMEOUT
 @_PIPELINE
-@_REPLACE
+@click.option(
+    "--cluster-replace",
+    is_flag=True,
+    help="If two nodes have different values for a key, keep the one that clients see, and drop the other.",
+)
 def fix_command(
     common: Common,
     address: tuple[str, ...],

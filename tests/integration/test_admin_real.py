@@ -203,7 +203,7 @@ def test_keys_that_both_nodes_have_are_replaced_only_if_told() -> None:
         until(lambda: ours("check", cluster.address(1)).code == 0)
         require_clean(cluster, "--cluster-search-multiple-owners")
         with client_of(cluster) as client:
-            assert client.get(key) == "another value"
+            assert client.get(key) == key
 
 
 @pytest.mark.parametrize("server", [REDIS_7_0, VALKEY_9_1])

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 import pytest
 
+from tests.support.administration import ours, require_clean, theirs
 from tests.support.nodes import program
 from tests.support.servers import REDIS_7_0, REDIS_7_2, VALKEY_9_1, needs_tool
 from tests.support.twins import Twins, twins
@@ -141,20 +142,24 @@ def test_a_move_that_was_cut_is_finished(pair: Twins) -> None:
         ("rebalance", "@0"),
     ):
         assert pair.same(*words).code == 1
-    fixed = pair.same("fix", "@2", "--cluster-pipeline", "7", any_order=True)
-    assert (fixed.code, "*** Replacing target keys..." in fixed.out) == (0, True)
-    assert pair.same("check", "@2", "--cluster-search-multiple-owners").code == 0
+    # redis-cli closes the slot here, and moves the keys back.
+    fixed = ours("fix", pair.left.address(2), "--cluster-pipeline", "7")
+    assert fixed.code == 0
+    assert f">>> Case 1: Moving slot 0 from {pair.left.address(0)} to {pair.left.address(1)}\n" in fixed.out
+    assert "*** Replacing target keys..." in fixed.out
+    require_clean(pair.left, "--cluster-search-multiple-owners")
 
 
 def test_other_values_are_replaced_only_if_told(pair: Twins) -> None:
     pair.form(3)
-    pair.put(0, 0, 3)
-    pair.both(1, "CLUSTER", "SETSLOT", 0, "IMPORTING", "#0")
-    pair.put(1, 0, 2, "another")
-    pair.both(0, "CLUSTER", "SETSLOT", 0, "MIGRATING", "#1")
-    assert "having different values" in pair.same("fix", "@0", any_order=True).out
-    assert pair.same("fix", "@0", "--cluster-replace").code == 0
-    assert pair.same("check", "@0").code == 0
+    pair.put(0, 0, 1)
+    pair.put_beside(1, 0, owner=0, value="another")
+    words = ("--cluster-from", "#0", "--cluster-slots", "1", *TO_1)
+    assert "having different values" in pair.same("reshard", "@0", *words, any_order=True).out
+    for run, cluster in ((ours, pair.left), (theirs, pair.right)):
+        assert "having different values" in run("fix", cluster.address(0)).out
+        assert run("fix", cluster.address(0), "--cluster-replace").code == 0
+        require_clean(cluster)
 
 
 def test_slots_without_owner(pair: Twins) -> None:

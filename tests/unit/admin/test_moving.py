@@ -151,9 +151,20 @@ def test_keys_whose_values_cannot_be_compared_are_not() -> None:
     moving = Moving()
     moving.source.refuses("MIGRATE", "BUSYKEY Target key name already exists.")
     moving.source.refuses("DEBUG", "ERR DEBUG command not allowed.")
-    with pytest.raises(ReplyError, match="DEBUG command not allowed"):
+    moving.source.refuses("DUMP", "NOPERM no permissions")
+    with pytest.raises(ReplyError, match="NOPERM"):
         moving.move()
     assert "*** Value check failed!" in moving.fake.console.text
+
+
+def test_values_are_compared_by_their_dumps_if_debug_is_disabled() -> None:
+    moving = Moving()
+    moving.source.refuses("MIGRATE", "BUSYKEY Target key name already exists.")
+    moving.source.refuses("DEBUG", "ERR DEBUG command not allowed.")
+    moving.source.refuses("DUMP a", "ASK 5 127.0.0.1:7002")
+    moving.source.replies["DUMP b"] = moving.fake.links[moving.two].replies["DUMP b"] = [b"same"]
+    moving.move()
+    assert "REPLACE" in moving.migrations[1]
 
 
 def test_they_are_if_so_told() -> None:

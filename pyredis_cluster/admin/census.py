@@ -1,0 +1,89 @@
+"""Finds all keys of a slot for `fix`, including those that a node does not report.
+
+Redis 8.4 and later report no keys in a slot that the node neither owns nor imports. Such a node imports the
+slot for the length of one transaction, which no client can notice.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from pyredis_cluster.admin.errors import ReplyError
+from pyredis_cluster.admin.holdings import Holding
+from pyredis_cluster.admin.link import Reply, Word
+from pyredis_cluster.admin.live import LiveCluster, info_field, text_of
+from pyredis_cluster.admin.topology import Node
+
+_HIDES_KEYS_SINCE = [8, 4]
+_ALL_KEYS = 2**31 - 1
+
+
+class Census:
+    """Counts the keys of slots on all primaries. Each method raises ReplyError and UnreachableError."""
+
+    def __init__(self, cluster: LiveCluster) -> None:
+        self._cluster = cluster
+        self._versions: dict[Node, list[int]] = {}
+
+    def holdings(self, slots: Sequence[int]) -> dict[int, list[Holding]]:
+        """Return the state and key count of each slot on every primary."""
+        found = self._cluster.holdings(slots)
+        for index, node in enumerate(self._cluster.primaries):
+            requests = {
+                slot: ("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in slots if self._hides(node, slot)
+            }
+            for slot, count in self._ask_while_importing(node, requests).items():
+                if isinstance(count, int):
+                    found[slot][index] = replace(found[slot][index], key_count=count)
+        return found
+
+    def count_duplicates(self, holdings: Sequence[Holding]) -> int:
+        """Return how many keys of a slot exist on several nodes. O(keys) if several nodes have keys."""
+        holders = [held for held in holdings if held.key_count]
+        if len(holders) <= 1:
+            return 0
+        copies: Counter[tuple[int, bytes]] = Counter()
+        # Ask the owner last: a client may delete a key there, and then create it on the target of the move.
+        for held in sorted(holders, key=lambda held: held.owns):
+            for database in self._cluster.databases(held.node):
+                copies.update((database, key) for key in self._list_keys(held.node, held.slot, database))
+        return sum(count > 1 for count in copies.values())
+
+    def _list_keys(self, node: Node, slot: int, database: int) -> list[bytes]:
+        request = ("CLUSTER", "GETKEYSINSLOT", slot, _ALL_KEYS)
+        if self._hides(node, slot):
+            reply = self._ask_while_importing(node, {slot: request})[slot]
+        else:
+            reply = self._cluster.call_in(node, database, *request)
+        return [key for key in reply if isinstance(key, bytes)] if isinstance(reply, list) else []
+
+    def _hides(self, node: Node, slot: int) -> bool:
+        if slot in node.slots or slot in node.importing:
+            return False
+        if node not in self._versions:
+            version = info_field(text_of(self._cluster.call(node, "INFO", "server")), "redis_version")
+            self._versions[node] = [int(part) for part in version.split(".") if part.isdecimal()]
+        return self._versions[node] >= _HIDES_KEYS_SINCE
+
+    def _ask_while_importing(self, node: Node, requests: Mapping[int, Sequence[Word]]) -> dict[int, Reply]:
+        """Run one request for each slot while `node` imports that slot, and return the replies by slot."""
+        pipeline: list[Sequence[Word]] = []
+        exec_indexes = {}
+        for slot, request in requests.items():
+            pipeline += [("MULTI",), ("CLUSTER", "SETSLOT", slot, "IMPORTING", node.node_id), request]
+            # STABLE would also remove a migrating mark, which must stay until the slot is repaired.
+            if slot not in node.migrating:
+                pipeline.append(("CLUSTER", "SETSLOT", slot, "STABLE"))
+            exec_indexes[slot] = len(pipeline)
+            pipeline.append(("EXEC",))
+        replies = self._cluster.call_all_in(node, 0, pipeline)
+        found = {}
+        for slot, index in exec_indexes.items():
+            match replies[index]:
+                case [ReplyError() as refusal, *_]:
+                    raise refusal
+                case [_, reply, *_]:
+                    found[slot] = reply
+        return found

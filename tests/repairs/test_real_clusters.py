@@ -1,0 +1,129 @@
+"""`fix` on real clusters after killed reshards and failovers, with redis-py as the writing client."""
+
+import os
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from random import Random
+
+import pytest
+import redis
+
+from pyredis_cluster.protocol.slots import key_slot
+from tests.repairs.trial import WARNING
+from tests.repairs.trios import tags_by_slot
+from tests.support.administration import ours
+from tests.support.cluster_programs import client, form, id_of, running, until, views
+from tests.support.seed import SEED
+
+pytestmark = [pytest.mark.level(3), pytest.mark.real_server]
+
+VERSIONS = ["redis-7.2", "redis-8.8", "valkey-9.1"]
+RESHARD_COUNT = 20 if os.environ.get("PYREDIS_TEST_REPAIRS") == "all" else 3
+
+
+@contextmanager
+def counting(cluster, counters):
+    """Increment and delete random keys in a thread. `counters` has their values, which replies must match."""
+    is_done = threading.Event()
+
+    def write():
+        random = Random(SEED)
+        keys = list(counters)
+        while not is_done.is_set():
+            key = random.choice(keys)
+            if random.random() < 0.1:
+                assert cluster.delete(key) == bool(counters[key]), key
+                counters[key] = 0
+            else:
+                counters[key] += 1
+                assert cluster.incr(key) == counters[key], key
+
+    with ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            yield
+        finally:
+            is_done.set()
+            writer.result()
+
+
+def kill_reshard(address, source, target, moved_keys):
+    """Start a reshard, and kill it when it has printed the dots of so many keys."""
+    options = ["--cluster-from", id_of(source), "--cluster-to", id_of(target), "--cluster-slots", "3"]
+    command = [sys.executable, "-u", "-m", "pyredis_cluster", "cluster", "reshard", address, *options]
+    with subprocess.Popen(
+        [*command, "--cluster-yes", "--cluster-pipeline", "1"], stdout=subprocess.PIPE
+    ) as tool:
+        output = b""
+        while output.partition(b"\nMoving slot")[2].count(b".") < moved_keys and (
+            byte := tool.stdout.read(1)
+        ):
+            output += byte
+        tool.kill()
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_killed_reshards_lose_no_write(version):
+    random = Random(SEED)
+    with running(*[version] * 3) as servers:
+        form(servers, [])
+        address = f"127.0.0.1:{servers[2].port}"
+        with redis.RedisCluster("127.0.0.1", servers[0].port) as cluster:
+            counters = {f"{tags_by_slot()[slot]}{number}": 1000 for slot in range(3) for number in range(200)}
+            cluster.mset_nonatomic(counters)
+            repair_count = 0
+            for _ in range(RESHARD_COUNT):
+                # A reshard begins with the lowest slots of its source.
+                source = next(server for server in servers if owns_slot_0(server))
+                target = random.choice([server for server in servers if server is not source])
+                with counting(cluster, counters):
+                    kill_reshard(address, source, target, random.randrange(1, 170))
+                    printed = ours("fix", address)
+                assert printed.code == 0, printed
+                assert WARNING not in printed.out
+                repair_count += "Fixing open slot" in printed.out
+                values = cluster.mget_nonatomic(list(counters))
+                assert [int(value or 0) for value in values] == list(counters.values())
+    print(f"{repair_count} of {RESHARD_COUNT} kills left an open slot")
+    assert repair_count
+
+
+def owns_slot_0(server):
+    return views(server)[id_of(server)].slots[0].partition("-")[0] == "0"
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize("is_killed", [False, True], ids=["planned", "killed"])
+@pytest.mark.parametrize("failing", [0, 1], ids=["source", "target"])
+def test_a_move_is_finished_after_a_failover(version, is_killed, failing):
+    keys = [f"{{b}}{number}" for number in range(100)]
+    slot = key_slot(b"b")
+    with running(*[version] * 5) as servers:
+        source, target, third, *replicas = servers
+        form(servers[:3], replicas)
+        with (
+            client(source) as on_source,
+            client(target) as on_target,
+            client(replicas[failing]) as on_replica,
+        ):
+            on_source.mset(dict.fromkeys(keys, 1))
+            on_target.execute_command("CLUSTER", "SETSLOT", slot, "IMPORTING", id_of(source))
+            on_source.execute_command("CLUSTER", "SETSLOT", slot, "MIGRATING", id_of(target))
+            on_source.migrate("127.0.0.1", target.port, keys[:40], 0, 10_000)
+            offset = (on_source, on_target)[failing].info("replication")["master_repl_offset"]
+            until(lambda: on_replica.info("replication")["master_repl_offset"] >= offset)
+            if is_killed:
+                servers.pop(failing).process.kill()
+            else:
+                on_replica.execute_command("CLUSTER", "FAILOVER")
+        promoted = id_of(replicas[failing])
+        until(lambda: all("master" in views(server)[promoted].flags for server in servers))
+
+        options = ["--cluster-fix-with-unreachable-masters"] if is_killed else []
+        printed = ours("fix", f"127.0.0.1:{third.port}", *options)
+        assert printed.code == 0, printed.out
+        with redis.RedisCluster("127.0.0.1", third.port) as cluster:
+            assert cluster.mget(keys) == [b"1"] * len(keys)
