@@ -13,10 +13,11 @@ from dataclasses import replace
 from pyredis_cluster.admin.errors import ReplyError
 from pyredis_cluster.admin.holdings import Holding
 from pyredis_cluster.admin.link import Reply, Word
-from pyredis_cluster.admin.live import LiveCluster, info_field, text_of
+from pyredis_cluster.admin.live import LiveCluster, info_field, keys_by_database, text_of
 from pyredis_cluster.admin.topology import Node
 
 _HIDES_KEYS_SINCE = [8, 4]
+_MANY_SLOTS = 1000
 _ALL_KEYS = 2**31 - 1
 
 
@@ -34,6 +35,8 @@ class Census:
             requests = {
                 slot: ("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in slots if self._hides(node, slot)
             }
+            if len(requests) > _MANY_SLOTS and self._reports_all_keys(node):
+                continue
             for slot, count in self._ask_while_importing(node, requests).items():
                 if isinstance(count, int):
                     found[slot][index] = replace(found[slot][index], key_count=count)
@@ -66,6 +69,16 @@ class Census:
             version = info_field(text_of(self._cluster.call(node, "INFO", "server")), "redis_version")
             self._versions[node] = [int(part) for part in version.split(".") if part.isdecimal()]
         return self._versions[node] >= _HIDES_KEYS_SINCE
+
+    def _reports_all_keys(self, node: Node) -> bool:
+        """Whether the keys in the node's own slots add up to the total in INFO, which hides none."""
+        counting = [("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in node.slots]
+        *_, replies = self._cluster.call_all_in(
+            node, 0, [("MULTI",), ("INFO", "keyspace"), *counting, ("EXEC",)]
+        )
+        info, *counts = replies if isinstance(replies, list) else [None]
+        total = sum(keys_by_database(text_of(info)).values())
+        return sum(count for count in counts if isinstance(count, int)) == total
 
     def _ask_while_importing(self, node: Node, requests: Mapping[int, Sequence[Word]]) -> dict[int, Reply]:
         """Run one request for each slot while `node` imports that slot, and return the replies by slot."""

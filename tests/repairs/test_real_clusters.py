@@ -12,8 +12,9 @@ import pytest
 import redis
 
 from pyredis_cluster.protocol.slots import key_slot
-from tests.repairs.trial import WARNING
-from tests.repairs.trios import tags_by_slot
+from tests.repairs.states import State
+from tests.repairs.trial import WARNING, Trial
+from tests.repairs.trios import real_trio, simulated_trio, tags_by_slot
 from tests.support.administration import ours
 from tests.support.cluster_programs import client, form, id_of, running, until, views
 from tests.support.seed import SEED
@@ -48,6 +49,10 @@ def counting(cluster, counters):
         finally:
             is_done.set()
             writer.result()
+
+
+def owns_slot_0(server):
+    return views(server)[id_of(server)].slots[0].partition("-")[0] == "0"
 
 
 def kill_reshard(address, source, target, moved_keys):
@@ -91,8 +96,12 @@ def test_killed_reshards_lose_no_write(version):
     assert repair_count
 
 
-def owns_slot_0(server):
-    return views(server)[id_of(server)].slots[0].partition("-")[0] == "0"
+@pytest.mark.parametrize("start", [real_trio, simulated_trio])
+def test_the_search_finds_keys_that_a_node_does_not_report(start):
+    with start("redis-8.8") as trio:
+        trial = Trial(trio, State(1, (None, None, None), (0, 2), False), key_count=3)
+        trial.fix()
+        trial.verify()
 
 
 @pytest.mark.parametrize("version", VERSIONS)
