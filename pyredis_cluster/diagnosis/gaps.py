@@ -26,7 +26,8 @@ def gaps(survey: Survey, heard: Collection[str]) -> Iterator[str]:
             remedy = f"send CLUSTER FAILOVER TAKEOVER to its replica {replicas[0].address}"
         else:
             remedy = f"give up its keys: `{fix} --cluster-fix-with-unreachable-masters`"
-        yield f"{_name(primary)} owns {slots_text(primary.slots)}, but is missing. Start it, or {remedy}."
+        absence = _explain_absence(primary, remedy)
+        yield f"{_name(primary)} owns {slots_text(primary.slots)}, but {absence}"
     if outlook.unowned == ALL_SLOTS:
         yield "No node owns a slot. `pyredis-cluster cluster create` forms a cluster."
     elif outlook.unowned:
@@ -40,10 +41,9 @@ def remarks(survey: Survey, heard: Collection[str]) -> Iterator[str]:
     absent = _absent(survey, heard)
     for node in survey.viewer.beliefs.values():
         if node in absent and not node.slots:
-            yield (
-                f"{_name(node)} is missing. Start it, or remove it:"
-                f" `pyredis-cluster cluster call {survey.viewer.address} CLUSTER FORGET {node.node_id}`."
-            )
+            forget = f"pyredis-cluster cluster call {survey.viewer.address} CLUSTER FORGET {node.node_id}"
+            absence = _explain_absence(node, f"remove it: `{forget}`")
+            yield f"{_name(node)} {absence}"
         elif node.slots and node not in absent and not survey.facts_of(node):
             yield f"{_name(node)} runs elsewhere, and owns {slots_text(node.slots)}."
     if open_slots := {each.slot for node in survey.running for each in node.open_slots}:
@@ -59,6 +59,16 @@ def _absent(survey: Survey, heard: Collection[str]) -> list[Belief]:
     others = [each for each in viewer.beliefs.values() if each.node_id not in started]
     # Doubts alone would come too late: the first ping may be sent only after half the node timeout.
     return [each for each in others if each.doubt or each.node_id not in heard]
+
+
+def _explain_absence(node: Belief, remedy: str) -> str:
+    """Complete a sentence about an absent node, and say what to do."""
+    if node.has_address:
+        return f"is missing. Start it, or {remedy}."
+    return (
+        "is gone. A node with another id has taken its address, as after the loss of nodes.conf."
+        f" Unless you can restore that file, {remedy}."
+    )
 
 
 def _name(node: Belief) -> str:

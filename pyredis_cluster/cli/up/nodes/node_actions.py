@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from typing import Any, Final
 
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.deployment.node_state import NodeState, collect_states, read_state
 from pyredis_cluster.server.errors import MissingError, StartError, StateError
 
 _PAST_TENSES: Final = {
@@ -37,7 +39,7 @@ async def act_on_node(fleet: Fleet, action: str, port: int) -> str:
         return f"{address} is already down."
     if action in ("pause", "resume") and not node.is_up:
         raise UpError(f"{address} is down. Start it with `pyredis-cluster node start {port}`.")
-    warning = await _warn_of_resync(fleet, port) if action in ("start", "restart") else ""
+    replicas = await _find_replicas(fleet, port) if action in ("start", "restart") else []
     fleet.awaited_nodes.add(node)
     try:
         await _perform(fleet, action, node)
@@ -48,14 +50,26 @@ async def act_on_node(fleet: Fleet, action: str, port: int) -> str:
     finally:
         if node.is_up:
             fleet.awaited_nodes.discard(node)
+    warning = await _warn_of_resync(node, replicas)
     return f"{_PAST_TENSES[action]} {address}.{warning}"
 
 
-async def _warn_of_resync(fleet: Fleet, port: int) -> str:
-    """Return a warning, after a space, if replicas still follow the primary that is about to start."""
-    reports = [await node.query(UpNode.report) for node in fleet.deployment.running]
-    if not any(report is not None and report.primary_port == port for report in reports):
+async def _find_replicas(fleet: Fleet, port: int) -> list[NodeState]:
+    """Return the states of the running nodes that follow the node on `port`, even if that is down."""
+    states = await collect_states(fleet.deployment.running)
+    return [state for state in states if state.primary is not None and state.primary[1] == port]
+
+
+async def _warn_of_resync(node: Any, replicas: Sequence[NodeState]) -> str:
+    """Return a warning, after a space, for a node that `replicas` still followed when it started."""
+    if not replicas:
         return ""
+    state = await node.query(read_state)
+    if state is not None and state.node_id and state.node_id not in replicas[0].view:
+        return (
+            " It has a new id, as after the loss of nodes.conf, and is no longer in the cluster. Its replicas"
+            " may still replace their data with its own. `pyredis-cluster status` says what to do."
+        )
     return (
         " It is still the primary, so its replicas will copy its data and lose any writes that it had not"
         " saved."
