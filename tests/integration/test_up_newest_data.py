@@ -99,6 +99,21 @@ def test_nodes_without_save_points_restart_without_a_note(nodes, version):
     assert restart(nodes) == ""
 
 
+def test_restored_aof_wins(nodes):
+    nodes.up(*PAIR, "--appendonly", "yes")
+    primary, replica = nodes.ports
+    write("old", primary, replica)
+    (aof,) = (nodes.directory / str(primary)).rglob("*.incr.aof")
+    backup = aof.read_bytes()
+    write("new", primary, replica)
+    assert restart(nodes) == ""
+    nodes.run("down")
+    aof.write_bytes(backup)
+    notes = nodes.up()
+    assert list_keys(primary) == {"old"}
+    assert list_copied_keys(nodes, notes) == {"old", "new"}
+
+
 def test_restored_backup_wins(nodes):
     nodes.up(*PAIR)
     primary, replica = nodes.ports
@@ -164,3 +179,26 @@ def test_restart_of_a_primary_warns(nodes):
     primary, replica = nodes.ports
     assert "replicas will copy its data" in nodes.run("node", "restart", primary)
     assert "replicas will copy its data" not in nodes.run("node", "restart", replica)
+
+
+def lose_id_of_primary(nodes):
+    """Start a cluster, kill its primary before it has saved "key", and delete its nodes.conf."""
+    nodes.up("--port", "auto", "--primaries", "1")
+    primary, replica = nodes.ports
+    write("key", primary, replica)
+    nodes.run("node", "kill", primary)
+    (nodes.directory / str(primary) / "nodes.conf").unlink()
+    return primary, replica
+
+
+def test_primary_without_its_id_does_not_empty_its_replica(nodes):
+    primary, replica = lose_id_of_primary(nodes)
+    nodes.run("down")
+    nodes.run("up", "--detach", "--dir", "data", code=3)
+    assert list_keys(primary) == list_keys(replica) == {"key"}
+
+
+def test_primary_without_its_id_is_not_called_primary_or_stopped(nodes):
+    primary, _ = lose_id_of_primary(nodes)
+    assert "It has a new id" in nodes.run("node", "start", primary)
+    wait_until(lambda: "A node with another id has taken its address" in nodes.run("ps", "--json"))

@@ -19,11 +19,11 @@ class DetachedUp:
         self.ports: list[int] = []
         """The ports of the nodes, the sentinels last."""
 
-    def run(self, *words: object) -> str:
-        """Run a subcommand, which must succeed, and return its output."""
+    def run(self, *words: object, code: int = 0) -> str:
+        """Run a subcommand, which must exit with `code`, and return its output."""
         home = {"PYREDIS_CLUSTER_HOME": str(self._project / "home")}
-        code, text = run(our_program(), *map(str, words), directory=self._project, environment=home)
-        assert code == 0, text
+        exit_code, text = run(our_program(), *map(str, words), directory=self._project, environment=home)
+        assert exit_code == code, text
         return text
 
     def up(self, *options: str) -> str:

@@ -29,6 +29,15 @@ def find_newest_files(config: Config) -> list[Path]:
     return parts or [Path(config.in_directory(aof_name))]
 
 
+def measure_aof_bytes(config: Config) -> int:
+    """Return the size of the AOF that a starting server loads, or 0 if there is none or it is unreadable."""
+    try:
+        files = find_newest_files(config) if is_aof_newest(config) else []
+        return sum(file.stat().st_size for file in files)
+    except OSError:
+        return 0
+
+
 def is_aof_newest(config: Config) -> bool:
     """Whether a starting server should load its AOF rather than its snapshot. Raises OSError.
 

@@ -8,6 +8,8 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from pyredis_cluster.cli.up.directory.data_files import measure_aof_bytes
+
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.execution.replication.state import ReplicationState
@@ -29,6 +31,8 @@ class History:
     is_primary: bool = False
     is_saved: bool = False
     """Whether the files have all of the server's data: it has a complete AOF, or has saved and stopped."""
+    final_aof_bytes: int = 0
+    """The size of the AOF when the server stopped. 0 if it has none, still runs, or was killed."""
 
     def count_shared_bytes(self, replid: str, offset: int) -> int | None:
         """Return how much of the stream `replid`, up to `offset`, is in this history. None if unrelated."""
@@ -62,6 +66,7 @@ def read_history(config: Config) -> History | None:
             {replid: int(offset) for replid, offset in stored["ancestors"].items()},
             is_primary=bool(stored["is_primary"]),
             is_saved=bool(stored["is_saved"]),
+            final_aof_bytes=int(stored.get("final_aof_bytes", 0)),
         )
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return None
@@ -88,9 +93,12 @@ class HistoryRecorder:
             self._record()
 
     def _record_stop(self) -> None:
-        self._record(has_final_snapshot=not self._server.persistence.changes_since_save)
+        self._record(
+            has_final_snapshot=not self._server.persistence.changes_since_save,
+            final_aof_bytes=measure_aof_bytes(self._server.config),
+        )
 
-    def _record(self, *, has_final_snapshot: bool = False) -> None:
+    def _record(self, *, has_final_snapshot: bool = False, final_aof_bytes: int = 0) -> None:
         server = self._server
         state = server.state.replication
         is_replica = server.cluster.is_replica if server.cluster else server.replication_roles.primary
@@ -100,6 +108,7 @@ class HistoryRecorder:
             self._history.find_ancestors_of(state),
             is_primary=not is_replica,
             is_saved=has_final_snapshot or server.append_only.has_all_data,
+            final_aof_bytes=final_aof_bytes,
         )
         content = json.dumps(asdict(self._history)) + "\n"
         try:

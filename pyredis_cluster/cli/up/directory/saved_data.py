@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.up.directory.data_files import find_newest_files, is_aof_newest
+from pyredis_cluster.cli.up.directory.data_files import find_newest_files, is_aof_newest, measure_aof_bytes
 from pyredis_cluster.cli.up.directory.history import HISTORY_FILE, History, read_history
 from pyredis_cluster.persistence.rdb.header_fields import has_only_header, read_header_fields
 from pyredis_cluster.server.storage.dump_time import HEAD_BYTES
@@ -67,6 +67,8 @@ def read_saved_data(config: Config) -> SavedData:
     if is_aof:
         is_primary = config.replica_of is None and not config.flag("cluster-enabled")
         history = history or History(is_primary=is_primary, is_saved=True)
+        if history.final_aof_bytes and history.final_aof_bytes != measure_aof_bytes(config):
+            history = replace(history, is_saved=False)  # The user has restored a backup, or cut the AOF.
         return SavedData(config, files, modified_ns, is_aof, False, history.replid, history.offset, history)
 
     head = _read_head(files[0]) if files else b""

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pyredis_cluster.cli.up.directory.saved_data import SavedData
 from pyredis_cluster.cli.up.options import UpOptions
-from pyredis_cluster.deployment.initial_data.conf_files import NodeLine, read_conf_files
+from pyredis_cluster.deployment.initial_data.conf_files import NodeLine, NodesConf, read_conf_files
 from pyredis_cluster.server.storage.files import exists
 
 Shards = dict[SavedData, list[SavedData]]
@@ -41,16 +41,24 @@ def _read_roles(options: UpOptions, servers: Sequence[SavedData]) -> Mapping[Sav
 def _read_cluster_roles(servers: Sequence[SavedData]) -> Mapping[SavedData, SavedData]:
     """Return the node that each replica follows, and the successor of each replaced primary."""
     lines: dict[SavedData, NodeLine] = {}
+    followed = {}
     for server in servers:
         if exists(path := server.config.path("cluster-config-file")):
             for conf in read_conf_files([Path(path)]).nodes:
                 lines[server] = conf.myself
-    followed = {}
+                if primary := _find_at_primary_port(conf, servers):
+                    followed[server] = primary
     for server, line in lines.items():
         for other, other_line in lines.items():
             if other is not server and _will_follow(line, other_line):
                 followed[server] = other
     return followed
+
+
+def _find_at_primary_port(conf: NodesConf, servers: Sequence[SavedData]) -> SavedData | None:
+    """Return the server that a replica connects to. It copies even one that has lost its id."""
+    ports = {line.port for line in conf.others if line.node_id == conf.myself.shard}
+    return next((server for server in servers if str(server.port) in ports), None)
 
 
 def _will_follow(node: NodeLine, other: NodeLine) -> bool:
