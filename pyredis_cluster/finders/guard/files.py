@@ -121,9 +121,13 @@ class FileWatch:
             self._check_change(path)
 
     def _allow_temporary_path(self, path: Any) -> None:
-        """Allow changes to a path that `tempfile` creates in the system's temporary folder."""
-        if self._policy.is_in_system_folder(os.fsdecode(path)):
-            self._policy.add_temporary(os.fsdecode(path))
+        """Allow changes to a path that `tempfile` creates in the system's temporary folder.
+
+        Also remember one in a folder such as `tmp_path`, because not every system tells a descriptor's path.
+        """
+        name = os.fsdecode(path)
+        if self._policy.is_in_system_folder(name) or self._policy.is_temporary(name):
+            self._policy.add_temporary(name)
 
     def _check_removal(self, path: Any, folder_fd: int) -> None:
         """Report `os.remove` or `os.rmdir` as a side effect, unless it is a step of `shutil.rmtree`.

@@ -18,6 +18,7 @@ from pyredis_cluster.finders.guard.call_stack import current_project_line
 from pyredis_cluster.finders.inject.schedule import CallAborted
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT
+from pyredis_cluster.server.storage.moving_directory import path_of_descriptor
 
 MOCK_IT: Final = "Replace that with a mock in the test, or use try_interleavings."
 """The usual advice in the report, when a side effect keeps calls from being repeated."""
@@ -161,8 +162,11 @@ class SideEffectPolicy:
             with contextlib.suppress(OSError):
                 if os.path.samestat(os.fstat(fd), path.stat()):
                     return True
+        name = path_of_descriptor(fd)
+        if name and self.is_temporary(name):
+            return True
         try:
-            return os.fstat(fd).st_nlink == 0 or self.is_temporary(os.readlink(f"/proc/self/fd/{fd}"))
+            return os.fstat(fd).st_nlink == 0
         except OSError:
             return False
 

@@ -32,7 +32,7 @@ class MovingDirectory:
         """
         if self._fd < 0 or self._is_at(self._last_path):
             return self._last_path
-        reported = _path_of(self._fd)
+        reported = path_of_descriptor(self._fd)
         if self._is_at(reported):
             self._last_path = reported
         elif (successor := _open(self._last_path)) >= 0:
@@ -103,8 +103,8 @@ def _open(path: str) -> int:
         return -1
 
 
-def _path_of(fd: int) -> str:
-    """The path that the system reports for an open directory; empty if it reports none."""
+def path_of_descriptor(fd: int) -> str:
+    """The path that the system reports for an open file or directory; empty if it reports none."""
     with contextlib.suppress(OSError):
         if sys.platform == "darwin":
             from fcntl import fcntl

@@ -71,6 +71,19 @@ def test_a_path_is_temporary_if_tempfile_created_it_in_the_temp_folder_but_not_i
     assert not boundary.is_temporary("in-the-project")
 
 
+@pytest.mark.parametrize(("folder", "is_effect"), [("scratch", False), (".", True)])
+def test_a_descriptor_from_mkstemp_is_judged_by_its_folder_if_the_system_tells_no_path(
+    boundary, effects, monkeypatch, folder, is_effect
+):
+    monkeypatch.setattr("pyredis_cluster.finders.guard.policy.path_of_descriptor", lambda fd: "")
+    watch = FileWatch(boundary)
+    fd, path = tempfile.mkstemp(dir=folder)
+    watch.handlers["tempfile.mkstemp"](path)
+    with open(fd, "w") as file:
+        watch.check_write(file)
+    assert bool(effects) == is_effect
+
+
 def test_a_repeated_call_may_write_to_an_open_temporary_file_but_not_to_other_files_or_pipes(boundary):
     boundary.phase = Phase.EXTRA_CALLS
     watch = FileWatch(boundary)
