@@ -71,6 +71,7 @@ class Server:
 
     Servers of one event loop can share a `Network`. Without `network`, the server creates its own.
     Faults can be injected if `may_fail` or `enable-fault-command` is set.
+    Set `is_disposable` if the initial `dir` will be deleted: its files are then never synced.
     """
 
     def __init__(
@@ -85,6 +86,7 @@ class Server:
         disk: Disk | None = None,
         programs: Programs | None = None,
         may_fail: bool = False,
+        is_disposable: bool = False,
     ) -> None:
         self.loop = loop
         self.config = config
@@ -100,7 +102,8 @@ class Server:
         self._own_disk: SystemDisk | None = None
         self._directories = ServerDirectories()
         if disk is None:
-            disk = self._own_disk = SystemDisk(loop, self._directories.locate)
+            disposable_directory = config.text("dir") if is_disposable else None
+            disk = self._own_disk = SystemDisk(loop, self._directories.locate, disposable_directory)
         self.disk: Disk = disk
         self.freezer = Freezer(loop)
         self._stalls = Stalls(loop, self._loop_stalled)

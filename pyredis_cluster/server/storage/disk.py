@@ -9,6 +9,7 @@ import os
 from collections.abc import Callable
 from concurrent import futures
 from functools import partial
+from pathlib import Path
 
 from pyredis_cluster.server.real_time import has_real_threads
 from pyredis_cluster.server.storage import files
@@ -23,12 +24,32 @@ _Done = Callable[[OSError | None], None]
 
 
 class SystemDisk(Disk):
-    """Gives the servers of one event loop access to the file system. All paths pass through `locate`."""
+    """Gives the servers of one event loop access to the file system. All paths pass through `locate`.
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, locate: Locate = unmoved) -> None:
+    Nothing in `disposable_directory` is synced, because nobody reads it after a power failure. On macOS, each
+    sync flushes the whole drive.
+    """
+
+    def __init__(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        locate: Locate = unmoved,
+        disposable_directory: str | None = None,
+    ) -> None:
+        self._disposable_directory = disposable_directory
         self._locate = locate
         self._loop = loop
         self._threads: futures.ThreadPoolExecutor | None = None
+
+    def _is_durable(self, path: str) -> bool:
+        """Whether a file or directory must survive a power failure."""
+        if self._disposable_directory is None:
+            return True
+        return not Path(os.path.realpath(path)).is_relative_to(os.path.realpath(self._disposable_directory))
+
+    def _open(self, path: str, flags: int) -> SystemFile:
+        fd = os.open(self._locate(path), WRITE | os.O_CREAT | flags, 0o644)
+        return SystemFile(fd, self._run, is_durable=self._is_durable(path))
 
     def _run(self, work: Callable[[], None], done: _Done) -> futures.Future[None]:
         """Run `work` in a thread, then call `done` in the event loop with the OSError, or None."""
@@ -58,10 +79,10 @@ class SystemDisk(Disk):
             self._threads = None
 
     def create(self, path: str) -> SystemFile:
-        return SystemFile(os.open(self._locate(path), WRITE | os.O_CREAT | os.O_TRUNC, 0o644), self._run)
+        return self._open(path, os.O_TRUNC)
 
     def append_to(self, path: str) -> SystemFile:
-        return SystemFile(os.open(self._locate(path), WRITE | os.O_CREAT | os.O_APPEND, 0o644), self._run)
+        return self._open(path, os.O_APPEND)
 
     def read(self, path: str) -> bytes | memoryview:
         with open(self._locate(path), "rb") as file:
@@ -87,13 +108,13 @@ class SystemDisk(Disk):
         os.makedirs(self._locate(path), 0o755, exist_ok=True)
 
     def lock(self, path: str) -> SystemLockedFile:
-        return SystemLockedFile(path, self._loop.call_soon, self._locate)
+        return SystemLockedFile(path, self._loop.call_soon, self._locate, is_durable=self._is_durable(path))
 
     def replace(self, source: str, target: str) -> None:
         rename(self._locate(source), self._locate(target))
 
     def replace_content(self, path: str, content: bytes) -> None:
-        replace_file(self._locate(path), content)
+        replace_file(self._locate(path), content, sync=self._is_durable(path))
 
     def remove(self, path: str) -> None:
         os.remove(self._locate(path))
@@ -102,17 +123,28 @@ class SystemDisk(Disk):
         os.truncate(self._locate(path), size)
 
     def sync_directory(self, path: str) -> None:
-        sync_directory(self._locate(path))
+        if self._is_durable(path):
+            sync_directory(self._locate(path))
 
     def sync_directory_soon(self, path: str, done: _Done) -> None:
-        self._run(partial(sync_directory, self._locate(path)), done)
+        if self._is_durable(path):
+            self._run(partial(sync_directory, self._locate(path)), done)
+        else:
+            self._loop.call_soon(done, None)
 
 
 class SystemFile(File):
-    """An open file. Syncs in the background use the threads of its `SystemDisk`."""
+    """An open file, which is synced only if it `is_durable`. Background syncs use its disk's threads."""
 
-    def __init__(self, fd: int, run: Callable[[Callable[[], None], _Done], futures.Future[None]]) -> None:
+    def __init__(
+        self,
+        fd: int,
+        run: Callable[[Callable[[], None], _Done], futures.Future[None]],
+        *,
+        is_durable: bool = True,
+    ) -> None:
         self._fd = fd
+        self._is_durable = is_durable
         self._run = run
         self._syncs: list[futures.Future[None]] = []
         """The background syncs that still need the file descriptor."""
@@ -131,7 +163,8 @@ class SystemFile(File):
         os.lseek(self._fd, size, os.SEEK_SET)
 
     def sync(self) -> None:
-        force_to_disk(self._fd)
+        if self._is_durable:
+            force_to_disk(self._fd)
 
     def sync_soon(self, done: _Done) -> None:
         def finished(error: OSError | None) -> None:
@@ -140,7 +173,7 @@ class SystemFile(File):
                 self._release()
             done(error)
 
-        sync = self._run(partial(force_to_disk, self._fd), finished)
+        sync = self._run(self.sync, finished)
         self._syncs.append(sync)
 
     def close(self) -> None:

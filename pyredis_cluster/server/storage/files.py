@@ -69,10 +69,11 @@ def force_to_disk(fd: int) -> None:
         os.fsync(fd)
 
 
-def replace_file(path: str, content: bytes) -> None:
+def replace_file(path: str, content: bytes, *, sync: bool = True) -> None:
     """Replace the content of a file. After a crash, it has either the old or the new content. Raises OSError.
 
     An existing file keeps its permissions. A new file gets the permissions 644, restricted by the umask.
+    Without `sync`, a power failure may lose both contents.
     """
     mode: int | None = None
     with contextlib.suppress(FileNotFoundError):
@@ -83,7 +84,8 @@ def replace_file(path: str, content: bytes) -> None:
         with open(fd, "wb") as file:
             file.write(content)
             file.flush()
-            force_to_disk(file.fileno())
+            if sync:
+                force_to_disk(file.fileno())
         if mode is not None:
             os.chmod(temporary, mode)
         rename(temporary, path)
@@ -91,6 +93,8 @@ def replace_file(path: str, content: bytes) -> None:
         with contextlib.suppress(OSError):
             os.unlink(temporary)
         raise
+    if not sync:
+        return
     # Some platforms and file systems cannot sync a directory. The new content itself is already synced.
     with contextlib.suppress(OSError):
         sync_directory(os.path.dirname(path) or ".")

@@ -43,14 +43,20 @@ class SystemLockedFile(LockedFile):
 
     `call_soon` runs a function in the next iteration of the event loop. Raises BlockingIOError if another
     process has locked the file, and OSError for other errors; its `filename` is `lock` if the file was opened
-    but cannot be locked.
+    but cannot be locked. Unless the file `is_durable`, it is never synced.
     """
 
     def __init__(
-        self, path: str, call_soon: Callable[[Callable[[], None]], object], locate: Locate = unmoved
+        self,
+        path: str,
+        call_soon: Callable[[Callable[[], None]], object],
+        locate: Locate = unmoved,
+        *,
+        is_durable: bool = True,
     ) -> None:
         self._first_path = path
         self._locate = locate
+        self._is_durable = is_durable
         self._call_soon = call_soon
         self._replaced_fd = -1
         self._fd = self._open_locked()
@@ -77,7 +83,7 @@ class SystemLockedFile(LockedFile):
             rest = memoryview(content)
             while rest:
                 rest = rest[os.write(fd, rest) :]
-            if sync:
+            if sync and self._is_durable:
                 force_to_disk(fd)
             if files.KEEPS_OPEN_FILES:
                 os.close(fd)
@@ -98,7 +104,7 @@ class SystemLockedFile(LockedFile):
         self._call_soon(self._close_replaced)
         self._fd = fd if fd >= 0 else self._open_locked()
         not_inherited(self)
-        if sync:
+        if sync and self._is_durable:
             sync_directory(os.path.dirname(self.path) or ".")
 
     def close(self) -> None:

@@ -91,7 +91,13 @@ class LocalFleet(Fleet):
         network = self._network
         may_fail = self.clock is not None
         server = UpServer(
-            config, network.loop, network=network, log=log, clock=self._server_clock, may_fail=may_fail
+            config,
+            network.loop,
+            network=network,
+            log=log,
+            clock=self._server_clock,
+            may_fail=may_fail,
+            is_disposable=not self.is_kept,
         )
         still_running = [other for other in self._servers if not other.stopped.is_set()]
         self._servers[:] = [*still_running, server]  # In place, because other objects share this list.

@@ -35,7 +35,7 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
 
     def new_server(config: Config, log: Log) -> UpServer:
         limit_clients(config, log)
-        server = UpServer(config, loop, log=log)
+        server = UpServer(config, loop, log=log, is_disposable=options.directory is None)
         handle_signals(loop, log, stop)
         own_process(loop, server)
         if server.state.faults is not None:

@@ -63,6 +63,33 @@ def test_macos_empties_the_cache_of_the_drive(
 
 
 @pytest.mark.skipif(os.name == "nt", reason="directories cannot be synced there")
+@pytest.mark.parametrize(("folder", "syncs"), [("node", 0), ("node/aof", 0), ("node2", 8), ("node/..", 8)])
+async def test_only_files_outside_of_the_disposable_directory_are_synced(
+    tmp_path, monkeypatch, folder, syncs
+):
+    forced: list[int] = []
+    for module in ("files", "disk", "locked_file"):
+        monkeypatch.setattr(f"pyredis_cluster.server.storage.{module}.force_to_disk", forced.append)
+    disk = SystemDisk(asyncio.get_running_loop(), disposable_directory=str(tmp_path / "node"))
+    directory = f"{tmp_path}/{folder}"
+    disk.make_directory(directory)
+    errors: asyncio.Queue[OSError | None] = asyncio.Queue()
+    file = disk.append_to(f"{directory}/file")
+    file.sync()
+    file.sync_soon(errors.put_nowait)
+    file.close()
+    disk.sync_directory(directory)
+    disk.sync_directory_soon(directory, errors.put_nowait)
+    disk.replace_content(f"{directory}/redis.conf", b"x")
+    locked = disk.lock(f"{directory}/nodes.conf")
+    locked.replace(b"x", sync=True)
+    locked.close()
+    assert [await errors.get(), await errors.get()] == [None, None]
+    disk.close()
+    assert len(forced) == syncs
+
+
+@pytest.mark.skipif(os.name == "nt", reason="directories cannot be synced there")
 async def test_every_way_to_the_disk_goes_through_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     forced: list[int] = []
     for module in ("files", "disk", "locked_file"):
