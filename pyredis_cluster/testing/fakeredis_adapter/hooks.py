@@ -8,6 +8,7 @@ import pytest
 
 from pyredis_cluster.testing.fakeredis_adapter.importer import Importer
 from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, Servers
+from pyredis_cluster.testing.fixtures import open_files
 from pyredis_cluster.testing.fixtures.ini import read_fixture_options
 
 
@@ -27,6 +28,7 @@ class AdapterHooks:
             self._servers = FakeServer._servers = Servers(read_fixture_options(config, "redis_server", {}))
         except ValueError as error:
             raise pytest.UsageError(str(error)) from None
+        open_files.raise_limit(config)
         importer = Importer()
         sys.meta_path.insert(0, importer)
         config.add_cleanup(importer.remove)
