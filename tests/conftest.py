@@ -6,6 +6,7 @@ import gc
 import os
 import signal
 import sys
+import tempfile
 import threading
 from collections.abc import Generator
 from pathlib import Path
@@ -81,6 +82,13 @@ def _interruptible() -> None:
         import ctypes
 
         ctypes.windll.kernel32.SetConsoleCtrlHandler(None, False)
+
+
+@pytest.fixture
+def socket_path() -> Generator[Path, None, None]:
+    """A path for a Unix socket. macOS allows 103 bytes, and its `tmp_path` is longer."""
+    with tempfile.TemporaryDirectory() as directory:
+        yield Path(directory, "socket")
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -168,15 +168,14 @@ def check_served(witness: RawClient) -> None:
 
 
 @pytest.mark.parametrize("seed", [1])
-def test_garbage_costs_one_log_line_at_most(tmp_path: Path, port: int, seed: int) -> None:
-    path = tmp_path / "fuzz.sock"
-    options = ("--port", str(port), "--bind", "127.0.0.1", "--save", "", "--unixsocket", str(path))
+def test_garbage_costs_one_log_line_at_most(tmp_path: Path, socket_path: Path, port: int, seed: int) -> None:
+    options = ("--port", str(port), "--bind", "127.0.0.1", "--save", "", "--unixsocket", str(socket_path))
     with started(our_program(), *options, directory=tmp_path) as process, connect(port) as witness:
         source = random.Random(seed)
         over_tcp = Attacker(("127.0.0.1", port), source)
         over_tcp.send(TCP_STRINGS)
         over_tcp.close()
-        attacker = Attacker(str(path), source)
+        attacker = Attacker(str(socket_path), source)
         attacker.send(STRINGS // 20)
         check_served(witness)
         witness.call("FLUSHALL")

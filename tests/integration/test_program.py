@@ -321,22 +321,21 @@ class TestListening:
         assert messages(output)[-1] == "Configured to not listen anywhere, exiting."
 
     @posix_only
-    def test_server_can_listen_on_only_a_unix_socket(self, tmp_path: Path) -> None:
-        path = tmp_path / "r.sock"
-        path.write_text("left over")
-        options = ("--port", "0", "--save", "", "--unixsocket", str(path), "--unixsocketperm", "700")
+    def test_server_can_listen_on_only_a_unix_socket(self, tmp_path: Path, socket_path: Path) -> None:
+        socket_path.write_text("left over")
+        options = ("--port", "0", "--save", "", "--unixsocket", str(socket_path), "--unixsocketperm", "700")
         with started(OURS, *options, directory=tmp_path) as process:
             process.wait_for("* Ready to accept connections unix")
-            assert path.stat().st_mode & 0o777 == 0o700
+            assert socket_path.stat().st_mode & 0o777 == 0o700
             with socket.socket(socket.AF_UNIX) as client:
                 client.settimeout(5)
-                client.connect(str(path))
+                client.connect(str(socket_path))
                 client.sendall(b"PING\r\n")
                 assert client.recv(100) == b"+PONG\r\n"
             process.signal(signal.SIGTERM)
             assert process.wait() == 0
             assert "* Removing the unix socket file." in process.text()
-        assert not path.exists()
+        assert not socket_path.exists()
 
     def test_port_and_bind_change_at_run_time(self, tmp_path: Path) -> None:
         first, second, taken = free_ports(3)
@@ -423,8 +422,10 @@ class TestFiles:
         assert sorted(path.name for path in tmp_path.iterdir() if path.suffix == ".conf") == ["redis.conf"]
 
     @posix_only
-    def test_systemd_is_notified_of_readiness_and_shutdown(self, tmp_path: Path, port: int) -> None:
-        path = str(tmp_path / "notify")
+    def test_systemd_is_notified_of_readiness_and_shutdown(
+        self, tmp_path: Path, socket_path: Path, port: int
+    ) -> None:
+        path = str(socket_path)
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
             supervisor.bind(path)
             supervisor.settimeout(10)

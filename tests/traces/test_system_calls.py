@@ -65,14 +65,14 @@ def find_surplus(project, test):
     ],
 )
 def test_strace_shows_that_the_bug_search_has_no_side_effect_beyond_those_of_the_test(
-    project, tmp_path, suite, loop
+    project, socket_path, suite, loop
 ):
     if shutil.which("strace") is None or importlib.util.find_spec("duckdb") is None:
         skip_without("strace and the libraries of `.ci/full strace`")
     with socket.socket(socket.AF_UNIX) as service:
-        service.bind(str(tmp_path / "s"))
+        service.bind(str(socket_path))
         service.listen(1000)
-        project.environment |= {"LOOP": loop, "SERVICE_SOCKET": str(tmp_path / "s")}
+        project.environment |= {"LOOP": loop, "SERVICE_SOCKET": str(socket_path)}
         listing = run(project, *PYTEST, "--collect-only", f"{suite}.py")
         tests = [line for line in listing.splitlines() if line.startswith(f"{suite}.py::")]
         assert tests, listing

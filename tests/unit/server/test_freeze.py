@@ -38,8 +38,8 @@ class TestFreeze:
 
     @pytest.mark.both_loops
     @pytest.mark.skipif(not hasattr(socket, "AF_UNIX"), reason="needs Unix sockets")
-    async def test_runs_what_clients_sent_before_they_left(self, tmp_path: Path) -> None:
-        path = str(tmp_path / "s")
+    async def test_runs_what_clients_sent_before_they_left(self, socket_path: Path) -> None:
+        path = str(socket_path)
         async with serving(unixsocket=path) as server, peer(server) as other:
             leaving = socket.socket(socket.AF_UNIX)
             leaving.connect(path)

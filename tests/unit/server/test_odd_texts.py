@@ -54,8 +54,8 @@ async def test_bytes_that_are_no_text_get_a_reply(requests):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs file names of any bytes")
-async def test_the_path_of_the_unix_socket(tmp_path):
-    path = os.fsencode(tmp_path) + b"/\xff"
+async def test_the_path_of_the_unix_socket(socket_path):
+    path = os.fsencode(socket_path) + b"\xff"
     async with serving(unixsocket=os.fsdecode(path), slowlog_log_slower_than=0):
         reader, writer = await asyncio.open_unix_connection(path)
         writer.write(b"CLIENT LIST\r\nSLOWLOG GET\r\nMONITOR\r\nPING\r\nQUIT\r\n")

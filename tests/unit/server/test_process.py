@@ -80,8 +80,8 @@ class TestSupervisor:
             "upstart supervision requested, but UPSTART_JOB not found!",
         ]
 
-    def test_systemd(self, lines: Lines, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-        path = str(tmp_path / "notify")
+    def test_systemd(self, lines: Lines, monkeypatch: pytest.MonkeyPatch, socket_path: Path) -> None:
+        path = str(socket_path)
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as receiver:
             receiver.bind(path)
             receiver.settimeout(5)

@@ -98,8 +98,8 @@ def test_log_lines_follow_the_configured_format(layout, time, line):
 
 
 @pytest.mark.skipif(os.name != "posix", reason="needs Unix sockets")
-def test_an_unknown_unixsocketgroup_prevents_the_start(tmp_path):
-    config = {"unixsocket": str(tmp_path / "s"), "unixsocketgroup": "no-such-group"}
+def test_an_unknown_unixsocketgroup_prevents_the_start(socket_path):
+    config = {"unixsocket": str(socket_path), "unixsocketgroup": "no-such-group"}
     with pytest.raises(StartError, match="no-such-group"), Server(valkey_version="8.0", config=config):
         pass
 

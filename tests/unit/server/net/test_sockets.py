@@ -48,13 +48,12 @@ class TestTcp:
 
 
 class TestUnix:
-    def test_listens_with_permissions(self, tmp_path: Path) -> None:
+    def test_listens_with_permissions(self, socket_path: Path) -> None:
         if not hasattr(socket, "AF_UNIX"):
             pytest.skip("no Unix sockets")
-        path = tmp_path / "x.sock"
-        with unix_socket(str(path), 0o600, 5), socket.socket(socket.AF_UNIX) as client:
-            assert path.stat().st_mode & 0o777 == 0o600
-            client.connect(str(path))
+        with unix_socket(str(socket_path), 0o600, 5), socket.socket(socket.AF_UNIX) as client:
+            assert socket_path.stat().st_mode & 0o777 == 0o600
+            client.connect(str(socket_path))
 
     def test_path_too_long(self, tmp_path: Path) -> None:
         if not hasattr(socket, "AF_UNIX"):
