@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import mmap
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -240,7 +239,7 @@ class TestOtherNodesOfUp:
             assert control.call("FAULT", "WAIT", 0) == OK
             assert [role(port) for port in ports[:3]] == [b"master", b"slave", b"slave"]
 
-    @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
+    @pytest.mark.skipif(not Path("/proc/self").exists(), reason="reads /proc")
     def test_servers_that_were_reset_are_freed(self, tmp_path: Path) -> None:
         with up_with_faults(tmp_path) as (process, ports), RawClient(ports[0]) as control:
             pages = []

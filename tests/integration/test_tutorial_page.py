@@ -55,15 +55,20 @@ def type_in(line: str, shown: str, directory: Path) -> None:
     wait_until(works, LIMIT_S)
 
 
+def first_port(stack: contextlib.ExitStack) -> int:
+    """The port that stands for the tutorial's 7000: PYREDIS_TEST_TUTORIAL_PORT, or else a free one."""
+    if port := os.environ.get("PYREDIS_TEST_TUTORIAL_PORT"):
+        return int(port)
+    reservation = reserve_free_ports(Shape(7, 0, 0, 0), at_random=True)
+    stack.callback(reservation.close)
+    return min(reservation.ports)
+
+
 @pytest.mark.parametrize("part", PARTS, ids=["replication", "sentinels", "cluster"])
 def test_the_commands_work(part: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYREDIS_CLUSTER_HOME", str(tmp_path / "home"))
     with contextlib.ExitStack() as stack:
-        first = min(
-            stack.enter_context(
-                contextlib.closing(reserve_free_ports(Shape(7, 0, 0, 0), at_random=True))
-            ).ports
-        )
+        first = first_port(stack)
         part = re.sub(r"\b700(\d)\b", lambda match: str(first + int(match[1])), part)
         for step in re.split(r"^\$ ", part, flags=re.MULTILINE)[1:]:
             line, _, shown = step.partition("\n")

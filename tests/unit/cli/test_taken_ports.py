@@ -21,7 +21,7 @@ def test_listening_port_is_reported_as_taken_by_its_process() -> None:
         assert taken("127.0.0.1", [port]) == [port]
         # The system may hide which process has the port, but the result must not be another process.
         assert owner is None or owner.pid == os.getpid()
-        if sys.platform == "linux":
+        if os.path.exists("/proc/self"):
             assert owner is not None
             assert owner.name.startswith("python")
 

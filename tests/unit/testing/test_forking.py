@@ -16,7 +16,7 @@ from pyredis_cluster import Server
 pytest_plugins = "pytester"
 
 pytestmark = [
-    pytest.mark.skipif(sys.platform != "linux", reason="needs fork and /proc"),
+    pytest.mark.skipif(not os.path.exists("/proc/self"), reason="needs fork and /proc"),
     pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning"),
 ]
 
