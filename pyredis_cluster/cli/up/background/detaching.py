@@ -69,6 +69,8 @@ def detach(
                     f" Stop it with `{down_command(name)}`. To run both, give each its own --name."
                 )
             cluster = _start_ended_nodes(state_dir, running)
+            if files:
+                complain("The --load data was not loaded again.")
     text = cluster.json_line if as_json else cluster.table
     sys.stdout.write(f"{text}\n")  # One write succeeds even if the reader leaves after the first line.
     return 0 if cluster.details.get("ready", True) else NOT_READY
@@ -113,8 +115,6 @@ def _start_ended_nodes(state_dir: StateDirectory, running: DetachedCluster) -> D
             f"The deployment was started in {view.cluster.started_in}, and you share its data with that"
             " project."
         )
-    if "load" in running.details:
-        complain("The --load data was not loaded again.")
     if view.has_changed_config:
         command = down_command(running.name)
         complain(
