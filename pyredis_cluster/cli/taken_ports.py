@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import contextlib
-import errno
 import itertools
 import os
 import shutil
-import socket
 import subprocess
 import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from pyredis_cluster.deployment.port_check import find_conflicts, try_to_bind
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 _TOOL_LIMIT_S = 3.0
@@ -44,8 +43,8 @@ class Owner(NamedTuple):
 
 
 def taken(address: str, ports: Iterable[int]) -> list[int]:
-    """Return each port in `ports` on which a server cannot listen: it is in use, or access is denied."""
-    return [port for port in ports if _try_to_listen(address, port)]
+    """Return each port in `ports` on which a node cannot start: it is in use, or access is denied."""
+    return [conflict.port for conflict in find_conflicts([address], ports) if conflict.prevents_start]
 
 
 def describe_taken(
@@ -63,7 +62,7 @@ def describe_taken(
         port_label = f"Port {port}"
         if port in bus_ports:
             port_label += f" (the cluster bus port of node {port - bus_offset})"
-        if _try_to_listen(address, port) == errno.EACCES:
+        if isinstance(try_to_bind(address, port), PermissionError):
             lines.append(f"{port_label} cannot be used: access denied.")
             if sys.platform == "win32":
                 lines.append(RESERVED)
@@ -80,21 +79,6 @@ def describe_taken(
 def _may_be_airplay(owner: Owner | None) -> bool:
     """Whether the owner is unknown, or is macOS's ControlCenter, whose name lsof may cut short."""
     return owner is None or owner.name.startswith("ControlCe")
-
-
-def _try_to_listen(address: str, port: int) -> int:
-    """Try to listen on a port. Return EADDRINUSE or EACCES if that fails for these reasons, else 0."""
-    family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    try:
-        with socket.socket(family, socket.SOCK_STREAM) as probe:
-            # Set SO_REUSEADDR as the servers do, so that old connections in TIME_WAIT do not block the port.
-            if os.name == "posix":
-                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            probe.bind((address, port))
-            probe.listen(1)
-    except OSError as error:
-        return error.errno if error.errno in (errno.EADDRINUSE, errno.EACCES) else 0
-    return 0
 
 
 def owner_of(port: int) -> Owner | None:

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import os
 import random
 import socket
 
+from pyredis_cluster.deployment.port_check import LOCALHOST, find_conflicts
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.errors import StateError
 from pyredis_cluster.server.net.inheritance import not_inherited
@@ -67,25 +67,23 @@ class PortReservation:
         with contextlib.ExitStack() as sockets:
             for number in numbers:
                 try:
-                    sockets.enter_context(_bind_socket(number, socket.SOCK_DGRAM))
-                    _bind_socket(number, socket.SOCK_STREAM).close()
+                    sockets.enter_context(_bind_udp_socket(number))
                 except OSError as error:
                     # Without free file descriptors or a loopback address, every other port would fail too.
                     if error.errno in (errno.EMFILE, errno.ENFILE, errno.EADDRNOTAVAIL):
                         self.close()
                         raise StateError(f"cannot open a port on {_ADDRESS}: {error.strerror}") from error
                     return False
+            if find_conflicts(LOCALHOST, numbers):
+                return False
             self._sockets.push(sockets.pop_all())
         return True
 
 
-def _bind_socket(port: int, kind: socket.SocketKind) -> socket.socket:
-    """Create a socket and bind it to a loopback port. Raises OSError."""
-    bound = socket.socket(socket.AF_INET, kind)
+def _bind_udp_socket(port: int) -> socket.socket:
+    """Create a UDP socket and bind it to a loopback port. Raises OSError."""
+    bound = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     try:
-        # Without SO_REUSEADDR, old connections in TIME_WAIT would make a free port look taken.
-        if os.name == "posix" and kind == socket.SOCK_STREAM:
-            bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         bound.bind((_ADDRESS, port))
     except OSError:
         bound.close()

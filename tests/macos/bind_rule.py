@@ -4,14 +4,17 @@ So 127.0.0.1:PORT can be bound beside another socket's *:PORT, and gets the conn
 with SO_REUSEPORT on both sockets, but then also allows the same address twice.
 """
 
+import ctypes
 import errno
 import os
 import socket
+import stat
 import struct
 
 _NETLINK_SOCK_DIAG = 4
 _SOCK_DIAG_BY_FAMILY = 20
 _DUMP_REQUEST = 0x301
+_PIDFD_GETFD = 438
 _LISTENING = 1 << 10
 _HEADER = struct.Struct("=IHH8x")
 _REQUEST = struct.Struct("=BB2xI48x")
@@ -21,6 +24,22 @@ _ENTRY = struct.Struct("!4xH2x16s")
 def imitate():
     """Apply the rule to all sockets of this process."""
     socket.socket.bind = bind
+
+
+def imitate_in(pid):
+    """Apply the rule to the open sockets of a child process that does not run Python, such as Redis."""
+    process = os.pidfd_open(pid)
+    for number in range(32):
+        copy = ctypes.CDLL(None).syscall(_PIDFD_GETFD, process, number, 0)
+        if copy < 0:
+            continue
+        if stat.S_ISSOCK(os.fstat(copy).st_mode):
+            with socket.socket(fileno=copy) as sock:
+                if sock.family != socket.AF_UNIX:
+                    sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+        else:
+            os.close(copy)
+    os.close(process)
 
 
 def bind(self, address):

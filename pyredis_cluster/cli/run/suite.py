@@ -19,6 +19,7 @@ from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.request.notes import ignored_line_notes
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.events.timeline import Event
+from pyredis_cluster.deployment.shared_ports import SharedPorts
 
 if TYPE_CHECKING:
     from pyredis_cluster.finders.callers import Locate
@@ -72,9 +73,8 @@ async def start_copies(suite: Suite, count: int) -> AsyncIterator[list[Suite]]:
             cleanup.callback(reserved.close)
             shape = replace(original.options.shape, port=min(reserved.ports))
             options = replace(original.options, shape=shape)
-            fleet = LocalFleet(
-                asyncio.get_running_loop(), options, create_node_directories(options, original.directory)
-            )
+            plans = create_node_directories(options, original.directory)
+            fleet = LocalFleet(asyncio.get_running_loop(), options, plans, SharedPorts())
             nodes = replace(original, fleet=fleet, options=options)
             await nodes.start()
             cleanup.push_async_callback(nodes.end)
@@ -119,7 +119,7 @@ def run_suite(
                     f"{not_ready_message(nodes.options, nodes.fleet.problems)}\nStart the nodes with"
                     " `pyredis-cluster up` and the same --dir, and fix these problems first."
                 )
-            for note in ignored_line_notes(nodes.options) + nodes.load_notes:
+            for note in [*ignored_line_notes(nodes.options), *nodes.port_notes, *nodes.load_notes]:
                 complain(note)
             exit_code = await tool(Suite(command, nodes, templates))
         finally:

@@ -20,11 +20,12 @@ from pyredis_cluster.cli.up.directory.node_directories import create_node_direct
 from pyredis_cluster.cli.up.directory.saved_nodes import begin_first_start, end_first_start, find_saved_nodes
 from pyredis_cluster.cli.up.directory.sentinel_backup import back_up_sentinels, discard_sentinel_backup
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, UpRequest, relocate_options
+from pyredis_cluster.cli.up.port_conflicts import check_ports
 from pyredis_cluster.cli.up.report import NodeReport, complain, format_json, format_table
 from pyredis_cluster.cli.up.request.notes import option_notes
 from pyredis_cluster.cli.up.request.settling import FinalOptions, settle_options
 from pyredis_cluster.cli.up.shape import UpError
-from pyredis_cluster.config.bind import client_host
+from pyredis_cluster.deployment.shared_ports import SharedPorts
 from pyredis_cluster.printable import printable
 from pyredis_cluster.server.errors import InitialDataError, StartError
 from pyredis_cluster.server.storage.installation import follow_installation
@@ -36,7 +37,7 @@ _PROBE_BYTES = 1 << 16
 """The size of the test file that shows whether the disk is full."""
 MakeFleet = Callable[[asyncio.AbstractEventLoop], "Fleet"]
 """Creates the `Fleet`, the object that starts and stops all nodes, once the event loop exists."""
-Launch = Callable[[UpOptions, Sequence[NodePlan]], MakeFleet]
+Launch = Callable[[UpOptions, Sequence[NodePlan], SharedPorts], MakeFleet]
 """Does the work that must precede the event loop, such as forking, and returns a `MakeFleet`."""
 
 
@@ -57,6 +58,8 @@ class PreparedNodes:
     """Notes for the user about data files that are not loaded, such as --load with an already used --dir."""
     replaced_notes: Sequence[str] = ()
     """Notes for the user about saved data that is replaced by that of another node."""
+    port_notes: Sequence[str] = ()
+    """Notes for the user about ports that other programs use, too."""
 
     @property
     def load_notes(self) -> list[str]:
@@ -73,7 +76,12 @@ class PreparedNodes:
         self, reports: Sequence[NodeReport], problems: Sequence[str], page_url: str, *notes: str, end: str
     ) -> str:
         """Return the table of nodes with all notes for the user. `end` says how to stop the nodes."""
-        all_notes = [*map(printable, self.fleet.notes + self.load_notes), *self.notes, *notes]
+        all_notes = [
+            *map(printable, self.fleet.notes + self.load_notes),
+            *self.port_notes,
+            *self.notes,
+            *notes,
+        ]
         return format_table(
             self.present_options, reports, all_notes, end=end, web=page_url, problems=problems
         )
@@ -131,13 +139,20 @@ def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None
     launch = _import_process_launcher() if request.processes else _import_local_launcher()
     follow_installation()
     try:
-        with settle_options(request) as final, _prepare_files(final) as (plans, left_out_notes):
+        with (
+            settle_options(request) as final,
+            _prepare_files(final) as (plans, left_out_notes),
+            contextlib.closing(SharedPorts()) as shared_ports,
+        ):
             options = final.options
+            conflicts = check_ports(options, plans)
+            shared_ports.hold(options.addresses, [conflict.port for conflict in conflicts])
             notes = left_out_notes + option_notes(options, final.config, final.last_start)
             replaced_notes = _keep_newest_data(options, plans) if final.last_start else []
-            make_fleet = launch(options, plans)
+            make_fleet = launch(options, plans, shared_ports)
 
             def run(loop: asyncio.AbstractEventLoop) -> Coroutine[None, None, int]:
+                shared_ports.watch(loop)
                 fleet = make_fleet(loop)
                 nodes = PreparedNodes(
                     fleet,
@@ -147,6 +162,7 @@ def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None
                     final.options_to_save,
                     final.not_loaded_notes,
                     replaced_notes,
+                    [f"{conflict} `--port auto` avoids such ports." for conflict in conflicts],
                 )
                 return use(nodes)
 
@@ -192,7 +208,7 @@ def _import_local_launcher() -> Launch:
     """Import the modules for nodes in this process, and return the function that launches them."""
     from pyredis_cluster.cli.up.nodes.local import LocalFleet
 
-    return lambda options, plans: lambda loop: LocalFleet(loop, options, plans)
+    return lambda options, plans, shared_ports: lambda loop: LocalFleet(loop, options, plans, shared_ports)
 
 
 def _import_process_launcher() -> Launch:
@@ -200,12 +216,14 @@ def _import_process_launcher() -> Launch:
     from pyredis_cluster.cli.up.nodes.launch import import_all, launch_all
     from pyredis_cluster.cli.up.nodes.processes import ProcessFleet
 
-    def launch(options: UpOptions, plans: Sequence[NodePlan]) -> MakeFleet:
+    def launch(options: UpOptions, plans: Sequence[NodePlan], shared_ports: SharedPorts) -> MakeFleet:
         launched = launch_all(
-            [f"{options.host}:{node.port}" for node in plans], has_secrets=has_secrets(options)
+            [f"{options.host}:{node.port}" for node in plans],
+            has_secrets=has_secrets(options),
+            descriptors=shared_ports.descriptors.values(),
         )
         by_port = dict(zip([node.port for node in plans], launched, strict=True))
-        return lambda loop: ProcessFleet(loop, options, plans, by_port)
+        return lambda loop: ProcessFleet(loop, options, plans, by_port, shared_ports)
 
     import_all()
     return launch
@@ -278,37 +296,7 @@ def _add_disk_error(failure: str, directory: str) -> str:
 
 
 def _explain_failed_start(failure: str, options: UpOptions, directory: str) -> str:
-    """Return the message for a failed start.
-
-    If ports of the nodes are taken, the message says by which programs, and which option chooses other ports.
-    Otherwise it is `failure`, followed by hints such as where the logs are.
-    """
-    # Imported here, because only a failed start needs it.
-    from pyredis_cluster.cli.taken_ports import describe_taken, taken
-    from pyredis_cluster.cli.up.background.own_ports import describe_own_ports
-
-    shape = options.shape
-    for host in [client_host([address]) for address in options.addresses]:
-        needed_ports = sorted({shape.port, *shape.ports, *shape.bus_ports})
-        taken_ports = taken(host, needed_ports)
-        if not taken_ports:
-            continue
-        advice = "Use `--port auto` to find free ports, or `--port N` to choose the first port."
-        if set(taken_ports).issubset(shape.bus_ports):
-            advice = "Use `--cluster-port N` to choose other ports for the cluster bus."
-        elif not set(taken_ports).isdisjoint(shape.bus_ports) and shape.cluster_port:
-            advice += " The cluster bus needs another `--cluster-port`, too."
-        if shape.sentinel_port and not set(taken_ports).isdisjoint(shape.sentinel_ports):
-            advice = "Use `--sentinel-port N` to choose other ports for the sentinels."
-        if read_last_start(options.directory) is not None:
-            advice = (
-                f"The nodes in {options.directory} must use the same ports as before. Free those ports, or"
-                " use another --dir."
-            )
-        texts, foreign_ports = describe_own_ports(taken_ports)
-        if foreign_ports:
-            texts.append(describe_taken(foreign_ports, shape.bus_ports, host, shape.bus_offset))
-        return "\n".join([*texts, f"Nothing was started. {advice}"])
+    """Return the message `failure`, followed by hints such as where the logs are."""
     if "not ready" in failure or "become ready" in failure:
         failure = "\n".join([failure, *foreign_address_notes(options)])
     if options.directory is not None and not options.load:

@@ -86,7 +86,7 @@ class NetworkWatch:
         if is_in_driver() and is_work_of_orm():
             if isinstance(sock, socket.socket):
                 self._database_sockets.add(sock)
-        elif not is_called_by("pyredis_cluster.server"):
+        elif not is_called_by("pyredis_cluster.server", "pyredis_cluster.deployment.port_check"):
             self._policy.report_effect(
                 Obstacle(f"the tests use the server at {_format_address(address)}", MOCK_IT)
             )

@@ -62,6 +62,8 @@ class Network:
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
+        self.open_socket: Callable[[str, int, int], socket.socket] = tcp_socket
+        """Returns a listening socket for an address, a port and a backlog."""
         self._links = LocalLinks(loop)
 
     def on(self, wire: str) -> Network:
@@ -115,7 +117,7 @@ class Network:
         With `local`, servers of this event loop connect to it without sockets. Raises OSError, whose
         `filename` is the name of the system call that failed.
         """
-        accepting = self.accept(tcp_socket(address, port, backlog), factory, failed)
+        accepting = self.accept(self.open_socket(address, port, backlog), factory, failed)
         return _AcceptingBoth(accepting, self._links.offer(address, port, factory)) if local else accepting
 
     async def connect(

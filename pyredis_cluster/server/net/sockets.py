@@ -14,7 +14,7 @@ from pyredis_cluster.server.net.originals import Socket
 from pyredis_cluster.socket_errors import reason_of
 
 
-class _Listener(Socket):
+class Listener(Socket):
     """A socket whose `accept` is faster, because it does not convert family and type to enums each time."""
 
     family = _socket.socket.family  # type: ignore[assignment]
@@ -48,7 +48,7 @@ def tcp_socket(address: str, port: int, backlog: int) -> socket.socket:
         raise OSError(error.errno, error.strerror) from None
     except ValueError:
         raise OSError(socket.EAI_NONAME, "Name or service not known") from None
-    listener = _Listener(family, socket.SOCK_STREAM)
+    listener = Listener(family, socket.SOCK_STREAM)
     try:
         if family == socket.AF_INET6:
             listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
@@ -65,7 +65,7 @@ def tcp_socket(address: str, port: int, backlog: int) -> socket.socket:
 
 def loopback_addresses() -> tuple[str, ...]:
     """The words of `bind` for all that `localhost` can resolve to: 127.0.0.1, and ::1 if this host has it."""
-    with contextlib.suppress(OSError), _Listener(socket.AF_INET6) as probe:
+    with contextlib.suppress(OSError), Listener(socket.AF_INET6) as probe:
         probe.bind(("::1", 0))
         return "127.0.0.1", "-::1"
     return ("127.0.0.1",)

@@ -238,6 +238,8 @@ class ServerGroup(ABC, Generic[_NodeT]):
         node_host = _TestProcessHost(resources, self._create_added_node, self._added_ports)
         ports = self._ports or self._reserve_ports(self._count, self._initial_ports)
         deployment = self._deployment = self._deploy(node_host, ports)
+        for node in deployment.nodes:
+            resources.claim_ports(build_start_config(node))
         if self._endpoint_policy is not None:
             port = self._reserve_ports(1, self._initial_ports)[0]
             deployment.endpoint = Endpoint(node_host, port, self._endpoint_policy, self._down_after_s)

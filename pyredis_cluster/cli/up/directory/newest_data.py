@@ -13,11 +13,10 @@ from __future__ import annotations
 
 import contextlib
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from pyredis_cluster.cli.taken_ports import taken
 from pyredis_cluster.cli.up.config.layers import node_config
 from pyredis_cluster.cli.up.config.sentinels import write_roles
 from pyredis_cluster.cli.up.directory.saved_data import SavedData, read_saved_data
@@ -28,17 +27,20 @@ from pyredis_cluster.server.storage.files import force_to_disk, rename, sync_dir
 _COPIES_FOLDER: Final = "replaced"
 
 
-def keep_newest_data(options: UpOptions, plans: Sequence[NodePlan]) -> list[str]:
-    """Prepare the nodes' files for a restart, and return notes for the user. Raises OSError and UpError."""
+def keep_newest_data(
+    options: UpOptions, plans: Sequence[NodePlan], running_ports: Collection[int] = ()
+) -> list[str]:
+    """Prepare the nodes' files for a restart, and return notes for the user.
+
+    The files of the servers on `running_ports` are left alone. Raises OSError and UpError.
+    """
     server_plans = [plan for plan in plans if not plan.is_sentinel]
     if len(server_plans) < 2:
         return []
-    # A server whose port is taken is using its files, or else cannot start.
-    taken_ports = taken(options.host, [plan.port for plan in server_plans])
-    free_plans = [plan for plan in server_plans if plan.port not in taken_ports]
-    servers = [read_saved_data(node_config(options, plan)) for plan in free_plans]
+    ended_plans = [plan for plan in server_plans if plan.port not in running_ports]
+    servers = [read_saved_data(node_config(options, plan)) for plan in ended_plans]
     shards = find_shards(options, servers)
-    new_primary = None if taken_ports else find_unrecorded_primary(options, shards)
+    new_primary = find_unrecorded_primary(options, shards) if ended_plans == server_plans else None
     if new_primary is not None:
         shards = {new_primary: [server for server in servers if server is not new_primary]}
     notes: list[str] = []

@@ -41,6 +41,7 @@ from pyredis_cluster.server.storage.moving_directory import MovingDirectory, loc
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
+    from pyredis_cluster.deployment.shared_ports import SharedPorts, SocketName
     from pyredis_cluster.execution.faults.wire import WireTrouble
     from pyredis_cluster.execution.interfaces.control import Operation
 
@@ -53,8 +54,11 @@ class Fleet(NodeHost[Any]):
     `LocalFleet` runs the nodes in this process, and `ProcessFleet` runs each in a process of its own.
     """
 
-    def __init__(self, options: UpOptions, plans: Sequence[NodePlan], timeline: Timeline) -> None:
+    def __init__(
+        self, options: UpOptions, plans: Sequence[NodePlan], timeline: Timeline, shared_ports: SharedPorts
+    ) -> None:
         self.options = options
+        self.shared_ports = shared_ports
         self._plans = plans
         self._directory = MovingDirectory(os.path.dirname(plans[0].directory))
         self.project = MovingDirectory(current_directory())
@@ -178,12 +182,16 @@ class Fleet(NodeHost[Any]):
 
     def keep_newest_data(self) -> list[str]:
         """Prepare the files of all ended nodes for their start. Return notes for the user. Raises UpError."""
+        from pyredis_cluster.cli.taken_ports import taken
         from pyredis_cluster.cli.up.directory.newest_data import keep_newest_data
 
         if not self.is_kept:
             return []
+        # Ask the system, because the user may have started a server by hand in a node's directory.
+        ports = {plan.port for plan in self._plans} - self.shared_ports.idle_ports
+        options = relocate_options(self.options, self.locate)
         try:
-            return keep_newest_data(relocate_options(self.options, self.locate), self._locate_plans())
+            return keep_newest_data(options, self._locate_plans(), taken(options.host, ports))
         except OSError as error:
             raise UpError(f"No node was started, because saved data could be lost: {error}") from None
 
@@ -218,6 +226,10 @@ class Fleet(NodeHost[Any]):
         for node in self.deployment.nodes:
             if node.port == port:
                 node.cuts.discard(trouble)
+
+    def note_loan(self, port: int, name: SocketName, is_lent: bool) -> None:
+        """Note that the node on `port` has borrowed or returned a shared socket. Its process calls this."""
+        self.shared_ports.note_loan(name, is_lent, borrower=port)
 
     async def start(self) -> None:
         """Start all nodes, load the data of --load, and wait until the nodes are ready.

@@ -13,7 +13,7 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -31,16 +31,18 @@ def import_all() -> None:
         import pyredis_cluster.server.cluster.driver  # noqa: F401
 
 
-def launch_all(names: Sequence[str], *, has_secrets: bool = False) -> list[Launched]:
+def launch_all(
+    names: Sequence[str], *, has_secrets: bool = False, descriptors: Collection[int] = ()
+) -> list[Launched]:
     """Start a node process for each name. `ps` and similar tools show it under this name.
 
     Set `has_secrets` if the command line of this program contains a password. The nodes are then not forked,
-    because `ps` would show that command line for each fork.
+    because `ps` would show that command line for each fork. The processes inherit the file `descriptors`.
 
     Call this only before any thread or event loop exists. Raises OSError.
     """
     if has_secrets or not CAN_FORK:
-        return [spawn(name) for name in names]
+        return [spawn(name, descriptors) for name in names]
     # Exclude all present objects from garbage collection. The collector would write to them, and the
     # system would then copy the memory that this process shares with its forks.
     gc.collect()
@@ -58,7 +60,7 @@ def start_background_process(
 ) -> subprocess.Popen[bytes]:
     """Run a module in a new process that survives Ctrl-C and the closing of the terminal.
 
-    `streams` are `stdin`, `stdout` and `stderr` of `subprocess.Popen`. Raises OSError.
+    `streams` are `stdin`, `stdout`, `stderr` and `pass_fds` of `subprocess.Popen`. Raises OSError.
     """
     options: dict[str, Any] = {"start_new_session": True}
     python = sys.executable
@@ -82,13 +84,17 @@ def start_background_process(
     return subprocess.Popen([python, *safe_path, "-m", module, *arguments], **streams, **options)
 
 
-def spawn(name: str) -> Launched:
-    """Start a node's process as a new Python interpreter, without forking. Raises OSError."""
+def spawn(name: str, descriptors: Collection[int] = ()) -> Launched:
+    """Start a node's process as a new Python interpreter, which inherits `descriptors`. Raises OSError."""
     from pyredis_cluster.deployment.processes.node import Launched
 
     # Do not let Ctrl-C reach the nodes: the parent process handles it, and stops them in the right order.
     process = start_background_process(
-        "pyredis_cluster.cli.up.nodes.process_main", [name], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        "pyredis_cluster.cli.up.nodes.process_main",
+        [name],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        pass_fds=tuple(descriptors),
     )
     assert process.stdin is not None
     assert process.stdout is not None

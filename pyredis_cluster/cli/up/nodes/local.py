@@ -17,6 +17,7 @@ from pyredis_cluster.cli.up.nodes.up_server import UpServer
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.deployment.control.requests import ControlRequests
 from pyredis_cluster.deployment.events.timeline import Timeline
+from pyredis_cluster.deployment.shared_ports import SharedPorts
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.server.errors import StateError
 from pyredis_cluster.server.log import Log, write_nowhere
@@ -38,9 +39,14 @@ class LocalFleet(Fleet):
     """
 
     def __init__(
-        self, loop: asyncio.AbstractEventLoop, options: UpOptions, plans: Sequence[NodePlan]
+        self,
+        loop: asyncio.AbstractEventLoop,
+        options: UpOptions,
+        plans: Sequence[NodePlan],
+        shared_ports: SharedPorts,
     ) -> None:
         self._network = Network(loop)
+        self._network.open_socket = shared_ports.open_socket
         self._servers: list[Server] = []
         self._server_clock: ServerClock = SystemClock()
         self._interceptors: tuple[Interceptor, ...] = ()
@@ -49,7 +55,7 @@ class LocalFleet(Fleet):
             write_group_files(options, plans)
         if node_config(options, plans[0]).text("enable-fault-command") != "no":
             self._install_movable_clock(loop)
-        super().__init__(options, plans, Timeline(self._network.loop.time))
+        super().__init__(options, plans, Timeline(self._network.loop.time), shared_ports)
         self._fault_requests = ControlRequests(self.perform, lambda: self.deployment.nodes, is_local=True)
         self._garbage_collection = ShortCollections(loop, self._servers)
         self._garbage_collection.begin()

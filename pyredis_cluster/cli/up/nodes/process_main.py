@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import pickle
 import sys
+from functools import partial
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.redis_server import handle_signals, limit_clients, own_process, run_loop
@@ -19,6 +20,8 @@ from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.deployment.control.requests import ControlRequests
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.processes.channel import Channel
+from pyredis_cluster.deployment.shared_ports import open_or_borrow
+from pyredis_cluster.server.net.network import Network
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -29,13 +32,13 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
     """Read the options from standard input, and run the node until it or `up` stops."""
     incoming, outgoing = open(0, "rb", closefd=False), open(1, "wb", closefd=False)  # noqa: ASYNC230, SIM115
     try:
-        options, plan, is_joining = pickle.load(incoming)
+        options, plan, is_joining, descriptors = pickle.load(incoming)
     except EOFError:
         return 0
 
     def new_server(config: Config, log: Log) -> UpServer:
         limit_clients(config, log)
-        server = UpServer(config, loop, log=log, is_disposable=options.directory is None)
+        server = UpServer(config, loop, network=network, log=log, is_disposable=options.directory is None)
         handle_signals(loop, log, stop)
         own_process(loop, server)
         if server.state.faults is not None:
@@ -56,6 +59,9 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
     channel = Channel(loop, incoming, outgoing, node, lambda: "`up` has ended")
     timeline.listeners.append(lambda event: channel.tell(Fleet.note, event))
     node.cuts.on_healed = lambda trouble: channel.tell(Fleet.discard_cut, node.port, trouble)
+    network = Network(loop)
+    note_loan = partial(channel.tell, Fleet.note_loan, node.port)
+    network.open_socket = partial(open_or_borrow, descriptors, note_loan)
     requests = ControlRequests(
         lambda *request: channel.call(Fleet.perform, *request), lambda: [node], is_local=False
     )

@@ -19,6 +19,7 @@ from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.options import NodePlan, UpOptions
+    from pyredis_cluster.deployment.shared_ports import SharedPorts
 
 _EXIT_TIMEOUT_S: Final = 5.0
 """Seconds to wait for nodes to exit before killing them. With `--dir`, there is no such limit."""
@@ -38,13 +39,14 @@ class ProcessFleet(Fleet):
         options: UpOptions,
         plans: Sequence[NodePlan],
         launched: Mapping[int, Launched],
+        shared_ports: SharedPorts,
     ) -> None:
         self._loop = loop
         self._launched = dict(launched)
         self._stop_task: asyncio.Future[None] | None = None
         self._crashed: set[ProcessNode] = set()
         """The nodes whose latest process exited with an error before `stop`. Kills by FAULT do not count."""
-        super().__init__(options, plans, Timeline(loop.time))
+        super().__init__(options, plans, Timeline(loop.time), shared_ports)
 
     def _create_node(self, plan: NodePlan) -> ProcessNode:
         return ProcessNode(
@@ -58,11 +60,13 @@ class ProcessFleet(Fleet):
         """
         if self.is_stopped:
             raise StateError("the nodes are shutting down")
-        process = self._launched.pop(plan.port, None) or spawn(f"{self.options.host}:{plan.port}")
+        descriptors = self.shared_ports.descriptors
+        name = f"{self.options.host}:{plan.port}"
+        process = self._launched.pop(plan.port, None) or spawn(name, descriptors.values())
         options, plan = relocate_paths(self.options, plan, self.locate)
         is_joining = not self._is_starting
         with contextlib.suppress(OSError):  # If the process has ended, its channel reports that.
-            process.requests.write(pickle.dumps((options, plan, is_joining)))
+            process.requests.write(pickle.dumps((options, plan, is_joining, descriptors)))
             process.requests.flush()
         return process
 
@@ -71,6 +75,7 @@ class ProcessFleet(Fleet):
 
         After `stop`, only report an exit that has lost data.
         """
+        self.shared_ports.end_loans(borrower=node.port)
         self._crashed.discard(node)
         if self.is_stopped:
             if self.is_kept and node.exit_code != 0:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import random
 
-from pyredis_cluster.cli.taken_ports import taken
 from pyredis_cluster.cli.up.shape import Shape, UpError
 from pyredis_cluster.deployment.ports import PORTS, PortReservation
 
@@ -30,8 +29,6 @@ def reserve_free_ports(shape: Shape, *, at_random: bool = False) -> PortReservat
         if shape.sentinel_port and not set(candidates).isdisjoint(shape.sentinel_ports):
             continue
         if shape.cluster_port and not set(candidates).isdisjoint(shape.bus_ports):
-            continue
-        if taken("::1", candidates):  # A reservation covers only 127.0.0.1.
             continue
         with contextlib.suppress(RuntimeError):
             return PortReservation(count, with_bus=with_bus, among=candidates)
