@@ -1,7 +1,8 @@
-"""Finds all keys of a slot for `fix`, including those that a node does not report.
+"""Finds all keys of a slot, including those that a node does not report.
 
 Redis 8.4 and later report no keys in a slot that the node neither owns nor imports. Such a node imports the
-slot for the length of one transaction, which no client can notice.
+slot for the length of one transaction, which no client can notice. Only if the slot is open there anyway, the
+mark stays until the repair.
 """
 
 from __future__ import annotations
@@ -22,9 +23,13 @@ _ALL_KEYS = 2**31 - 1
 
 
 class Census:
-    """Counts the keys of slots on all primaries. Each method raises ReplyError and UnreachableError."""
+    """Counts the keys of slots on all primaries. Each method raises ReplyError and UnreachableError.
 
-    def __init__(self, cluster: LiveCluster) -> None:
+    With `only_reads`, it sends no SETSLOT, and so misses the keys that a node does not report.
+    """
+
+    def __init__(self, cluster: LiveCluster, *, only_reads: bool = False) -> None:
+        self._only_reads = only_reads
         self._cluster = cluster
         self._versions: dict[Node, list[int]] = {}
 
@@ -33,7 +38,7 @@ class Census:
         found = self._cluster.holdings(slots)
         for index, node in enumerate(self._cluster.primaries):
             requests = {
-                slot: ("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in slots if self._hides(node, slot)
+                slot: ("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in slots if self._must_import(node, slot)
             }
             if len(requests) > _MANY_SLOTS and self._reports_all_keys(node):
                 continue
@@ -56,14 +61,14 @@ class Census:
 
     def _list_keys(self, node: Node, slot: int, database: int) -> list[bytes]:
         request = ("CLUSTER", "GETKEYSINSLOT", slot, _ALL_KEYS)
-        if self._hides(node, slot):
+        if self._must_import(node, slot):
             reply = self._ask_while_importing(node, {slot: request})[slot]
         else:
             reply = self._cluster.call_in(node, database, *request)
         return [key for key in reply if isinstance(key, bytes)] if isinstance(reply, list) else []
 
-    def _hides(self, node: Node, slot: int) -> bool:
-        if slot in node.slots or slot in node.importing:
+    def _must_import(self, node: Node, slot: int) -> bool:
+        if self._only_reads or slot in node.slots or slot in node.importing:
             return False
         if node not in self._versions:
             version = info_field(text_of(self._cluster.call(node, "INFO", "server")), "redis_version")

@@ -8,7 +8,7 @@ from pyredis_cluster.admin.census import Census
 from pyredis_cluster.admin.describe import describe_node, describe_slots, node_as_json
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import ReplyError
-from pyredis_cluster.admin.holdings import Holding
+from pyredis_cluster.admin.holdings import Holding, choose_roles, find_risks
 from pyredis_cluster.admin.joining import is_consistent
 from pyredis_cluster.admin.live import LiveCluster
 from pyredis_cluster.protocol.slots import SLOT_COUNT
@@ -53,9 +53,10 @@ class Checker:
     Each method raises AdminError if a node cannot be asked.
     """
 
-    def __init__(self, environment: Environment, cluster: LiveCluster) -> None:
+    def __init__(self, environment: Environment, cluster: LiveCluster, census: Census | None = None) -> None:
         self._console = environment.console
         self._cluster = cluster
+        self._census = census or Census(cluster, only_reads=True)
         self.findings = Findings(cluster)
 
     def check_agreement(self, *, shows_nodes: bool = True) -> None:
@@ -98,16 +99,22 @@ class Checker:
         else:
             self._console.success(f"[OK] All {SLOT_COUNT} slots covered.")
 
-    def find_multiple_owners(self, census: Census | None = None) -> dict[int, list[Holding]]:
-        """The slots that more than one primary owns or has keys of, each with its state on every primary.
+    def warn_of_risks(self, slot: int, holdings: list[Holding]) -> None:
+        """Print the reasons, if any, why clients should not write to a slot during its repair."""
+        if not holdings:
+            return
+        risks = find_risks(choose_roles(holdings), self._census.count_duplicates(holdings))
+        if risks:
+            self._console.warning(f"*** Slot {slot} cannot be repaired safely while clients write to it:")
+        for risk in risks:
+            self._console.warning(f"    {risk}")
 
-        Without a `census`, the nodes are only read, and Redis 8.4 and later do not report all their keys.
-        """
+    def find_multiple_owners(self) -> dict[int, list[Holding]]:
+        """The slots that more than one primary owns or has keys of, each with its state on every primary."""
         self._console.info(">>> Check for multiple slot owners...")
-        source = census or self._cluster
         return {
             slot: holdings
-            for slot, holdings in source.holdings(range(SLOT_COUNT)).items()
+            for slot, holdings in self._census.holdings(range(SLOT_COUNT)).items()
             if sum(held.may_have_keys for held in holdings) > 1
         }
 

@@ -12,7 +12,7 @@ from pyredis_cluster.admin.describe import describe_slots
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import AdminError, ReplyError
 from pyredis_cluster.admin.executing import Executor
-from pyredis_cluster.admin.holdings import Holding, choose_roles, find_risks
+from pyredis_cluster.admin.holdings import Holding
 from pyredis_cluster.admin.joining import wait_until_agreed, wait_until_up
 from pyredis_cluster.admin.live import LiveCluster
 from pyredis_cluster.admin.moving import MoveOptions
@@ -36,8 +36,8 @@ class Fixer:
         self._console = environment.console
         self._cluster = cluster
         self._forces = forces
-        self._checker = Checker(environment, cluster)
         self._census = Census(cluster)
+        self._checker = Checker(environment, cluster, self._census)
         self._executor = Executor(environment, cluster, options)
         self._is_mended = False
         self._postponed: list[int] = []
@@ -90,16 +90,8 @@ class Fixer:
         """Return the present state of a slot, which gossip may have changed, and warn of its risks."""
         self._cluster.refresh()
         holdings = self._census.holdings([slot])[slot]
-        if holdings:
-            self._warn_of_risks(slot, holdings)
+        self._checker.warn_of_risks(slot, holdings)
         return holdings
-
-    def _warn_of_risks(self, slot: int, holdings: Sequence[Holding]) -> None:
-        risks = find_risks(choose_roles(holdings), self._census.count_duplicates(holdings))
-        if risks:
-            self._console.warning(f"*** Slot {slot} cannot be repaired safely while clients write to it:")
-        for risk in risks:
-            self._console.warning(f"    {risk}")
 
     def _close_on_replicas(self, slots: Sequence[int]) -> None:
         """Close the slots that are still open on replicas, by way of their primaries.
@@ -118,7 +110,7 @@ class Fixer:
         self._console.info(">>> Fixing slots coverage...")
         uncovered = sort_uncovered(self._census.holdings(slots))
         for slot, holdings in uncovered.multiple.items():
-            self._warn_of_risks(slot, holdings)
+            self._checker.warn_of_risks(slot, holdings)
         primaries = self._cluster.primaries
         cover_these, moves = cover_multiple(uncovered.multiple)
         choices = (
@@ -184,7 +176,7 @@ class Fixer:
 
     def _fix_multiple_owners(self) -> None:
         self._cluster.refresh()
-        found = self._checker.find_multiple_owners(self._census)
+        found = self._checker.find_multiple_owners()
         self._checker.findings.multiple_owners = found
         for slot, holdings in found.items():
             self._checker.say_owners(slot, holdings)

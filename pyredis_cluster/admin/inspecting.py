@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
+
 from pyredis_cluster.admin.address import Address
-from pyredis_cluster.admin.checking import check_cluster
+from pyredis_cluster.admin.checking import Checker, check_cluster
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import ReplyError
 from pyredis_cluster.admin.fixing import Fixer
@@ -24,6 +26,8 @@ def check(environment: Environment, address: Address, *, searches_owners: bool) 
     with loaded(environment, address) as cluster:
         outcome = _show_info(environment, cluster)
         findings = check_cluster(environment, cluster, searches_owners=searches_owners)
+        if findings.open_slots:
+            _warn_of_risks(environment, cluster, findings.open_slots)
         return Outcome(findings.is_clean, outcome.details | findings.as_json())
 
 
@@ -44,6 +48,14 @@ def fix(
         fixer = Fixer(environment, cluster, options, forces=forces)
         findings, is_mended = fixer.fix(searches_owners=searches_owners)
         return Outcome(is_mended, outcome.details | findings.as_json() | {"fixed": is_mended})
+
+
+def _warn_of_risks(environment: Environment, cluster: LiveCluster, slots: list[int]) -> None:
+    """Give the warnings of `fix` in advance, while the user can still stop the writers."""
+    checker = Checker(environment, cluster)
+    with contextlib.suppress(ReplyError):  # A user for monitoring may not be allowed to list keys.
+        for slot, holdings in cluster.holdings(slots).items():
+            checker.warn_of_risks(slot, holdings)
 
 
 def _show_info(environment: Environment, cluster: LiveCluster) -> Outcome:

@@ -204,11 +204,12 @@ class SlotMover:
             raise
         if different:
             names = "".join([f"    - {key.decode(errors='backslashreplace')}\n" for key in different])
+            hint = "That keeps the values that clients see.\n" if self._options.fixes else ""
             raise _DifferentValuesError(
                 f"*** Found {len(different)} key(s) in both source node and target node having different "
                 f"values.\n    Source node: {source}\n    Target node: {target}\n    Keys(s):\n{names}"
                 "Please fix the above key(s) manually and try again or relaunch the command \n"
-                "with --cluster-replace option to force key overriding.\n"
+                f"with --cluster-replace option to force key overriding.\n{hint}"
             )
 
     def _is_served(self, node: Node, slot: int) -> bool:

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from tests.repairs.states import IMPORTING, State, all_states
-from tests.repairs.trial import Trial, is_change
+from tests.repairs.trial import WARNING, Trial, is_change
 from tests.repairs.trios import real_trio, simulated_trio
 
 VERSIONS = ["redis-7.2", "redis-8.8", "valkey-9.1"]
@@ -86,6 +86,14 @@ def test_typical_states(state):
     with simulated_trio("redis-8.8") as trio:
         fix_under_traffic(trio, state, gossips=True)
         assert fix_after_kill(trio, state, change_count=1)
+
+
+def test_check_warns_before_an_unsafe_repair():
+    with simulated_trio("redis-7.2") as trio:
+        for state, is_unsafe in ((HALF_MOVED, False), (SOURCE_FAILED_OVER, True)):
+            trial = Trial(trio, state, key_count=3)
+            assert not trial.check()
+            assert (WARNING in trial.console.text) == is_unsafe
 
 
 def simulated_cases():

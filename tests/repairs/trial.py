@@ -72,11 +72,15 @@ class Trial:
             assert self.was_warned, self.console.text
             assert self._run_fix(watch, replaces=True), self.console.text
 
+    def check(self):
+        """Run `check`, and return whether it finds no problem."""
+        environment = self._environment(lambda requests: None)
+        return check(environment, self._trio.addresses[0], searches_owners=False).ok
+
     def verify(self):
         """Check that the slot is repaired, and that no key is hidden or lost."""
         self._trio.wait_until_up()
-        environment = self._environment(lambda requests: None)
-        assert check(environment, self._trio.addresses[0], searches_owners=False).ok, self.console.text
+        assert self.check(), self.console.text
         client = self.client
         client.read_all()
         staged = set(self.duplicates).union(*self.own_keys.values())
