@@ -25,11 +25,6 @@ class State(NamedTuple):
         return f"{text} duplicates" if self.has_duplicates else text
 
     @property
-    def needs_search(self):
-        """Whether `fix` finds the slot only with --cluster-search-multiple-owners."""
-        return self.owner_count > 0 and all(mark is None for mark in self.marks)
-
-    @property
     def is_chain(self):
         """Whether clients are redirected twice, by two owners. One owner cannot offer that in a repair."""
         return self.owner_count == 2 and self.marks[:2] == (1, 2)

@@ -40,7 +40,6 @@ class Trial:
 
     def __init__(self, trio, state, key_count):
         self._trio = trio
-        self._state = state
         self._pipeline = key_count // 2 + 1
         self._slot, tag = trio.new_slot()
         self.own_keys = {node: [f"{tag}{node}:{n}" for n in range(key_count)] for node in state.holders}
@@ -49,6 +48,9 @@ class Trial:
         for node, keys in self.own_keys.items():
             values[node] = dict.fromkeys(keys + self.duplicates, f"on {node}")
         stage(trio, state, self._slot, values)
+        # Ask the nodes, because Valkey removes the migrating mark of a node that does not own the slot.
+        is_open = any(b"[" in link.call("CLUSTER", "NODES") for link in trio.links)
+        self._needs_search = state.owner_count > 0 and not is_open
         groups = [keys for keys in (*self.own_keys.values(), self.duplicates) if keys]
         # Two owners show different data. The client sees that of the owner that gossip would keep.
         self.client = CheckingClient(trio, tag, groups, NODES if state.owner_count < 2 else [0])
@@ -96,7 +98,7 @@ class Trial:
         options = MoveOptions(pipeline=self._pipeline, replaces=replaces, fixes=True)
         environment = self._environment(before_send)
         address = self._trio.addresses[self._slot % len(NODES)]
-        return fix(environment, address, options, searches_owners=self._state.needs_search, forces=False).ok
+        return fix(environment, address, options, searches_owners=self._needs_search, forces=False).ok
 
     def _environment(self, before_send):
         def dial(address, credentials):
