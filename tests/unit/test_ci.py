@@ -36,7 +36,7 @@ TESTS = Path(__file__).parents[1]
 
 
 @pytest.mark.level(2)
-@pytest.mark.skipif(sys.platform != "linux", reason="CI runs on Linux")
+@pytest.mark.skipif(not Path("/proc/self").exists(), reason="CI needs /proc of Linux")
 @pytest.mark.parametrize(
     ("selected", "code", "said"),
     [
@@ -60,7 +60,7 @@ def test_only_marked_tests_are_repeated(selected: str, code: int, said: str, tmp
     assert said in result.stdout.splitlines()
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="CI runs on Linux")
+@pytest.mark.skipif(not Path("/proc/self").exists(), reason="CI needs /proc of Linux")
 def test_the_output_ends_with_the_errors_of_failed_steps(tmp_path: Path) -> None:
     script = """
     . "$0"; work=$1
