@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 from pyredis_cluster.deployment.node import LocalNode, Member
 from pyredis_cluster.deployment.node_state import NodeState, ReplicationProgress, WatchedPrimary
 from pyredis_cluster.protocol.slots import SLOT_COUNT
+from pyredis_cluster.server.net.network import is_same_host
 
 
 class Kind(Flag):
@@ -126,7 +127,12 @@ def _check_primary(states: Sequence[NodeState]) -> Iterator[Obstacle]:
 def _accepts_as_primary(state: NodeState, primary: NodeState) -> bool:
     if state.watched:
         return any(watched.port == primary.port for watched in state.watched)
-    return state.primary in (None, (primary.host, primary.port))
+    return state.primary is None or _is_address_of(state.primary, primary)
+
+
+def _is_address_of(address: tuple[str, int], node: NodeState | Member) -> bool:
+    host, port = address
+    return port == node.port and is_same_host(host, node.host)
 
 
 def _check_service(states: Sequence[NodeState]) -> Iterator[Obstacle]:
@@ -184,4 +190,4 @@ def are_caught_up(states: Sequence[NodeState | ReplicationProgress]) -> bool:
 def is_synced_with(node: LocalNode, primary: Member) -> bool:
     """Return whether a running server is a replica in sync with `primary`."""
     roles = node.server.replication_roles
-    return roles.is_link_up and roles.primary == (primary.host, primary.port)
+    return roles.is_link_up and roles.primary is not None and _is_address_of(roles.primary, primary)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator, Sequence
 
+from pyredis_cluster.deployment.announced_names import is_name_of
 from pyredis_cluster.deployment.node import LocalNode, is_replica, run_internal
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.node_state import NodeState, collect_states, read_state
@@ -168,7 +169,8 @@ class ReplicatedDeployment(Deployment[MemberT]):
         new_primary = min(
             replicas, key=lambda node: (not reachable[node].is_link_up, reachable[node].receive_delay)
         )
-        await old_primary.call(run_internal, "FAILOVER", "TO", new_primary.host, new_primary.port)
+        host = await new_primary.call(_get_listed_host)
+        await old_primary.call(run_internal, "FAILOVER", "TO", host, new_primary.port)
 
         async def has_taken_over() -> bool:
             await new_primary.call(_acknowledge_offset)
@@ -178,6 +180,12 @@ class ReplicatedDeployment(Deployment[MemberT]):
         await new_primary.call(set_replicaof, "NO", "ONE")
         self._outdated_servers.note_promotion(new_primary, self.servers)
         await self._outdated_servers.reconfigure(new_primary)
+
+
+def _get_listed_host(node: LocalNode) -> str:
+    """Return the host by which FAILOVER finds a replica, and to which the old primary then connects."""
+    announced = node.server.config.text("replica-announce-ip")
+    return announced if is_name_of(announced, node.host) else node.host
 
 
 def _acknowledge_offset(node: LocalNode) -> None:

@@ -17,7 +17,7 @@ from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.faults.connection import FaultyConnection
 from pyredis_cluster.server.faults.packets import CAN_DROP, drop_packets
-from pyredis_cluster.server.net.network import Accepting, Network, ProtocolFactory
+from pyredis_cluster.server.net.network import Accepting, Network, ProtocolFactory, is_same_host
 
 if TYPE_CHECKING:
     import socket
@@ -73,9 +73,8 @@ class WireFault(Fault):
         if trouble.peer is None:
             return True
         host, port = trouble.peer
-        if peer is None or peer[0] != host:
-            return False
-        return peer[1] in (port, self.network.bus_port_of(host, port) or port + BUS_PORT_OFFSET)
+        bus_port = self.network.bus_port_of(host, port) or port + BUS_PORT_OFFSET
+        return peer is not None and peer[1] in (port, bus_port) and is_same_host(peer[0], host)
 
 
 def faulty_connection_of(client: Connection | None) -> FaultyConnection | None:

@@ -210,6 +210,17 @@ def resolved(host: str, by_name: bool) -> str | None:
     return _looked_up(host, 0) if address is None and by_name else address
 
 
+def is_same_host(one: str, other: str) -> bool:
+    """Whether two host names or addresses lead to the same address. Names are looked up, which may block.
+
+    127.0.0.1 and ::1 count as the same, because systems differ in which of them `localhost` means.
+    """
+    if one == other:
+        return True
+    addresses = {resolved(host, by_name=True) or host for host in (one, other)}
+    return len(addresses) == 1 or addresses == {"127.0.0.1", "::1"}
+
+
 @functools.lru_cache(maxsize=1024)
 def _numeric_address(host: str) -> str | None:
     """The normal form of a numeric address; None for a host name.

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.config.bind import client_host
+from pyredis_cluster.deployment.announced_names import is_name_of
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.shapes.replicated import ReplicatedDeployment
@@ -207,12 +208,13 @@ class SentinelGroup(ServerGroup[Node]):
         ids = [f"{surroundings.random.randrange(_POSSIBLE_IDS):040x}" for _ in sentinel_ports]
         ids_and_ports = list(zip(ids, sentinel_ports, strict=True))
         sentinels = []
+        watched_host = self._choose_watched_host(servers[0].host)
         for my_id, port in ids_and_ports:
             other_sentinels = [pair for pair in ids_and_ports if pair != (my_id, port)]
             sentinel = SentinelNode(surroundings, port, self._sentinel_directives, (), pace_ms=self._pace_ms)
             lines = known_lines(
                 self.master_name,
-                servers[0].host,
+                watched_host,
                 primary_port,
                 self._quorum,
                 server_ports[1:],
@@ -223,6 +225,17 @@ class SentinelGroup(ServerGroup[Node]):
             sentinel.set_lines(lines + self._option_lines())
             sentinels.append(sentinel)
         return ReplicatedDeployment(node_host, servers, sentinels)
+
+    def _choose_watched_host(self, host: str) -> str:
+        """Return the host under which sentinels know the servers, and let them resolve it if it is a name.
+
+        If it differed from the name that the servers announce, sentinels would know each server twice.
+        """
+        announced = directive_text(self._directives.get("replica-announce-ip", ""))
+        if not is_name_of(announced, host):
+            return host
+        resolves_names = self._sentinel_options.setdefault("resolve-hostnames", True)
+        return announced if directive_text(resolves_names).lower() == "yes" else host
 
     def _new_node(self, port: int) -> ConfiguredNode:
         return ConfiguredNode(self.surroundings, port, self._directives)

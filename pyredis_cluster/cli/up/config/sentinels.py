@@ -22,6 +22,7 @@ from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
 from pyredis_cluster.config.command_line import CommandLine
 from pyredis_cluster.config.errors import ConfigFileError
 from pyredis_cluster.config.plain_text import as_utf8
+from pyredis_cluster.deployment.announced_names import is_name_of
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
 from pyredis_cluster.sentinel.initial_config import known_lines
 from pyredis_cluster.server.storage.files import exists
@@ -54,9 +55,13 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     config, inherited = node_config(options, servers[0]), inherited_config(options, servers[0])
     login = choose_login_after_rewrite(config, inherited, SENTINELS, "sentinels")
     ids = {node.port: f"{random.randrange(_ID_COUNT):040x}" for node in sentinels}
+    announced = config.text("replica-announce-ip")
+    host = announced if is_name_of(announced, options.host) else options.host
     for node in sentinels:
         if not exists(node.conf_file):
-            _create_sentinel_file(options, node, primary_port, ids)
+            _create_sentinel_file(options, node, host, primary_port, ids)
+        if not _is_ip_address(host):
+            _set_line(node.conf_file, ("sentinel", "resolve-hostnames"), "yes")
         _apply_options(options, node.conf_file, login)
 
 
@@ -69,11 +74,11 @@ def write_roles(options: UpOptions, servers: Sequence[NodePlan], primary_port: i
 
 
 def _create_sentinel_file(
-    options: UpOptions, node: NodePlan, primary_port: int, ids: Mapping[int, str]
+    options: UpOptions, node: NodePlan, host: str, primary_port: int, ids: Mapping[int, str]
 ) -> None:
     """Write a sentinel.conf that already lists the primary, the replicas and the other sentinels.
 
-    `ids` has the id of each sentinel, by port.
+    `host` is that of the servers. `ids` has the id of each sentinel, by port.
     """
     name = options.monitoring.master_name
     majority = len(ids) // 2 + 1
@@ -81,7 +86,14 @@ def _create_sentinel_file(
     other_sentinels = [(sentinel_id, port) for port, sentinel_id in ids.items() if port != node.port]
     lines = [
         *known_lines(
-            name, options.host, primary_port, majority, replica_ports, other_sentinels, ids[node.port]
+            name,
+            host,
+            primary_port,
+            majority,
+            replica_ports,
+            other_sentinels,
+            ids[node.port],
+            sentinel_host=options.host,
         ),
         f"sentinel down-after-milliseconds {name} {DOWN_AFTER_MS}",
         f"sentinel failover-timeout {name} {_FAILOVER_TIMEOUT_MS}",
@@ -98,8 +110,6 @@ def _apply_options(options: UpOptions, path: str, login: Login) -> None:
     name = monitoring.master_name
     if options.own_host:
         _set_line(path, ("sentinel", "announce-ip"), options.own_host)
-    if not _is_ip_address(options.host):
-        _set_line(path, ("sentinel", "resolve-hostnames"), "yes")
     if monitoring.sentinel_password is not None:
         _set_line(path, ("requirepass",), _quote(monitoring.sentinel_password))
         _set_line(path, ("user", "default"), "")  # That line has the hash of the previous password.

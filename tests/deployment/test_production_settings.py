@@ -1,0 +1,73 @@
+"""Operations on nodes with the settings of production servers, in the fixtures and under `up`."""
+
+import contextlib
+
+import pytest
+
+from pyredis_cluster import Cluster, SentinelGroup
+from tests.deployment.drivers import ByFault, ByPython
+from tests.deployment.sequences.machines import list_ports
+from tests.deployment.sequences.model import ask_for_primary
+from tests.support.up import up_with_faults
+
+pytestmark = pytest.mark.level(2)
+
+SHAPES = {
+    "cluster": (Cluster, {"replicas_per_primary": 0}, "--replicas 0"),
+    "sentinels": (
+        SentinelGroup,
+        {"sentinel_config": {"announce-hostnames": True}},
+        "--sentinels 3 --replicas 2",
+    ),
+    "endpoint": (
+        SentinelGroup,
+        {"sentinels": 0, "endpoint": True, "down_after_ms": 100},
+        "--standalone --replicas 2 --endpoint --down-after-ms 500",
+    ),
+}
+ANNOUNCED_NAME = {"replica-announce-ip": "localhost", "bind": "127.0.0.1 -::1"}
+
+
+@pytest.fixture(params=["fixture", pytest.param("up", marks=pytest.mark.level(3))])
+def deploy(request, tmp_path):
+    """A function that starts a shape with some directives, and returns its driver."""
+
+    def start(shape, config):
+        kind, options, words = SHAPES[shape]
+        if request.param == "fixture":
+            return ByPython(stack.enter_context(kind(**options, config=config)))
+        directives = [word for name, value in config.items() for word in (f"--{name}", value)]
+        _, ports = stack.enter_context(up_with_faults(tmp_path, "--processes", *words.split(), *directives))
+        return ByFault(ports)
+
+    with contextlib.ExitStack() as stack:
+        yield start
+
+
+def test_sentinels_know_each_server_once_if_servers_announce_a_name(deploy):
+    nodes = deploy("sentinels", ANNOUNCED_NAME)
+    servers, sentinels = nodes.ports[:3], nodes.ports[3:]
+    servers.append(nodes.add(None))
+    nodes.fail_over(None)
+    nodes.wait()
+    primary = ask_for_primary(servers[0])
+    assert primary != servers[0]
+    for sentinel in sentinels:
+        assert sorted([primary, *list_ports(sentinel, "REPLICAS")]) == sorted(servers)
+
+
+def test_a_failover_without_sentinels_finds_a_replica_that_announces_a_name(deploy):
+    nodes = deploy("endpoint", ANNOUNCED_NAME)
+    nodes.fail_over(None)
+    assert ask_for_primary(nodes.ports[0]) in nodes.ports[1:]
+
+
+async def test_a_partition_cuts_off_a_replica_that_knows_its_primary_by_name():
+    async with SentinelGroup(replicas=1, sentinels=0) as group:
+        primary, replica = group.nodes
+        replica.run("REPLICAOF", "localhost", primary.port)
+        await group.wait_ready(limit_s=10)
+        group.partition([primary], [replica])
+        primary.run("SET", "b", 1)
+        await group.clock.advance(2)
+        assert replica.run("DBSIZE") == 0
