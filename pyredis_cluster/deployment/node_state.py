@@ -60,6 +60,8 @@ class NodeState:
     run_id: str
     replication_id: str
     is_link_up: bool
+    priority: int
+    """The value of `replica-priority`. A lower one is preferred in a failover, but 0 forbids a promotion."""
     announced_port: int
     """The port under which this node's primary lists it."""
     replica_ports: set[int]
@@ -135,6 +137,7 @@ def read_state(node: LocalNode) -> NodeState:
         run_id=server.state.run_id,
         replication_id=server.state.replication.replid,
         is_link_up=server.replication_roles.is_link_up,
+        priority=server.config.integer("replica-priority"),
         announced_port=server.config.integer("replica-announce-port") or server.config.replication_port,
         replica_ports={replica.listening_port for replica in server.replicas},
         online_replica_ports={

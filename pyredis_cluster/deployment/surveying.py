@@ -85,7 +85,10 @@ def collect_node_facts(node: LocalNode) -> Facts:
     if facts.is_cluster or server.config.is_sentinel:  # The server is just starting.
         return facts
     primary = "{}:{}".format(*roles.primary) if roles.primary is not None else ""
-    beliefs = [Belief(address, address, "replica" if primary else "primary", primary)]
+    may_take_over = not primary or server.config.integer("replica-priority") != 0
+    beliefs = [
+        Belief(address, address, "replica" if primary else "primary", primary, may_take_over=may_take_over)
+    ]
     if primary:
         beliefs.append(Belief(primary, primary, "primary"))
     return replace(facts, beliefs={belief.node_id: belief for belief in beliefs})

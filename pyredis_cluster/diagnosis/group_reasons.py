@@ -34,8 +34,7 @@ def group_reasons(outlook: Outlook) -> Iterator[Reason]:
     leader = next((node for node in outlook.survey.running if node.is_failing_over), None)
     facts = outlook.survey.facts_of(primary)
     if outlook.survey.has_managed_failover and facts is not None and not facts.is_up:
-        text = f"{name} {outlook.absence(primary)}. A replica is about to take over, and gets the endpoint."
-        yield Reason("waiting", "bad", text)
+        yield _managed_failover(outlook, primary)
     elif outlook.is_missing(primary):
         lead = f"No failover: {name} {outlook.absence(primary)}, and"
         obstacle = _no_vote(outlook, lead) or _no_candidate(outlook, primary, lead)
@@ -49,6 +48,13 @@ def group_reasons(outlook: Outlook) -> Iterator[Reason]:
                 if outlook.voters:
                     text += f" The sentinels have chosen {name}, so the other's writes will be lost."
                 yield Reason("two-views", "bad", text)
+
+
+def _managed_failover(outlook: Outlook, primary: Belief) -> Reason:
+    absence = f"{outlook.name(primary)} {outlook.absence(primary)}"
+    if any(node.itself is not None and node.itself.may_take_over for node in outlook.survey.running):
+        return Reason("waiting", "bad", f"{absence}. A replica is about to take over, and gets the endpoint.")
+    return Reason("failover-off", "bad", f"No failover: {absence}, and its replicas have replica-priority 0.")
 
 
 def _no_vote(outlook: Outlook, lead: str) -> Reason | None:

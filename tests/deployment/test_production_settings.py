@@ -4,8 +4,8 @@ import contextlib
 
 import pytest
 
-from pyredis_cluster import Cluster, SentinelGroup
-from tests.deployment.drivers import ByFault, ByPython
+from pyredis_cluster import Cluster, SentinelGroup, Server
+from tests.deployment.drivers import ByFault, ByPython, ask
 from tests.deployment.sequences.machines import list_ports
 from tests.deployment.sequences.model import ask_for_primary
 from tests.support.up import up_with_faults
@@ -71,3 +71,28 @@ async def test_a_partition_cuts_off_a_replica_that_knows_its_primary_by_name():
         primary.run("SET", "b", 1)
         await group.clock.advance(2)
         assert replica.run("DBSIZE") == 0
+
+
+@pytest.mark.parametrize("priority", [0, 200])
+@pytest.mark.parametrize("is_planned", [True, False], ids=["planned", "outage"])
+def test_a_failover_without_sentinels_respects_the_priority(deploy, priority, is_planned):
+    nodes = deploy("endpoint", {"repl-ping-replica-period": "3600"})  # This keeps the offsets equal.
+    old, avoided, preferred = nodes.ports
+    nodes.port = preferred
+    ask(avoided, "CONFIG", "SET", "replica-priority", priority)
+    if is_planned:
+        nodes.fail_over(None)
+    else:
+        nodes.kill(old)
+    nodes.wait()
+    assert ask_for_primary(avoided) == preferred
+
+
+async def test_there_is_no_failover_if_all_replicas_have_priority_0():
+    async with SentinelGroup(sentinels=0, endpoint=True, config={"replica-priority": 0}) as group:
+        with pytest.raises(LookupError, match="replica-priority 0"):
+            await group.fail_over()
+        group.primary.kill()
+        await group.clock.advance(3)
+        with pytest.raises(TimeoutError, match="replica-priority 0"):
+            await group.wait_ready(limit_s=0.1)

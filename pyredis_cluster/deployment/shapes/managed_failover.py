@@ -82,16 +82,20 @@ class ManagedFailover(Generic[MemberT]):
         """If the primary has been down or paused for `down_after_s`, promote another server and return it.
 
         Of the servers in `responsive` (running and not paused), prefer one that is not behind a partition,
-        and then the highest replication offset.
+        then the highest replication offset, and then the best priority. Priority 0 rules a replica out.
         Returns None if it is too early, or if there is no such server.
         """
         now_s = self._endpoint.now_s()
-        # While all servers are down, no time counts: the first to return may have older data than the next.
-        if self._unavailable_since_s is None or not responsive:
+        candidates = {node: state for node, state in responsive.items() if state.priority or state.is_primary}
+        # While all candidates are down, no time counts: the first to return may not have the newest data.
+        if self._unavailable_since_s is None or not candidates:
             self._unavailable_since_s = now_s
-        if not responsive or now_s - self._unavailable_since_s < self._endpoint.down_after_s:
+        if not candidates or now_s - self._unavailable_since_s < self._endpoint.down_after_s:
             return None
-        new_primary = max(responsive, key=lambda node: (-len(node.cuts.troubles), responsive[node].offset))
+        new_primary = min(
+            candidates,
+            key=lambda node: (len(node.cuts.troubles), -candidates[node].offset, candidates[node].priority),
+        )
         await new_primary.call(set_replicaof, "NO", "ONE")
         self._unavailable_since_s = None
         self._outdated_servers.note_promotion(new_primary, servers)

@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Iterator, Sequence
 
 from pyredis_cluster.deployment.announced_names import is_name_of
+from pyredis_cluster.deployment.fault_effects import Delay
 from pyredis_cluster.deployment.node import LocalNode, is_replica, run_internal
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.node_state import NodeState, collect_states, read_state
@@ -160,15 +161,16 @@ class ReplicatedDeployment(Deployment[MemberT]):
         await self.move_endpoint()
 
     async def _fail_over_without_sentinels(self, old_primary: MemberT, deadline: Deadline) -> None:
-        """Promote the reachable replica with the least delay, and make the others follow it."""
+        """Promote the best of the reachable replicas, and make the others follow it."""
         await self._settler.require_reachable(old_primary)
         reachable = await self._settler.find_reachable()
         replicas = [node for node in reachable if node is not old_primary]
         if not replicas:
             raise MissingError("no replica is running")
-        new_primary = min(
-            replicas, key=lambda node: (not reachable[node].is_link_up, reachable[node].receive_delay)
-        )
+        candidates = [node for node in replicas if reachable[node].priority]
+        if not candidates:
+            raise MissingError("no replica can be promoted: all reachable ones have replica-priority 0")
+        new_primary = min(candidates, key=lambda node: _rank_for_promotion(reachable[node]))
         host = await new_primary.call(_get_listed_host)
         await old_primary.call(run_internal, "FAILOVER", "TO", host, new_primary.port)
 
@@ -180,6 +182,11 @@ class ReplicatedDeployment(Deployment[MemberT]):
         await new_primary.call(set_replicaof, "NO", "ONE")
         self._outdated_servers.note_promotion(new_primary, self.servers)
         await self._outdated_servers.reconfigure(new_primary)
+
+
+def _rank_for_promotion(replica: NodeState) -> tuple[bool, Delay, int]:
+    """Return a sort key that puts the best replica for a planned failover first."""
+    return not replica.is_link_up, replica.receive_delay, replica.priority
 
 
 def _get_listed_host(node: LocalNode) -> str:

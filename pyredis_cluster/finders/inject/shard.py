@@ -47,6 +47,9 @@ class Shard:
         self._clock = deployment.node_host.clock
         self._is_cluster = node.server.cluster is not None
         self._replicas = [other for other in self._running_nodes() if is_synced_with(other, node)]
+        self._priorities = {
+            other: other.server.config.integer("replica-priority") for other in self._replicas
+        }
         self._primary_count = len(self._primaries())
         """The number of cluster primaries when the request arrived; 0 without a cluster."""
         self._replication_pauses: list[tuple[NodeFaults, int]] = []
@@ -72,9 +75,17 @@ class Shard:
         """Return whether the node is a replica of a running node."""
         return any(is_synced_with(self.node, other) for other in self._running_nodes())
 
+    def _candidates(self) -> list[LocalNode]:
+        """Return the replicas that may be promoted, the best first. A cluster ignores `replica-priority`."""
+        if self._is_cluster:
+            return self._replicas
+        return sorted(
+            [node for node in self._replicas if self._priorities[node]], key=self._priorities.__getitem__
+        )
+
     def can_fail_over(self) -> bool:
         """Return whether the node is a primary with a replica that can be promoted."""
-        if not self._replicas or not self._is_primary():
+        if not self._candidates() or not self._is_primary():
             return False
         return self._is_cluster or self.deployment.endpoint is not None or bool(self._sentinels())
 
@@ -214,7 +225,8 @@ class Shard:
 
         The old primary becomes a replica. With `closes_clients`, it also closes its client connections.
         """
-        successor, *others = self._replicas
+        successor = self._candidates()[0]
+        others = [node for node in self._replicas if node is not successor]
         run_internal(successor, "REPLICAOF", "NO", "ONE")
         for other in others:
             run_internal(other, "REPLICAOF", successor.host, successor.port)
