@@ -96,3 +96,11 @@ async def test_there_is_no_failover_if_all_replicas_have_priority_0():
         await group.clock.advance(3)
         with pytest.raises(TimeoutError, match="replica-priority 0"):
             await group.wait_ready(limit_s=0.1)
+
+
+def test_a_new_primary_gets_the_functions_of_the_cluster(deploy):
+    nodes = deploy("cluster", {})
+    library = "#!lua name=greetings\nredis.register_function('greet', function() return 'hello' end)"
+    for port in nodes.ports:
+        ask(port, "FUNCTION", "LOAD", library)
+    assert ask(nodes.add(None), "FCALL", "greet", 0) == b"hello"

@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from pyredis_cluster.deployment.cluster.promotion import promote, wait_until_synced
+from pyredis_cluster.deployment.data.snapshot import apply_unchecked
 from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver, is_replica
 from pyredis_cluster.deployment.settling.conditions import find_strangers
 from pyredis_cluster.deployment.settling.hurrying import forget_peers
@@ -87,6 +88,20 @@ def _skip_rejoin_delay(node: LocalNode) -> None:
     driver = get_cluster_driver(node)
     driver.core.state.minority_ms = 0
     node.server.work_early(driver.tick)
+
+
+async def copy_functions(source: Member, target: Member) -> None:
+    """Give a new primary the function libraries of `source`, as `redis-cli --cluster add-node` does."""
+    if libraries := await source.call(_get_libraries):
+        await target.call(_load_libraries, libraries)
+
+
+def _get_libraries(node: LocalNode) -> list[bytes]:
+    return list(node.server.state.function_libraries)
+
+
+def _load_libraries(node: LocalNode, libraries: Sequence[bytes]) -> None:
+    apply_unchecked(node.server, [[b"FUNCTION", b"LOAD", code] for code in libraries])
 
 
 def replicate(node: LocalNode, primary_id: str) -> None:

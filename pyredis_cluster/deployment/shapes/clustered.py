@@ -167,13 +167,18 @@ class ClusterDeployment(Deployment[MemberT]):
         still be syncing on return. Raises RuntimeError if `primary`, or every node, is unreachable.
         """
         async with self._changing_cluster():
-            others = list(await self._settler.find_reachable())
+            reachable = await self._settler.find_reachable()
+            others = list(reachable)
             neighbor = primary or min(others or self.nodes, key=lambda other: len(other.cuts.troubles))
             await self._settler.require_reachable(neighbor)
             if primary is not None and await primary.call(is_replica):
                 raise CommandError("ERR I can only replicate a master, not a replica.")
             node = await self._start_new_node(neighbor)
             self._nodes_by_port[node.port] = node
+            if primary is None:
+                # A replica may not have received the latest functions yet.
+                source = next((other for other in others if reachable[other].slot_count), neighbor)
+                await membership.copy_functions(source, node)
             await membership.introduce(node, others)
             if primary is not None:
                 await node.call(membership.replicate, await primary.call(membership.get_node_id))
