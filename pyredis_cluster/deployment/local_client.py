@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Final, Self
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_FROZEN
 from pyredis_cluster.execution.interfaces.connection import NoConnection
@@ -11,6 +11,9 @@ from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
+
+_ADDRESS: Final = "127.0.0.1:0"
+"""A loopback address, which settings such as `enable-debug-command local` require."""
 
 
 class LocalClient(NoConnection):
@@ -23,6 +26,7 @@ class LocalClient(NoConnection):
         self._server = server
         self._reader = hiredis.Reader()
         self._session = session = server.state.open_session(self)
+        session.address = _ADDRESS
         session.is_authenticated = True
         if not session.user.allows_everything:
             session.user = server.state.users.superuser

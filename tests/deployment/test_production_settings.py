@@ -2,6 +2,7 @@
 
 import contextlib
 
+import hiredis
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
@@ -104,3 +105,14 @@ def test_a_new_primary_gets_the_functions_of_the_cluster(deploy):
     for port in nodes.ports:
         ask(port, "FUNCTION", "LOAD", library)
     assert ask(nodes.add(None), "FCALL", "greet", 0) == b"hello"
+
+
+async def test_run_counts_as_a_local_client():
+    async with Server(
+        config={"enable-debug-command": "local", "enable-protected-configs": "local"}
+    ) as server:
+        assert server.run("DEBUG", "POPULATE", 3) == b"OK"
+        assert server.run("CONFIG", "SET", "dbfilename", "other.rdb") == b"OK"
+    async with Server(config={"enable-debug-command": "no"}) as server:
+        with pytest.raises(hiredis.ReplyError, match="DEBUG command not allowed"):
+            server.run("DEBUG", "POPULATE", 3)
