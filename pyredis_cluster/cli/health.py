@@ -21,7 +21,7 @@ import hiredis
 from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.tls import TlsOptions
 from pyredis_cluster.cli.taken_ports import listening_sockets, open_targets
-from pyredis_cluster.cli.up.config.login import Login, choose_login
+from pyredis_cluster.deployment.configuration.login import Login, LoginError, choose_login
 from pyredis_cluster.protocol.command_stream import encode_requests
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
@@ -105,7 +105,6 @@ def _find_connection_settings(process_id: int, arguments: Sequence[str]) -> _Con
     """
     # Imported here, because the check does not need these modules while no server listens yet.
     from pyredis_cluster.cli.commands import up
-    from pyredis_cluster.cli.configuration import load_config
     from pyredis_cluster.cli.up.config.layers import shared_config
     from pyredis_cluster.cli.up.directory.last_start import read_last_start
     from pyredis_cluster.cli.up.options import UpOptions
@@ -115,9 +114,10 @@ def _find_connection_settings(process_id: int, arguments: Sequence[str]) -> _Con
     from pyredis_cluster.cli.up.shape import Shape, UpError
     from pyredis_cluster.config.bind import client_host
     from pyredis_cluster.config.command_line import parse_command_line
+    from pyredis_cluster.deployment.configuration.loading import load_config
 
-    # UpError is raised if the configuration has only a hash of the password.
-    with contextlib.suppress(UpError):
+    # LoginError is raised if the configuration has only a hash of the password.
+    with contextlib.suppress(LoginError, UpError):
         if arguments[:1] != ["up"]:  # a single server, with the arguments of redis-server
             config = load_config(parse_command_line(list(arguments)))
             host = client_host(config.words("bind"))

@@ -12,7 +12,6 @@ from collections.abc import Callable, Coroutine, Sequence
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
-from pyredis_cluster.cli.configuration import load_config
 from pyredis_cluster.cli.crash_report import report_crashes
 from pyredis_cluster.cli.garbage_collection import CAN_FREEZE, ShortCollections
 from pyredis_cluster.cli.preload import preload_soon
@@ -21,6 +20,7 @@ from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError
 from pyredis_cluster.config.plain_text import odd_option
+from pyredis_cluster.deployment.configuration.loading import load_config
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.log import Log, write_to_stdout
 from pyredis_cluster.server.process import (

@@ -10,12 +10,12 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple, cast
 
 from pyredis_cluster.config.config import Config
+from pyredis_cluster.deployment.configuration.directives import set_directives
 from pyredis_cluster.server.cluster.driver import ClusterDriver
 from pyredis_cluster.server.log import Log
 from pyredis_cluster.server.net.network import Network
 from pyredis_cluster.server.server import Server
 from pyredis_cluster.server.system_clock import SystemClock
-from pyredis_cluster.testing.settings import set_directives
 from tests.support.inprocess import Client, Harness
 from tests.support.ports import free_port, release_port
 

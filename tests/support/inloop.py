@@ -14,13 +14,13 @@ from collections.abc import AsyncIterator, Callable, Iterable
 
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.loader import load_text
+from pyredis_cluster.deployment.configuration.directives import set_directives
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.log import Log
 from pyredis_cluster.server.net.network import Network
 from pyredis_cluster.server.server import Server
 from pyredis_cluster.server.system_clock import SystemClock
 from pyredis_cluster.system import Disk
-from pyredis_cluster.testing.settings import set_directives
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk
 from tests.support.ports import free_port, release_port
 from tests.support.program import messages

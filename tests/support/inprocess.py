@@ -22,6 +22,7 @@ import hiredis
 
 from pyredis_cluster.commands.registry import commands_for
 from pyredis_cluster.config.config import Config
+from pyredis_cluster.deployment.configuration.directives import set_directives
 from pyredis_cluster.execution.interfaces.connection import Connection
 from pyredis_cluster.execution.interfaces.host import Log, Timer
 from pyredis_cluster.execution.interfaces.migration import Migration, Outcome
@@ -29,7 +30,6 @@ from pyredis_cluster.execution.replication.propagation import Batch
 from pyredis_cluster.execution.server_state import ServerState
 from pyredis_cluster.protocol.slots import ServedSlots
 from pyredis_cluster.system import Clock
-from pyredis_cluster.testing.settings import set_directives
 
 START_US = 1_700_000_000_000_000
 

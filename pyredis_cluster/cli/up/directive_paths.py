@@ -5,14 +5,8 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection
 
+from pyredis_cluster.deployment.configuration.files import INPUT_FILES
 from pyredis_cluster.protocol.words import quote_word, split_words
-
-INPUT_FILES = (
-    "aclfile",
-    *("tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file"),
-    *("tls-ca-cert-file", "tls-ca-cert-dir", "tls-dh-params-file"),
-)
-"""The directives that name a file which a node reads."""
 
 
 def paths_in(lines: bytes, names: Collection[str] = ("include", *INPUT_FILES)) -> list[str]:

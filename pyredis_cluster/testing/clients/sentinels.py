@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from pyredis_cluster.testing.clients.originals import (
@@ -10,6 +11,13 @@ from pyredis_cluster.testing.clients.originals import (
     Redis,
     SentinelConnectionPool,
 )
+
+_ACCESS_OPTIONS = ("username", "password", "credential_provider", "ssl", "ssl_certfile")
+
+
+def select_access_options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options of a client that decide which login and certificates its `Sentinel` must add."""
+    return {name: options[name] for name in _ACCESS_OPTIONS if name in options}
 
 
 class PrimaryClient(Redis):

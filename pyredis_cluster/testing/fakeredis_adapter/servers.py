@@ -15,10 +15,10 @@ from pathlib import Path
 from types import BuiltinFunctionType
 from typing import Any, ClassVar, Final, NoReturn
 
+from pyredis_cluster.deployment.configuration.directives import with_version
 from pyredis_cluster.deployment.node import kill_keeping_data
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.server import Server
-from pyredis_cluster.testing.settings import with_version
 from pyredis_cluster.version import NAMES, VALKEY_NAMES, with_nearest
 
 Version = tuple[int, ...] | float | str | None
@@ -130,7 +130,7 @@ class FakeServer:
             return cls._servers_map[key]
 
     def _with_acl_file(self, directives: dict[str, Any]) -> dict[str, Any]:
-        """Return `directives`, changed so that the server reads their `aclfile` from the real disk.
+        """Return `directives`, changed so that the server keeps their `aclfile` on the real disk.
 
         Only a server with a `dir` uses the real disk, so a temporary directory is the default for `dir`. A
         missing ACL file is created, because fakeredis does not require it to exist.

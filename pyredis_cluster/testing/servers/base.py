@@ -12,6 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Generic, TypeVar
 
+from pyredis_cluster.deployment.configuration.directives import DirectiveValue
 from pyredis_cluster.deployment.control.operations import FaultOperations
 from pyredis_cluster.deployment.control.requests import ControlRequests
 from pyredis_cluster.deployment.endpoint import Endpoint, parse_endpoint_option
@@ -29,6 +30,7 @@ from pyredis_cluster.testing.servers.node import WARNING_MARK, Node, SharedResou
 from pyredis_cluster.testing.settings import refuse_file_as_seed
 
 if TYPE_CHECKING:
+    from pyredis_cluster.deployment.configuration.file_directives import FileDirectives
     from pyredis_cluster.deployment.profiles.profile import Profile
     from pyredis_cluster.deployment.shapes.base import Deployment
     from pyredis_cluster.server.tls.certificates import Certificates
@@ -155,6 +157,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         self.load_summary = ""
         """How many keys were read from the files in `load`, and how many had expired, as a sentence."""
         self._tls = tls
+        self._config_file: FileDirectives | None = None
         self._profile = profile
         self._endpoint_policy = (
             parse_endpoint_option(endpoint) if profile is None else profile.old_connections
@@ -167,6 +170,22 @@ class ServerGroup(ABC, Generic[_NodeT]):
         """The reservations for the ports of added nodes, which last only until the next reset."""
         self._surroundings: SharedResources | None = None
         self._deployment: Deployment[_NodeT] | None = None
+
+    def _read_config_file(
+        self, path: str | os.PathLike[str] | None, overrides: dict[str, DirectiveValue]
+    ) -> dict[str, DirectiveValue]:
+        """Return the directives of the option `config_file` with `overrides` on top. Raises ValueError."""
+        if not path:
+            return overrides
+        if not isinstance(path, str | os.PathLike):
+            raise TypeError(f"`config_file` must be the path of a redis.conf, not {path!r}")
+        from pyredis_cluster.deployment.configuration.file_directives import FileDirectives
+
+        defaults = self._profile.with_version_from(overrides).settings if self._profile else {}
+        self._config_file = FileDirectives(
+            os.fspath(path), overrides, defaults, is_cluster=self._with_bus, tls=self._tls
+        )
+        return dict(self._config_file.of_servers)
 
     @abstractmethod
     def _deploy(self, node_host: NodeHost[_NodeT], ports: Sequence[int]) -> Deployment[_NodeT]:
@@ -208,6 +227,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         while True:
             self._surroundings = SharedResources(running_loop(), seed=self._seed, profile=self._profile)
             self._surroundings.checked_profile = EVERYWHERE.checked_profile
+            self._surroundings.config_file = self._config_file
             if self._tls:
                 self._surroundings.certificates = self._create_certificates()
             attempts_left -= 1

@@ -9,19 +9,22 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, SupportsIndex, cast
 
 from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owner
+from pyredis_cluster.deployment.configuration.directives import DirectiveValue, with_version
+from pyredis_cluster.deployment.configuration.node_logins import add_replica_login
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.execution.maintenance.replacement import Schedule
+from pyredis_cluster.testing.clients.login_node import choose_login_node
 from pyredis_cluster.testing.handles.blocking import BlockingCluster
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, slot_of
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
-from pyredis_cluster.testing.settings import DirectiveValue, set_password_of_replicas, with_version
+from pyredis_cluster.testing.settings import require_mapping
 
 if TYPE_CHECKING:
     from redis.asyncio import RedisCluster
@@ -75,10 +78,13 @@ class Cluster(ServerGroup[ClusterNode]):
     By default there are three primaries, each with one replica.
 
     `config` has directives of redis.conf for all nodes. `node_timeout_ms` is `cluster-node-timeout`: how long
-    a node may be silent before the others consider it failed. `nodes` and `ports` list the primaries first,
-    then the first replica of each primary, then the second replicas. Random decisions inside the nodes follow
-    from `seed`. With `tls`, clients, replicas and the cluster bus use TLS only, and `client` has a
-    certificate (`pip install 'pyredis-cluster[tls]'`).
+    a node may be silent before the others consider it failed, by default 15 seconds. `nodes` and `ports` list
+    the primaries first, then the first replica of each primary, then the second replicas. Random decisions
+    inside the nodes follow from `seed`. With `tls`, clients, replicas and the cluster bus use TLS only, and
+    `client` has a certificate (`pip install 'pyredis-cluster[tls]'`).
+
+    `config_file` is the path of a redis.conf, which `config` overrides. Directives such as `port`, `dir` and
+    `logfile` are ignored there, and a wrong line raises ValueError. CONFIG REWRITE writes a copy in memory.
 
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
@@ -105,8 +111,9 @@ class Cluster(ServerGroup[ClusterNode]):
         *,
         primaries: int | None = None,
         replicas_per_primary: int | None = None,
-        node_timeout_ms: int = 15_000,
+        node_timeout_ms: int | None = None,
         config: Mapping[str, DirectiveValue] | None = None,
+        config_file: str | os.PathLike[str] | None = None,
         ports: Sequence[int] | None = None,
         seed: int | None = None,
         tls: bool = False,
@@ -120,6 +127,7 @@ class Cluster(ServerGroup[ClusterNode]):
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,
     ) -> None:
+        require_mapping("config", config)
         profile = load_hosted_profile(hosted)
         for name, number in (("primaries", primaries), ("replicas_per_primary", replicas_per_primary)):
             if not isinstance(number, SupportsIndex | None):
@@ -146,15 +154,22 @@ class Cluster(ServerGroup[ClusterNode]):
             load_choices=LoadChoices(load_db, load_fresh_ttls, load_skip_errors),
         )
         self._primary_count = primaries
+        if node_timeout_ms is not None:
+            directives.setdefault("cluster-node-timeout", node_timeout_ms)
         self._directives: dict[str, DirectiveValue] = {
             "cluster-enabled": True,
-            "cluster-node-timeout": node_timeout_ms,
+            "cluster-node-timeout": 15_000,
             "databases": 1,
             # All replicas are started together, so a full sync need not wait for more of them to connect.
             "repl-diskless-sync-delay": 0,
-            **directives,
+            **self._read_config_file(config_file, directives),
         }
-        set_password_of_replicas(self._directives)
+        if self._config_file is not None:
+            self._config_file.require_off_without_tls("tls-cluster")
+            self._config_file.require_own_address("cluster-announce-ip")
+            if replicas_per_primary:
+                self._config_file.require_working_replication()
+        add_replica_login(self._directives, has_replicas=replicas_per_primary > 0)
 
     def _deploy(
         self, node_host: NodeHost[ClusterNode], ports: Sequence[int]
@@ -232,7 +247,7 @@ class Cluster(ServerGroup[ClusterNode]):
     @property
     def url(self) -> str:
         """The URL of the endpoint, or else of the first node, with the password if there is one."""
-        return self.nodes[0].url_at(self.startup_addresses[0][1])
+        return choose_login_node(self.nodes).url_at(self.startup_addresses[0][1])
 
     @property
     def seeds(self) -> list[tuple[str, int]]:
@@ -272,7 +287,7 @@ class Cluster(ServerGroup[ClusterNode]):
         needed: dict[str, Any] = {}
         if _has_refresh_interval(cast(Hashable, client_type)):
             needed[_REFRESH_INTERVAL_OPTION] = 0
-        return {**needed, **self.nodes[0].client_options(options)}
+        return {**needed, **choose_login_node(self.nodes).client_options(options)}
 
     async def add_node(self, *, replica_of: ClusterNode | None = None) -> ClusterNode:
         """Start another node, and return it when the reachable nodes know it and its role.

@@ -4,15 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from pyredis_cluster.config.command_line import CommandLine
-from pyredis_cluster.config.config import Config
-from pyredis_cluster.config.loader import load
+from pyredis_cluster.deployment.configuration.directives import (
+    DirectiveValue,
+)
 from pyredis_cluster.sentinel.state import SentinelState
 from pyredis_cluster.testing.servers.node import Node, SharedResources
-from pyredis_cluster.testing.settings import DirectiveValue, directive_lines, set_directives
-from pyredis_cluster.testing.simulation.disk import SimulatedDisk
-
-_CONFIG_FILE = "/redis.conf"
 
 _REAL_PACE_FROM_MS = 1000
 """From this `down-after-milliseconds` upwards, a sentinel pings as seldom as a real one does."""
@@ -25,34 +21,7 @@ class ConfiguredNode(Node):
     directives.
     """
 
-    _is_sentinel = False
-
-    def __init__(
-        self, surroundings: SharedResources, port: int, directives: Mapping[str, DirectiveValue]
-    ) -> None:
-        super().__init__(surroundings, port, directives)
-        set_directives(Config(), self.directives)  # Only to raise ValueError for invalid directives now.
-        self._sentinel_lines: list[str] = []
-        self._write_config_file()
-
-    def _write_config_file(self) -> None:
-        """Write the directives and the `sentinel` lines to the configuration file."""
-        assert isinstance(self._disk, SimulatedDisk)
-        lines = [line for name, value in self.directives.items() for line in directive_lines(name, value)]
-        file = self._disk.create(_CONFIG_FILE)
-        file.write(b"\n".join([*lines, *map(str.encode, self._sentinel_lines), b""]))
-        file.close()
-
-    def _configured(self) -> Config:
-        """Build the configuration from the node's configuration file, which the server may have rewritten."""
-        assert isinstance(self._disk, SimulatedDisk)
-        return load(CommandLine(config_file=_CONFIG_FILE, sentinel=self._is_sentinel), self._disk.read)
-
-    def _delete_files(self, *, only_snapshot: bool) -> None:
-        """Delete files as `Node` does. If all are deleted, write the original configuration file again."""
-        super()._delete_files(only_snapshot=only_snapshot)
-        if not only_snapshot:
-            self._write_config_file()
+    _needs_config_file = True
 
 
 class SentinelNode(ConfiguredNode):
@@ -81,8 +50,7 @@ class SentinelNode(ConfiguredNode):
 
     def set_lines(self, lines: Iterable[str]) -> None:
         """Replace the `sentinel` lines of the configuration file. They take effect at the next start."""
-        self._sentinel_lines = list(lines)
-        self._write_config_file()
+        self._set_config_text(lines)
 
     def _on_started(self) -> None:
         """After each start, shorten the intervals of the sentinel's periodic messages (see `__init__`)."""

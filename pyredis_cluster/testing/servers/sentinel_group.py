@@ -8,25 +8,26 @@ from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.deployment.announced_names import is_name_of
+from pyredis_cluster.deployment.configuration.directives import (
+    DirectiveValue,
+    directive_text,
+    with_version,
+)
+from pyredis_cluster.deployment.configuration.node_logins import add_replica_login, add_sentinel_logins
+from pyredis_cluster.deployment.configuration.sentinel_options import format_options, split_sentinel_config
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.shapes.replicated import ReplicatedDeployment
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.protocol.words import quote_word
 from pyredis_cluster.sentinel.initial_config import known_lines
+from pyredis_cluster.testing.clients.login_node import choose_login_node
 from pyredis_cluster.testing.handles.blocking import BlockingSentinelGroup
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.configured_node import ConfiguredNode, SentinelNode
 from pyredis_cluster.testing.servers.node import Node
-from pyredis_cluster.testing.settings import (
-    DirectiveValue,
-    directive_text,
-    set_password_of_replicas,
-    with_real_names,
-    with_version,
-)
+from pyredis_cluster.testing.settings import require_mapping
 
 if TYPE_CHECKING:
     from redis.asyncio import Redis
@@ -39,28 +40,6 @@ _PACE_MS = 200
 _POSSIBLE_IDS = 16**40
 """A sentinel's ID has 40 hexadecimal digits."""
 _FORBIDDEN_DIRECTIVES = {"dir": "their files are in memory", "port": "use the `ports` argument"}
-_PER_PRIMARY_OPTIONS = {
-    "down-after-milliseconds",
-    "failover-timeout",
-    "parallel-syncs",
-    "notification-script",
-    "client-reconfig-script",
-    "auth-pass",
-    "auth-user",
-    "master-reboot-down-after-period",
-    "primary-reboot-down-after-period",
-}
-"""The options that are written as `sentinel OPTION PRIMARY VALUE`."""
-_GLOBAL_OPTIONS = {
-    "announce-ip",
-    "announce-port",
-    "deny-scripts-reconfig",
-    "sentinel-user",
-    "sentinel-pass",
-    "resolve-hostnames",
-    "announce-hostnames",
-}
-"""The options that are written as `sentinel OPTION VALUE`."""
 
 
 def resolve_group_size(replicas: int | None, sentinels: int | None, hosted: object) -> tuple[int, int]:
@@ -90,6 +69,12 @@ class SentinelGroup(ServerGroup[Node]):
     and options of their `sentinel` lines, such as `parallel-syncs`. `nodes` and `ports` have the primary
     first, then its replicas, then the sentinels. With `tls`, all of them use TLS only, and the clients have a
     certificate (`pip install 'pyredis-cluster[tls]'`).
+
+    If the servers have renamed a command, tell the sentinels with
+    `sentinel_config={"sentinel rename-command": ["CONFIG NEWNAME"]}`.
+
+    `config_file` is the path of a redis.conf, which `config` overrides. Directives such as `port`, `dir` and
+    `logfile` are ignored there, and a wrong line raises ValueError. CONFIG REWRITE writes a copy in memory.
 
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
@@ -128,6 +113,7 @@ class SentinelGroup(ServerGroup[Node]):
         master_name: str = "mymaster",
         down_after_ms: int = 1000,
         config: Mapping[str, DirectiveValue] | None = None,
+        config_file: str | os.PathLike[str] | None = None,
         sentinel_config: Mapping[str, DirectiveValue] | None = None,
         ports: Sequence[int] | None = None,
         seed: int | None = None,
@@ -142,6 +128,8 @@ class SentinelGroup(ServerGroup[Node]):
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,
     ) -> None:
+        require_mapping("config", config)
+        require_mapping("sentinel_config", sentinel_config)
         if (profile := load_hosted_profile(hosted)) is not None:
             profile.require_shape("replicated")
             if sentinels:
@@ -163,23 +151,27 @@ class SentinelGroup(ServerGroup[Node]):
         self._replica_count = replicas
         self._sentinel_count = sentinels
         self._quorum = quorum
-        self._directives = {
-            "repl-diskless-sync-delay": 0,
-            **with_version(config, redis_version, valkey_version, modules),
-        }
-        set_password_of_replicas(self._directives)
         self._pace_ms = min(down_after_ms, _PACE_MS)
-        self._sentinel_directives = with_version({}, redis_version, valkey_version)
+        directives = with_version(config, redis_version, valkey_version, modules)
+        self._directives = {"repl-diskless-sync-delay": 0, **self._read_config_file(config_file, directives)}
+        sentinel_directives, options = split_sentinel_config(sentinel_config or {})
+        self._sentinel_directives = with_version({}, redis_version, valkey_version) | sentinel_directives
         self._sentinel_options: dict[str, DirectiveValue] = {
             "down-after-milliseconds": down_after_ms,
             "failover-timeout": 10 * down_after_ms,
+            **options,
         }
-        for name, value in (sentinel_config or {}).items():
-            option = name.replace("_", "-")
-            if option in _PER_PRIMARY_OPTIONS or option in _GLOBAL_OPTIONS:
-                self._sentinel_options[option] = value
-            else:
-                self._sentinel_directives.update(with_real_names({name: value}))
+        if self._config_file is not None:
+            self._sentinel_directives = self._config_file.of_sentinels | self._sentinel_directives
+            if replicas:
+                self._config_file.require_working_replication()
+            if sentinels:
+                self._config_file.require_off_without_tls("tls-replication")
+                self._config_file.require_own_address("replica-announce-ip")
+        self._complete_directives()
+
+    def _complete_directives(self) -> None:
+        """Add the addresses and logins with which the nodes reach each other. Raises ValueError."""
         for name, reason in _FORBIDDEN_DIRECTIVES.items():
             if name in self._directives or name in self._sentinel_directives:
                 raise ValueError(f"`{name}` cannot be set in the `config` of a SentinelGroup: {reason}")
@@ -189,8 +181,9 @@ class SentinelGroup(ServerGroup[Node]):
             self._directives.setdefault("replica-announce-ip", _bound_host(self._directives))
         if "bind" in self._sentinel_directives:
             self._sentinel_options.setdefault("announce-ip", _bound_host(self._sentinel_directives))
-        if "masterauth" in self._directives:
-            self._sentinel_options.setdefault("auth-pass", self._directives["masterauth"])
+        add_replica_login(self._directives, has_replicas=self._replica_count > 0)
+        if self._sentinel_count:
+            add_sentinel_logins(self._sentinel_options, self._directives, self._sentinel_directives)
 
     def _deploy(self, node_host: NodeHost[Node], ports: Sequence[int]) -> ReplicatedDeployment[Node]:
         """Create the primary, the replicas and the sentinels on these ports, in that order.
@@ -222,7 +215,7 @@ class SentinelGroup(ServerGroup[Node]):
                 my_id,
                 sentinel_host=sentinel.host,
             )
-            sentinel.set_lines(lines + self._option_lines())
+            sentinel.set_lines(lines + format_options(self._sentinel_options, self.master_name))
             sentinels.append(sentinel)
         return ReplicatedDeployment(node_host, servers, sentinels)
 
@@ -254,17 +247,6 @@ class SentinelGroup(ServerGroup[Node]):
     def sentinels(self) -> list[SentinelNode]:
         """All sentinels, also those that are down."""
         return self._group.sentinels if self.nodes else []
-
-    def _option_lines(self) -> list[str]:
-        """Return a `sentinel` line of the configuration file for each option of the sentinels."""
-        lines = []
-        for name, value in self._sentinel_options.items():
-            quoted = quote_word(directive_text(value).encode("utf-8", "surrogateescape")).decode()
-            if name in _PER_PRIMARY_OPTIONS:
-                lines.append(f"sentinel {name} {self.master_name} {quoted}")
-            else:
-                lines.append(f"sentinel {name} {quoted}")
-        return lines
 
     def snapshot(self) -> Data:
         """Copy the keys of the primary with their remaining TTL. O(data).
@@ -326,7 +308,7 @@ class SentinelGroup(ServerGroup[Node]):
     @property
     def url(self) -> str:
         """The URL of the endpoint, or else of the present primary. Raises LookupError if there is neither."""
-        return self.servers[0].url_at(self.endpoint[1]) if self.endpoint else self.primary.url
+        return choose_login_node(self.servers).url_at(self.endpoint[1]) if self.endpoint else self.primary.url
 
     @property
     def addresses(self) -> list[tuple[str, int]]:
@@ -344,12 +326,12 @@ class SentinelGroup(ServerGroup[Node]):
         Accepts the options of `redis.asyncio.Redis`. The passwords are set already.
         """
         from pyredis_cluster.testing.clients.originals import AsyncRedis
-        from pyredis_cluster.testing.clients.sentinels import AsyncPrimaryClient
+        from pyredis_cluster.testing.clients.sentinels import AsyncPrimaryClient, select_access_options
 
         if self.endpoint is not None:
             host, port = self.endpoint
-            return AsyncRedis(host=host, port=port, **self.servers[0].client_options(options))
-        client: Redis = self.sentinel_client().master_for(
+            return AsyncRedis(host=host, port=port, **choose_login_node(self.servers).client_options(options))
+        client: Redis = self.sentinel_client(**select_access_options(options)).master_for(
             self.master_name, redis_class=AsyncPrimaryClient, **options
         )
         return client
@@ -365,14 +347,14 @@ class SentinelGroup(ServerGroup[Node]):
 
     def sentinel_client_options(self, options: Mapping[str, Any]) -> Mapping[str, Any]:
         """Add passwords and certificates for servers and sentinels to options of a redis-py `Sentinel`."""
-        options = dict(self.servers[0].client_options(options))
+        options = dict(choose_login_node(self.servers).client_options(options))
         if not self.sentinels:
             return options
         given = options.get("sentinel_kwargs")
         if given is None:
             # As redis-py does by default, connect to sentinels with the same `socket_` options as to servers.
             given = {name: value for name, value in options.items() if name.startswith("socket_")}
-        options["sentinel_kwargs"] = self.sentinels[0].client_options(given)
+        options["sentinel_kwargs"] = choose_login_node(self.sentinels).client_options(given)
         return options
 
     def partition(self, some: Iterable[Node], others: Iterable[Node], *, one_way: bool = False) -> None:

@@ -6,6 +6,8 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.deployment.configuration.directives import DirectiveValue, with_version
+from pyredis_cluster.deployment.configuration.node_logins import add_replica_login
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.shapes.base import Deployment
@@ -15,7 +17,7 @@ from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.node import Node
-from pyredis_cluster.testing.settings import DirectiveValue, with_version
+from pyredis_cluster.testing.settings import require_mapping
 
 
 class ServerNode(Node):
@@ -65,6 +67,9 @@ class Server(ServerGroup[ServerNode]):
     decisions inside the server follow from `seed`. With `tls`, the server accepts only TLS connections, and
     `client` has a certificate (`pip install 'pyredis-cluster[tls]'`).
 
+    `config_file` is the path of a redis.conf, which `config` overrides. Directives such as `port`, `dir` and
+    `logfile` are ignored there, and a wrong line raises ValueError. CONFIG REWRITE writes a copy in memory.
+
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
@@ -88,6 +93,7 @@ class Server(ServerGroup[ServerNode]):
         self,
         *,
         config: Mapping[str, DirectiveValue] | None = None,
+        config_file: str | os.PathLike[str] | None = None,
         port: int | None = None,
         seed: int | None = None,
         tls: bool = False,
@@ -101,6 +107,7 @@ class Server(ServerGroup[ServerNode]):
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,
     ) -> None:
+        require_mapping("config", config)
         profile = load_hosted_profile(hosted)
         self._is_cluster = profile is not None and "replicated" not in profile.shapes
         ports = [port] if port else None
@@ -115,7 +122,11 @@ class Server(ServerGroup[ServerNode]):
             load=load,
             load_choices=LoadChoices(load_db, load_fresh_ttls, load_skip_errors),
         )
-        self._directives = with_version(config, redis_version, valkey_version, modules)
+        directives = with_version(config, redis_version, valkey_version, modules)
+        self._directives = self._read_config_file(config_file, directives)
+        if config_file:  # The defaults of `up --config`.
+            self._directives.setdefault("repl-diskless-sync-delay", 0)
+            add_replica_login(self._directives)
         if self._is_cluster:
             self._directives = {"databases": 1, **self._directives, "cluster-enabled": True}
         if "port" in self._directives:

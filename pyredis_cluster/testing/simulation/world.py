@@ -24,9 +24,10 @@ from typing import Any, Self, TypeVar
 from pyredis_cluster.config.command_line import CommandLine
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.loader import load
+from pyredis_cluster.deployment.configuration.directives import DirectiveValue, set_directives
 from pyredis_cluster.server.log import Log
 from pyredis_cluster.server.server import Server
-from pyredis_cluster.testing.settings import DirectiveValue, refuse_file_as_seed, set_directives
+from pyredis_cluster.testing.settings import refuse_file_as_seed
 from pyredis_cluster.testing.simulation.client import SimulatedClient
 from pyredis_cluster.testing.simulation.clock import SimulatedClock
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk

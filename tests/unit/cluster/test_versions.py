@@ -16,8 +16,8 @@ from pyredis_cluster.cluster.ready import Delivery, PauseWrites, SlotsLost
 from pyredis_cluster.cluster.sending import choose_gossip, publish
 from pyredis_cluster.cluster.wire import Detail, MessageType
 from pyredis_cluster.config.config import Config
+from pyredis_cluster.deployment.configuration.directives import set_directives
 from pyredis_cluster.server.cluster.settings import cluster_settings
-from pyredis_cluster.testing.settings import set_directives
 from pyredis_cluster.version import directive_for
 from tests.unit.cluster.bench import A, B, Bench, C, D, sent
 

@@ -6,7 +6,7 @@ from pyredis_cluster.cli.commands import run_subcommand
 from pyredis_cluster.config.command_line import parse_command_line
 from pyredis_cluster.config.image_tags import emulated_for
 from pyredis_cluster.config.loader import load_text
-from pyredis_cluster.testing.settings import with_version
+from pyredis_cluster.deployment.configuration.directives import with_version
 from pyredis_cluster.version import NAMES, directive_for, version
 
 

@@ -29,9 +29,9 @@ import click
 
 from pyredis_cluster.cli.up.background.mailbox import Mailbox
 from pyredis_cluster.cli.up.background.records import DetachedCluster, Location, is_same_path
-from pyredis_cluster.cli.up.config.files import current_directory
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.deployment.configuration.files import current_directory
 from pyredis_cluster.server.storage.files import retry_on_windows
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
 

@@ -2,42 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+import contextlib
+from collections.abc import Collection, Iterator
 
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.directives import FILE_ONLY, find
-from pyredis_cluster.config.loader import ConfigFileError, SourceLine
+from pyredis_cluster.config.loader import ConfigFileError
+from pyredis_cluster.deployment.configuration.loading import explain_config_error
+from pyredis_cluster.deployment.configuration.login import LoginError
 from pyredis_cluster.protocol.words import split_words
-
-SET_BY_UP = frozenset(
-    [
-        "port",
-        "bind",
-        "dir",
-        "tls-port",
-        "unixsocket",
-        "unixsocketperm",
-        "cluster-enabled",
-        "cluster-port",
-        "cluster-announce-port",
-        "cluster-announce-tls-port",
-        "cluster-announce-bus-port",
-        "replica-announce-port",
-        "replicaof",
-        "slaveof",
-        "daemonize",
-        "supervised",
-        "pidfile",
-        "logfile",
-    ]
-)
-"""Directives that `up` sets itself, mostly because each node needs its own value."""
 
 DATA_FILES = ("dbfilename", "appendfilename", "appenddirname", "cluster-config-file")
 """Directives that name a node's data files. If these names change, a node does not find its old data."""
-
-VERSION_DIRECTIVES = frozenset(("redis-version", "valkey-version"))
 
 
 class RefusedLineError(UpError):
@@ -73,17 +50,10 @@ def is_reset(line: bytes) -> bool:
     return directive_name(line) in FILE_ONLY and split_words(line)[1:] == [b""]
 
 
-def explain_config_error(error: ConfigFileError) -> str:
-    """Return the message for a refused configuration, with the line that caused it."""
-    if error.line is None:
-        return error.reason
-    reason = f"{error.reason}. {error.hint}" if error.hint else error.reason
-    return f"{describe_line(error.line)}: {reason}"
-
-
-def describe_line(line: SourceLine) -> str:
-    """Return a configuration line as the user wrote it: as an option, or with its file and line number."""
-    text = line.text.decode("utf-8", "replace")
-    if line.source == "the command line":
-        return f"--{text}"
-    return f"{line.source.removeprefix('file ')}, line {line.number}: {text}"
+@contextlib.contextmanager
+def reporting_login_errors() -> Iterator[None]:
+    """Raise UpError in place of a LoginError."""
+    try:
+        yield
+    except LoginError as error:
+        raise UpError(str(error)) from None

@@ -14,25 +14,30 @@ import os
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.configuration import load_config
 from pyredis_cluster.cli.up.config.directives import (
-    SET_BY_UP,
-    VERSION_DIRECTIVES,
     RefusedLineError,
-    describe_line,
     directive_name,
+    reporting_login_errors,
     select_lines,
 )
-from pyredis_cluster.cli.up.config.files import current_directory, locate_files, share_files
-from pyredis_cluster.cli.up.config.login import REPLICAS, choose_login, include_acl_file
 from pyredis_cluster.cli.up.config.own_file import has_only_changes, read_role_lines
 from pyredis_cluster.cli.up.directive_paths import included_files
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.bind import ALL_ADDRESSES
-from pyredis_cluster.config.command_line import CommandLine
-from pyredis_cluster.config.directives import SECTIONS, names_of
 from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError
+from pyredis_cluster.deployment.configuration.directives import (
+    VERSION_DIRECTIVES,
+    current_lines,
+    format_directives,
+)
+from pyredis_cluster.deployment.configuration.files import locate_files, share_files
+from pyredis_cluster.deployment.configuration.loading import describe_line, load_for_deployment
+from pyredis_cluster.deployment.configuration.login import REPLICAS, choose_node_login
+from pyredis_cluster.deployment.configuration.shared_file import (
+    list_ignored,
+    list_sentinel_directives,
+)
 from pyredis_cluster.protocol.words import quote_word
 from pyredis_cluster.server.storage.files import exists
 from pyredis_cluster.server.tls.certificates import certificates_in
@@ -50,19 +55,6 @@ _DERIVED_PORT_DIRECTIVES = (
     "replica-announce-port",
 )
 """Directives for ports that a node derives from its client port if they are set to 0."""
-
-_SENTINEL_SECTIONS = ("Network", "Clients", "General", "TLS")
-"""The sections of redis.conf whose directives are passed on to sentinels.
-
-The sections about data and security are left out: sentinels store no data, and have their own password.
-"""
-
-_OTHER_SENTINEL_DIRECTIVES = (
-    "cluster-announce-to-clients",
-    "extended-redis-compatibility",
-    "log-format",
-    "log-timestamp-format",
-)
 
 
 def shared_config(options: UpOptions) -> Config:
@@ -98,13 +90,6 @@ def _version_lines(options: UpOptions) -> bytes:
     return select_lines(options.directives, {*VERSION_DIRECTIVES, "modules", "loadmodule", "include"})
 
 
-def _format_settings(settings: dict[str, str]) -> bytes:
-    """Return `settings` as lines of a configuration file."""
-    return b"\n".join(
-        b"%b %b" % (name.encode(), quote_word(text.encode())) for name, text in settings.items()
-    )
-
-
 def ignored_directives(options: UpOptions) -> list[str]:
     """Return the sorted names of the directives in the user's files that `up` overrides. Raises UpError."""
     if not options.config_files:
@@ -114,12 +99,9 @@ def ignored_directives(options: UpOptions) -> list[str]:
         options,
         None,
         _version_lines(options),
-        defaults=_format_settings(profile.additions if profile else {}),
+        defaults=format_directives(profile.additions if profile else {}),
     )
-    ignored = SET_BY_UP - {"bind", "slaveof"}
-    if options.shape.is_cluster:
-        ignored |= {"databases"}
-    return sorted(name for name in ignored if config.is_set(name))
+    return list_ignored(config, is_cluster=options.shape.is_cluster)
 
 
 def node_config(options: UpOptions, node: NodePlan) -> Config:
@@ -194,22 +176,10 @@ def _choose_replica_login(options: UpOptions, config: Config, user: str) -> None
     `user` is the `masteruser` that was configured explicitly, or empty to choose one. All nodes have the same
     users, so the password can be looked up in the replica's own configuration. Raises UpError.
     """
-    candidates = include_acl_file(config)
-    if user and candidates.users:
-        candidates = _copy_with_only_user(candidates, user.encode("utf-8", "surrogateescape"))
-    login = choose_login(candidates, REPLICAS, "replicas" if options.shape.replicas else "")
+    with reporting_login_errors():
+        login = choose_node_login(config, REPLICAS, "replicas" if options.shape.replicas else "", user)
     config.put("masterauth", login.password)
-    config.put("masteruser", user or login.user)
-
-
-def _copy_with_only_user(config: Config, name: bytes) -> Config:
-    """Return a copy of the configuration in which nobody but the user `name` can sign in."""
-    copy = config.copy()
-    copy.put("aclfile", "")
-    copy.users = [user for user in config.users if user[0] == name]
-    if name != b"default":
-        copy.users.append((b"default", b"off"))
-    return copy
+    config.put("masteruser", login.user)
 
 
 def fixed_lines(node: NodePlan) -> list[bytes]:
@@ -228,18 +198,7 @@ def fixed_lines(node: NodePlan) -> list[bytes]:
 def sentinel_lines(options: UpOptions) -> list[bytes]:
     """Return the shared configuration lines of the nodes that also apply to a sentinel. Raises UpError."""
     config = shared_config(options)
-    names = [directive.name for section in _SENTINEL_SECTIONS for directive in SECTIONS[section]]
-    # A sentinel refuses to start if its file has a directive that its version does not know.
-    supported = names_of(config.version)
-    lines: list[bytes] = []
-    for name in (*names, *_OTHER_SENTINEL_DIRECTIVES):
-        if name in SET_BY_UP or name == "databases":
-            continue
-        if name in supported and config.name_in_file(name):
-            rewritten = supported[name].kind.rewritten(
-                name.encode(), config.value(name), config.default(name)
-            )
-            lines += [line.text for line in rewritten]
+    lines = [line for name in list_sentinel_directives(config) for line in current_lines(config, name)]
     return [*lines, b"bind " + " ".join(options.addresses).encode()]
 
 
@@ -263,14 +222,7 @@ def _load_layers(
             )
         config_file = own_file
     try:
-        return load_config(
-            CommandLine(config_file=config_file, overrides=overrides),
-            defaults=defaults,
-            # Each node has its own directory, so the one that the file names in `dir` need not exist.
-            change_directory=os.path.join,
-            opens_log=False,
-            directory=current_directory(),
-        )
+        return load_for_deployment(config_file, defaults, overrides)
     except ConfigFileError as error:
         raise RefusedLineError(error) from None
     except ConfigFileUnreadableError as error:
@@ -305,7 +257,7 @@ def _default_lines(options: UpOptions) -> bytes:
         lines.append("protected-mode no")
     if (profile := load_chosen_profile(options)) is not None:
         lines.append(
-            _format_settings(profile.settings if options.shape.hosted else profile.additions).decode()
+            format_directives(profile.settings if options.shape.hosted else profile.additions).decode()
         )
     return "\n".join(lines).encode()
 

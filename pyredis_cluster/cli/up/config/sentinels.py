@@ -12,10 +12,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.configuration import load_config
-from pyredis_cluster.cli.up.config.directives import RefusedLineError
+from pyredis_cluster.cli.up.config.directives import RefusedLineError, reporting_login_errors
 from pyredis_cluster.cli.up.config.layers import fixed_lines, inherited_config, node_config, sentinel_lines
-from pyredis_cluster.cli.up.config.login import SENTINELS, Login, choose_login_after_rewrite
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
@@ -23,6 +21,8 @@ from pyredis_cluster.config.command_line import CommandLine
 from pyredis_cluster.config.errors import ConfigFileError
 from pyredis_cluster.config.plain_text import as_utf8
 from pyredis_cluster.deployment.announced_names import is_name_of
+from pyredis_cluster.deployment.configuration.loading import load_config
+from pyredis_cluster.deployment.configuration.login import SENTINELS, Login, choose_login_after_rewrite
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
 from pyredis_cluster.sentinel.initial_config import known_lines
 from pyredis_cluster.server.storage.files import exists
@@ -53,7 +53,8 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     if not sentinels:
         return
     config, inherited = node_config(options, servers[0]), inherited_config(options, servers[0])
-    login = choose_login_after_rewrite(config, inherited, SENTINELS, "sentinels")
+    with reporting_login_errors():
+        login = choose_login_after_rewrite(config, inherited, SENTINELS, "sentinels")
     ids = {node.port: f"{random.randrange(_ID_COUNT):040x}" for node in sentinels}
     announced = config.text("replica-announce-ip")
     host = announced if is_name_of(announced, options.host) else options.host
@@ -62,7 +63,7 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
             _create_sentinel_file(options, node, host, primary_port, ids)
         if not _is_ip_address(host):
             _set_line(node.conf_file, ("sentinel", "resolve-hostnames"), "yes")
-        _apply_options(options, node.conf_file, login)
+        _apply_options(options, node.conf_file, login.for_node())
 
 
 def write_roles(options: UpOptions, servers: Sequence[NodePlan], primary_port: int) -> None:

@@ -15,7 +15,6 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from pyredis_cluster.cli.up.config.files import current_directory
 from pyredis_cluster.cli.up.config.layers import node_config
 from pyredis_cluster.cli.up.config.sentinels import write_group_files, write_roles
 from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
@@ -25,6 +24,7 @@ from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions, re
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import NodeReport, complain, saving_message
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
+from pyredis_cluster.deployment.configuration.files import current_directory
 from pyredis_cluster.deployment.control.operations import FaultOperations, failures_as_replies
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import is_replica

@@ -5,13 +5,15 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from pyredis_cluster.cli.up.config.directives import SET_BY_UP, directive_name, explain_config_error, is_reset
+from pyredis_cluster.cli.up.config.directives import directive_name, is_reset
 from pyredis_cluster.cli.up.directive_paths import included_files, replace_paths
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.command_line import parse_command_line
 from pyredis_cluster.config.directives import FILE_ONLY, IGNORED, find, names_of, similar_name
 from pyredis_cluster.config.loader import ConfigFileError, load_text
 from pyredis_cluster.config.plain_text import odd_option
+from pyredis_cluster.deployment.configuration.loading import explain_config_error
+from pyredis_cluster.deployment.configuration.shared_file import PER_NODE
 from pyredis_cluster.protocol.words import UnbalancedQuotes
 from pyredis_cluster.version import DEFAULT
 
@@ -90,7 +92,7 @@ def _check_values(lines: bytes) -> None:
     """Raise UpError for invalid values that show without reading files. `shared_config` finds the rest."""
     shared_lines = []
     for line in lines.split(b"\n"):
-        if directive_name(line) in SET_BY_UP:
+        if directive_name(line) in PER_NODE:
             _try_loading(line)
         elif not is_reset(line):
             shared_lines.append(line)
@@ -108,7 +110,7 @@ def _try_loading(lines: bytes) -> None:
         if error.line is not None:
             name = error.line.text.split()[0].decode("utf-8", "replace").lower()
             is_in_default_version = name in names_of(DEFAULT) or name in FILE_ONLY
-            if not is_in_default_version and directive_name(error.line.text) not in SET_BY_UP:
+            if not is_in_default_version and directive_name(error.line.text) not in PER_NODE:
                 return
         raise UpError(explain_config_error(error)) from None
 

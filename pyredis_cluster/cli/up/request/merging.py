@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.config.directives import (
     DATA_FILES,
-    VERSION_DIRECTIVES,
     RefusedLineError,
     directive_name,
     is_reset,
@@ -20,6 +19,7 @@ from pyredis_cluster.cli.up.directive_paths import included_files
 from pyredis_cluster.cli.up.directory.last_start import LastStart
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.deployment.configuration.directives import VERSION_DIRECTIVES
 from pyredis_cluster.protocol.words import split_words
 
 if TYPE_CHECKING:

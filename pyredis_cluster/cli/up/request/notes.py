@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.config.layers import ignored_directives
-from pyredis_cluster.cli.up.config.login import needs_no_password
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.request.merging import kept_directives
+from pyredis_cluster.deployment.configuration.login import needs_no_password
 from pyredis_cluster.server.tls.certificates import certificates_in
 
 if TYPE_CHECKING:

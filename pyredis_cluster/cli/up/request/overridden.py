@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.up.config.directives import SET_BY_UP, directive_name, select_lines
+from pyredis_cluster.cli.up.config.directives import directive_name, select_lines
 from pyredis_cluster.cli.up.shape import Shape, UpError
 from pyredis_cluster.config.directives import IGNORED, find
 from pyredis_cluster.config.loader import load_text
+from pyredis_cluster.deployment.configuration.shared_file import PER_NODE
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -35,7 +36,7 @@ _WHY_IGNORED = {
 def require_fitting_shape(lines: bytes, shape: Shape, *, tls: bool) -> None:
     """Raise UpError if one of the valid configuration `lines` asks for another kind of deployment."""
     names = set(map(directive_name, lines.split(b"\n")))
-    if names.isdisjoint(SET_BY_UP):
+    if names.isdisjoint(PER_NODE):
         return
     for name in ("port", "cluster-port", "bind", "dir"):
         if name in names:
@@ -87,7 +88,7 @@ def ignored_option_notes(lines: bytes) -> list[str]:
 
 def drop_overridden(lines: bytes) -> bytes:
     """Return the configuration `lines` without the directives that `up` sets itself."""
-    return b"\n".join(line for line in lines.split(b"\n") if directive_name(line) not in SET_BY_UP)
+    return b"\n".join(line for line in lines.split(b"\n") if directive_name(line) not in PER_NODE)
 
 
 def _load_only(name: str, lines: bytes) -> Config:

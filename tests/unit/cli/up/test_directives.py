@@ -7,8 +7,7 @@ from pathlib import Path
 import pytest
 
 from pyredis_cluster.cli.commands import program, run, run_subcommand, up
-from pyredis_cluster.cli.configuration import load_config
-from pyredis_cluster.cli.up.config.directives import SET_BY_UP, has_secrets
+from pyredis_cluster.cli.up.config.directives import has_secrets
 from pyredis_cluster.cli.up.config.layers import ignored_directives, node_config
 from pyredis_cluster.cli.up.directory.last_start import save_last_start
 from pyredis_cluster.cli.up.options import NodePlan
@@ -17,6 +16,8 @@ from pyredis_cluster.cli.up.request.settling import settle_options
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.command_line import parse_command_line
 from pyredis_cluster.config.directives import names_in_files
+from pyredis_cluster.deployment.configuration.loading import load_config
+from pyredis_cluster.deployment.configuration.shared_file import PER_NODE
 from pyredis_cluster.version import NAMES, VALKEY_NAMES
 
 
@@ -68,12 +69,12 @@ def test_every_directive_and_alias_gives_a_node_the_value_that_it_gives_a_server
     print_option_notes(context)
     with read_request(context) as request:
         node = config_of(request.options)
-    for name in {directive.name for directive in table.values()} - SET_BY_UP:
+    for name in {directive.name for directive in table.values()} - PER_NODE:
         assert node.shown(name) == server.shown(name), name
         assert node.is_set(name) == server.is_set(name), name
 
 
-@pytest.mark.parametrize("name", sorted(SET_BY_UP - {"port", "cluster-port", "bind", "dir"}))
+@pytest.mark.parametrize("name", sorted(PER_NODE - {"port", "cluster-port", "bind", "dir"}))
 def test_a_directive_that_up_overrides_is_refused_or_reported(name, capsys, monkeypatch):
     monkeypatch.setattr("pyredis_cluster.cli.up.run.bring_up_here", lambda *_, **__: 0)
     refused = {"cluster-enabled": "no", "replicaof": "::1 1", "slaveof": "::1 1", "tls-port": "1"}

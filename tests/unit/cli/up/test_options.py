@@ -9,9 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from pyredis_cluster.cli.commands import up
-from pyredis_cluster.cli.up.config.directives import SET_BY_UP
 from pyredis_cluster.cli.up.config.layers import node_config, sentinel_lines
-from pyredis_cluster.cli.up.config.login import CLIENTS, choose_login, default_user_password
 from pyredis_cluster.cli.up.config.sentinels import write_group_files
 from pyredis_cluster.cli.up.directory.last_start import (
     LastStart,
@@ -27,6 +25,8 @@ from pyredis_cluster.cli.up.shape import Shape, UpError
 from pyredis_cluster.config.directive import Directive
 from pyredis_cluster.config.directives import DIRECTIVES
 from pyredis_cluster.config.kinds import Choice, Number, YesNo
+from pyredis_cluster.deployment.configuration.login import CLIENTS, choose_login, default_user_password
+from pyredis_cluster.deployment.configuration.shared_file import PER_NODE
 from pyredis_cluster.server.net.sockets import loopback_addresses
 
 CLUSTER = Shape(primaries=3, replicas=1, sentinels=0, port=7000)
@@ -205,7 +205,7 @@ def test_the_default_user_password_is_read_from_the_config_and_a_hash_alone_is_r
         conf.write_text(line)
         assert default_user_password(node_config(wanted, first(wanted, tmp_path))) == password
     conf.write_text("user default on #" + "a" * 64)
-    with pytest.raises(UpError, match="Pass the plain-text password with --masterauth"):
+    with pytest.raises(UpError, match="Set `masterauth` to the plain-text password"):
         node_config(wanted, first(wanted, tmp_path))
 
 
@@ -222,7 +222,11 @@ ADMIN = "user admin on >s ~* &* +@all\n"
         ("user default off\n" + REPLICA + APP, ("app", "a"), ("replica", "r")),
         ("user default off\n" + REPLICA + APP + ADMIN, ("admin", "s"), ("replica", "r")),
         (f"user default off #{'a' * 64}\n{ADMIN}", ("admin", "s"), ("admin", "s")),
-        ("user default on nopass +ping\nuser admin on nopass ~* &* +@all\n", ("admin", ""), ("admin", "")),
+        (
+            "user default on nopass +ping\nuser admin on nopass ~* &* +@all\n",
+            ("admin", ""),
+            ("admin", "nopass"),
+        ),
     ],
 )
 def test_clients_and_replicas_authenticate_as_a_user_with_enough_acl_permissions(
@@ -302,7 +306,7 @@ def test_every_accepted_boolean_choice_or_number_directive_reaches_the_node_conf
     given = {}
     for name, directive in DIRECTIVES.items():
         value = other_value(directive)
-        if value is None or not directive.acts or name in ("databases", "valkey-version", *SET_BY_UP):
+        if value is None or not directive.acts or name in ("databases", "valkey-version", *PER_NODE):
             continue
         try:
             parse_directives([f"--{name}", value])

@@ -1,4 +1,4 @@
-"""Chooses the user and password with which clients, replicas and sentinels sign in to the nodes of `up`."""
+"""Chooses the user and password with which clients, replicas and sentinels sign in to the nodes."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import contextlib
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.plain_text import as_utf8
 
 if TYPE_CHECKING:
@@ -33,11 +32,25 @@ SENTINELS: Final = (
 """Commands that a sentinel sends to the servers that it watches."""
 
 
+_ONLY_HASH: Final = (
+    "The ACL user `default` has only a hashed password. Set `masterauth` to the plain-text password, so that"
+    " the nodes can log in."
+)
+
+
+class LoginError(ValueError):
+    """The configuration has no user with a known password and the necessary permissions."""
+
+
 class Login(NamedTuple):
     """A user name and password for signing in to a node; `user` is empty for the default user."""
 
     user: str = ""
     password: str = ""
+
+    def for_node(self) -> Login:
+        """Give a `nopass` user a password, because replicas and sentinels do not log in without one."""
+        return Login(self.user, "nopass") if self.user and not self.password else self
 
 
 def choose_login(config: Config, commands: Sequence[str], needed_by: str = "") -> Login:
@@ -47,8 +60,8 @@ def choose_login(config: Config, commands: Sequence[str], needed_by: str = "") -
     wins, and then the first user in the configuration.
 
     If all `commands` are required, pass the kind of node that needs them as `needed_by`, such as "replicas".
-    UpError is then raised if no user may run them all. UpError is also raised if the default user is enabled,
-    but only a hash of its password is known.
+    LoginError is then raised if no user may run them all. Without `needed_by`, it is raised in that case
+    only if the default user is enabled, and just a hash of its password is known.
     """
     config = include_acl_file(config)
     if not config.users:
@@ -59,12 +72,36 @@ def choose_login(config: Config, commands: Sequence[str], needed_by: str = "") -
         allowed_count = sum([_may_run(user, command) for command in commands])
         if allowed_count > best_count:
             best_login, best_count = login, allowed_count
-    if needed_by and best_count < len(commands):
-        raise UpError(
+    if best_count == len(commands):
+        return best_login
+    default_user_password(config)  # This raises the error about a hash, which is the likelier cause.
+    if needed_by:
+        raise LoginError(
             f"The {needed_by} need a user who may run {', '.join(commands)}. Define such an ACL user with a"
             " plain-text password."
         )
     return best_login
+
+
+def choose_node_login(config: Config, commands: Sequence[str], needed_by: str, user: str) -> Login:
+    """Choose the login of replicas or sentinels like `choose_login`. If `user` is set, only that user counts.
+
+    Raises LoginError.
+    """
+    candidates = include_acl_file(config)
+    if user and candidates.users:
+        candidates = _copy_with_only_user(candidates, user.encode("utf-8", "surrogateescape"))
+    login = choose_login(candidates, commands, needed_by).for_node()
+    return Login(user or login.user, login.password)
+
+
+def _copy_with_only_user(config: Config, name: bytes) -> Config:
+    """Return a copy of the configuration in which nobody but the user `name` can sign in."""
+    copy = config.copy()
+    copy.users = [user for user in config.users if user[0] == name]
+    if name != _DEFAULT:
+        copy.users.append((_DEFAULT, b"off"))
+    return copy
 
 
 def choose_login_after_rewrite(
@@ -77,8 +114,9 @@ def choose_login_after_rewrite(
     that file.
     """
     try:
+        default_user_password(config)  # If that has become a hash, do not switch to another user.
         return choose_login(config, commands, "clients")
-    except UpError:
+    except LoginError:
         return choose_login(inherited, commands, needed_by)
 
 
@@ -104,13 +142,21 @@ def include_acl_file(config: Config) -> Config:
 
 def _users_with_known_password(config: Config) -> Iterator[tuple[Login, User]]:
     """Yield (login, user) for each enabled user whose password is known, the default user first."""
-    users = _users_by_name(config)
-    if users[_DEFAULT].is_enabled:
-        yield Login("", default_user_password(config)), users.pop(_DEFAULT)
-    for name, user in users.items():
-        password = _find_password(config, user)
+    for name, user in _users_by_name(config).items():
+        password = find_password(user, config)
         if password is not None:
-            yield Login(name.decode("utf-8", "surrogateescape"), password), user
+            yield Login("" if name == _DEFAULT else name.decode("utf-8", "surrogateescape"), password), user
+
+
+def find_user(config: Config, name: bytes) -> User | None:
+    """Return the user with this name that a server with this configuration has at its start, if any."""
+    return _users_by_name(include_acl_file(config)).get(name)
+
+
+def is_default_user_off(config: Config) -> bool:
+    """Whether a `user` line or the `aclfile` disables the default user."""
+    config = include_acl_file(config)
+    return bool(config.users) and not _users_by_name(config)[_DEFAULT].is_enabled
 
 
 def _users_by_name(config: Config) -> dict[bytes, User]:
@@ -124,14 +170,25 @@ def _users_by_name(config: Config) -> dict[bytes, User]:
     return configured_users(config, skip_invalid=True)
 
 
-def _find_password(config: Config, user: User) -> str | None:
-    """Search the configuration for a password that `user` accepts. Return "" if the user needs none.
+def list_passwords(config: Config, name: bytes) -> list[bytes]:
+    """Return the plain-text passwords in the rules of a user, starting with the last."""
+    rules = [rule for user in include_acl_file(config).users if user[0] == name for rule in user[1:]]
+    return [rule[1:] for rule in reversed(rules) if rule.startswith(b">")]
+
+
+def find_password(user: User, *configs: Config) -> str | None:
+    """Search the configurations for a password that `user` accepts. Return "" if the user needs none.
 
     Return None if the user is disabled, or if only a hash of the password is known.
     """
-    rules = [rule for name, *rules in config.users if name == user.name for rule in rules]
-    plain_passwords = [rule[1:] for rule in rules if rule.startswith(b">")]
-    for password in (b"", *plain_passwords, config.data("masterauth"), config.data("requirepass")):
+    candidates = [b""]
+    for config in configs:
+        candidates += [
+            *list_passwords(config, user.name),
+            config.data("masterauth"),
+            config.data("requirepass"),
+        ]
+    for password in candidates:
         if user.accepts(password):
             return password.decode("utf-8", "surrogateescape")
     return None
@@ -152,18 +209,15 @@ def default_user_password(config: Config) -> str:
     """Return the password of the default user, or "" if that user needs none or is disabled.
 
     A `user default` line overrides `requirepass`. If that line has only a hash, the password is taken from
-    `masterauth` or `requirepass`. Raises UpError if neither matches the hash.
+    `masterauth` or `requirepass`. Raises LoginError if neither matches the hash.
     """
     config = include_acl_file(config)
     if all(name != _DEFAULT for name, *_ in config.users):
         return config.text("requirepass")
     default = _users_by_name(config)[_DEFAULT]
-    password = _find_password(config, default)
+    password = find_password(default, config)
     if password is None and default.is_enabled:
-        raise UpError(
-            "The ACL user `default` has only a hashed password. Pass the plain-text password with"
-            " --masterauth, so that the nodes can log in."
-        )
+        raise LoginError(_ONLY_HASH)
     return password or ""
 
 

@@ -1,19 +1,24 @@
 """Finds the files that a configuration names by relative paths, such as `aclfile users.acl`.
 
-Redis looks for such files in its `dir`. But `up` gives each node a directory of its own, and the user's files
-are not in there.
+Redis looks for such files in its `dir`. But each node of a deployment has a directory of its own, and the
+user's files are not in there.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
-
-from pyredis_cluster.cli.up.directive_paths import INPUT_FILES
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
+
+INPUT_FILES = (
+    "aclfile",
+    *("tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file"),
+    *("tls-ca-cert-file", "tls-ca-cert-dir", "tls-dh-params-file"),
+)
+"""The directives that name a file which a node reads."""
 
 
 def current_directory() -> str:
@@ -49,3 +54,9 @@ def share_files(shared: Config, node: Config) -> None:
     for name in filter(shared.text, INPUT_FILES):
         if not os.path.exists(node.path(name)):
             node.put(name, shared.text(name))
+
+
+def with_absolute_paths(directives: Mapping[str, Any]) -> dict[str, Any]:
+    """Return `directives` with an absolute `dir`. Without one, make the paths of input files absolute."""
+    names = ["dir"] if "dir" in directives else filter(directives.get, INPUT_FILES)
+    return {**directives, **{name: os.path.abspath(str(directives[name])) for name in names}}
