@@ -7,12 +7,9 @@ from dataclasses import dataclass, field
 
 from pyredis_cluster.admin.address import Address, parse_address
 from pyredis_cluster.admin.errors import AdminError
+from pyredis_cluster.protocol.node_lines import parse_node_line
 from pyredis_cluster.protocol.slot_ranges import ranges_of
 from pyredis_cluster.protocol.slots import SLOT_COUNT
-
-_FIELDS_BEFORE_SLOTS = 8
-_MIGRATING = "->-"
-_IMPORTING = "-<-"
 
 
 @dataclass(slots=True, eq=False)
@@ -79,36 +76,27 @@ def parse_nodes(text: str) -> list[Node]:
 
 
 def _parse_line(line: str) -> Node:
-    fields = line.split(" ")
-    address = parse_address(fields[1]) if len(fields) >= _FIELDS_BEFORE_SLOTS else None
+    invalid = AdminError("Error: invalid CLUSTER NODES reply")
+    try:
+        fields = parse_node_line(line)
+    except ValueError:
+        raise invalid from None
+    address = parse_address(fields.address)
     if address is None:
-        raise AdminError("Error: invalid CLUSTER NODES reply")
-    node_id, _, flags, primary_id, ping_sent, _, epoch, link, *slots = fields
-    names = tuple(flags.split(","))
-    node = Node(
+        raise invalid
+    return Node(
         address=address,
-        node_id=node_id,
-        flags=names,
-        primary_id=primary_id if "slave" in names else None,
-        config_epoch=int(epoch),
-        is_linked=link != "disconnected",
-        ping_sent_ms=int(ping_sent) if ping_sent.isdecimal() else 0,
+        node_id=fields.node_id,
+        flags=fields.flags,
+        # A replica whose primary is unknown has "-".
+        primary_id=(fields.primary_id or "-") if "slave" in fields.flags else None,
+        config_epoch=fields.config_epoch,
+        is_linked=fields.is_linked,
+        slots=fields.collect_slots(),
+        migrating=fields.migrating,
+        importing=fields.importing,
+        ping_sent_ms=fields.ping_sent_ms,
     )
-    for word in slots:
-        _read_slots(node, word)
-    return node
-
-
-def _read_slots(node: Node, word: str) -> None:
-    if word.startswith("["):
-        inner = word.strip("[]")
-        for mark, table in ((_MIGRATING, node.migrating), (_IMPORTING, node.importing)):
-            slot, found, other = inner.partition(mark)
-            if found:
-                table[int(slot)] = other
-    elif word:
-        first, _, last = word.partition("-")
-        node.slots.update(range(int(first), int(last or first) + 1))
 
 
 def signature(nodes: Iterable[Node]) -> list[tuple[str, list[int]]]:

@@ -1,28 +1,23 @@
 """Reads nodes.conf files of Redis 7.2, earlier versions and Valkey.
 
-`describe.describe_nodes` shows the form of a line, except that the address is `<ip>:<port>[@<bus
-port>][,<hostname>[,<field>=<value>]...]`. The last line usually is `vars currentEpoch <n> lastVoteEpoch <n>`.
-Blank lines are skipped.
+`protocol/node_lines.py` shows the form of a line. The last line usually is `vars currentEpoch <n>
+lastVoteEpoch <n>`. Blank lines are skipped.
 """
 
 from __future__ import annotations
 
-import re
+from collections.abc import Sequence
 from typing import Final
 
 from pyredis_cluster.cluster import wire
 from pyredis_cluster.cluster.node import FLAG_NAMES, KnownNode, is_node_id
 from pyredis_cluster.cluster.state import ClusterState
-from pyredis_cluster.protocol.slots import SLOT_COUNT
+from pyredis_cluster.protocol.node_lines import NodeFields, leading_number, parse_node_line, split_fields
 
 _FLAGS: Final = {name: flag for flag, name in FLAG_NAMES} | {"noflags": 0}
 _DETAILS: Final = frozenset(wire.Detail)
-_MIN_FIELDS: Final = 8
 _MAX_PORT: Final = 65535
-_FIELD: Final = re.compile(r"\S+", re.ASCII)
-_LEADING_NUMBER: Final = re.compile(r"[0-9]{1,20}")
 _FORBIDDEN_IN_FIELDS: Final = frozenset("!#$%&()*+:;<>?@[]^{|}~")
-_OPEN_SLOT: Final = re.compile(r"\[([0-9]{1,5})-([<>])-([a-z0-9]{40})\]\Z")
 
 
 class NodesConfError(Exception):
@@ -43,8 +38,8 @@ def load_nodes_conf(state: ClusterState, text: str) -> None:
     line = ""
     for line in text.removesuffix("\n").split("\n"):
         try:
-            loader.load_line(_FIELD.findall(line))
-        except _MalformedError:
+            loader.load_line(line)
+        except ValueError:
             raise NodesConfError(line) from None
     if not loader.found_myself:
         raise NodesConfError(line)
@@ -54,7 +49,7 @@ def load_nodes_conf(state: ClusterState, text: str) -> None:
     state.current_epoch = state.greatest_epoch()
 
 
-class _MalformedError(Exception):
+class _MalformedError(ValueError):
     """The line of nodes.conf that is being read is invalid."""
 
 
@@ -65,30 +60,31 @@ class _Loader:
         self.found_myself = False
         self._owned = 0
 
-    def load_line(self, fields: list[str]) -> None:
-        if not fields:
-            return
-        if fields[0].lower() == "vars":
-            self._load_vars(fields)
-            return
-        if len(fields) < _MIN_FIELDS:
-            raise _MalformedError
+    def load_line(self, line: str) -> None:
+        words = split_fields(line)
+        if words and words[0].lower() == "vars":
+            self._load_vars(words)
+        elif words:
+            self._load_node(parse_node_line(line))
+
+    def _load_node(self, fields: NodeFields) -> None:
         state = self._state
-        node = self._node(fields[0])
-        self._load_address(node, fields[1])
-        self._load_flags(node, fields[2])
-        self._load_primary(node, fields[3])
+        node = self._node(fields.node_id)
+        self._load_address(node, fields.address)
+        self._load_flags(node, fields.flags)
+        self._load_primary(node, fields.primary_id)
         # The saved times are outdated. Keep only whether a PING was unanswered and whether a PONG ever came.
-        node.ping_sent_ms = state.now_ms if _leading_number(fields[4]) else 0
-        node.pong_received_ms = state.now_ms if _leading_number(fields[5]) else 0
+        node.ping_sent_ms = state.now_ms if fields.ping_sent_ms else 0
+        node.pong_received_ms = state.now_ms if fields.pong_received_ms else 0
         follows = node.is_replica and node.primary is not None
-        node.config_epoch = 0 if follows else _leading_number(fields[6])
+        node.config_epoch = 0 if follows else fields.config_epoch
+        for slot, target_id in fields.migrating.items():
+            state.open_slot(slot, state.migrating_to, self._node(target_id))
+        for slot, source_id in fields.importing.items():
+            state.open_slot(slot, state.importing_from, self._node(source_id))
         slots = 0
-        for field in fields[_MIN_FIELDS:]:
-            if field.startswith("["):
-                self._load_open_slot(field)
-            else:
-                slots |= _slots(field)
+        for slot_range in fields.slot_ranges:
+            slots |= (1 << len(slot_range)) - 1 << slot_range.start
         # A slot that several lines contain belongs to the node of the first one.
         state.add_slots(node, slots & ~self._owned)
         self._owned |= slots
@@ -98,9 +94,9 @@ class _Loader:
             raise _MalformedError
         for name, value in zip(fields[1::2], fields[2::2], strict=True):
             if name.lower() == "currentepoch":
-                self._state.current_epoch = _leading_number(value)
+                self._state.current_epoch = leading_number(value)
             elif name.lower() == "lastvoteepoch":
-                self._state.last_vote_epoch = _leading_number(value)
+                self._state.last_vote_epoch = leading_number(value)
             else:
                 self._state.out.log("notice", f"Skipping unknown cluster config variable '{name}'")
 
@@ -162,8 +158,8 @@ class _Loader:
         if detail in self._state.settings.details:
             node.details = {detail: str(_port(text)) if detail.is_port else text} | node.details
 
-    def _load_flags(self, node: KnownNode, field: str) -> None:
-        for name in field.lower().split(","):
+    def _load_flags(self, node: KnownNode, names: Sequence[str]) -> None:
+        for name in names:
             if name not in _FLAGS:
                 raise _MalformedError
             if name == "myself":
@@ -178,12 +174,12 @@ class _Loader:
         self.found_myself = True
         self._state.myself = node
 
-    def _load_primary(self, node: KnownNode, field: str) -> None:
+    def _load_primary(self, node: KnownNode, primary_id: str | None) -> None:
         state = self._state
-        if field.startswith("-"):
+        if primary_id is None:
             state.join_shard(node, node.shard_id)
             return
-        primary = self._node(field)
+        primary = self._node(primary_id)
         # nodes.conf may have been saved before a replica announced that it had joined its new primary's
         # shard. Redis 7.2 refuses to start with such a file; here the primary's shard id wins.
         if node.node_id in self._with_shard and primary.node_id not in self._with_shard:
@@ -192,37 +188,9 @@ class _Loader:
             state.join_shard(node, primary.shard_id)
         state.add_replica(primary, node)
 
-    def _load_open_slot(self, field: str) -> None:
-        state = self._state
-        match = _OPEN_SLOT.match(field)
-        if match is None:
-            raise _MalformedError
-        table = state.migrating_to if match[2] == ">" else state.importing_from
-        state.open_slot(_slot(match[1]), table, self._node(match[3]))
-
-
-def _slots(field: str) -> int:
-    """The slots of a field like `5` or `5-10`, as bits; none if the last one is before the first."""
-    first, dash, last = field.partition("-")
-    start = _slot(first)
-    count = max(_slot(last) + 1 - start, 0) if dash else 1
-    return (1 << count) - 1 << start
-
-
-def _leading_number(text: str) -> int:
-    match = _LEADING_NUMBER.match(text)
-    return int(match[0]) if match else 0
-
 
 def _port(text: str) -> int:
-    port = _leading_number(text)
+    port = leading_number(text)
     if port > _MAX_PORT:
         raise _MalformedError
     return port
-
-
-def _slot(text: str) -> int:
-    slot = _leading_number(text)
-    if slot >= SLOT_COUNT or not text[:1].isdigit():
-        raise _MalformedError
-    return slot

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.execution.interfaces.connection import NoConnection
 from pyredis_cluster.execution.replication.replay import ReplaySession
+from pyredis_cluster.protocol.node_lines import find_node_lines
 from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
@@ -71,10 +72,12 @@ def has_same_owners(text: str, other: str) -> bool:
     return _parse_owners(text) == _parse_owners(other)
 
 
-def _parse_owners(text: str) -> set[tuple[str, ...]]:
-    """Return the id, flags, primary and slots of each node in a nodes.conf."""
-    lines = [line.split() for line in text.splitlines() if not line.startswith("vars ")]
-    return {(line[0], line[2], line[3], *line[8:]) for line in lines}
+def _parse_owners(text: str) -> dict[str, object]:
+    """Return the flags, primary and slots of each node in a nodes.conf, by its id."""
+    return {
+        node.node_id: (node.flags, node.primary_id, node.slot_ranges, node.migrating, node.importing)
+        for node in find_node_lines(text)
+    }
 
 
 def take_snapshot(server: Server) -> Data:

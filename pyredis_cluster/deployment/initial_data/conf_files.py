@@ -12,6 +12,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from pyredis_cluster.protocol.node_lines import find_node_lines
+
 DEFAULT_NAMES: Final = {
     "dbfilename": "dump.rdb",
     "appendfilename": "appendonly.aof",
@@ -20,10 +22,6 @@ DEFAULT_NAMES: Final = {
 }
 _UP_FILE: Final = "cluster.json"
 """Marks the directory of `up --dir`, which has a folder for each port."""
-_NODE: Final = re.compile(r"^(\w{40}) \S*?:(\d+)(?:@\S*)? (\S+) (\S+) \d+ \d+ (\d+) \S+(.*)", re.MULTILINE)
-_SLOTS: Final = re.compile(r" (\d{1,5})(?:-(\d{1,5}))?\b")
-_MIGRATING: Final = re.compile(r"\[(\d{1,5})->-")
-_IMPORTING: Final = re.compile(r"\[(\d{1,5})-<-")
 _DIRECTIVE: Final = re.compile(r"^[ \t]*([\w-]+)[ \t]+(\S.*)", re.MULTILINE)
 _MONITOR: Final = re.compile(r"^sentinel monitor (.+) \S+ (\d+) \d+\s*$", re.MULTILINE)
 _EPOCH: Final = re.compile(r"^sentinel config-epoch (.+) (\d+)\s*$", re.MULTILINE)
@@ -101,20 +99,17 @@ def read_file_names_of_up(folder: Path) -> Directives | None:
 def _parse_nodes_conf(path: Path, text: str) -> NodesConf | None:
     myself = None
     others = []
-    for node_id, port, flags, primary_id, epoch, ranges in _NODE.findall(text):
-        slots: set[int] = set()
-        for first, last in _SLOTS.findall(ranges):
-            slots.update(range(int(first), int(last or first) + 1))
+    for fields in find_node_lines(text):
         line = NodeLine(
-            node_id,
-            port,
-            shard=primary_id if "slave" in flags else node_id,
-            epoch=int(epoch),
-            slots=frozenset(slots),
-            migrating=frozenset(map(int, _MIGRATING.findall(ranges))),
-            importing=frozenset(map(int, _IMPORTING.findall(ranges))),
+            fields.node_id,
+            str(fields.port),
+            shard=(fields.primary_id or "-") if "slave" in fields.flags else fields.node_id,
+            epoch=fields.config_epoch,
+            slots=frozenset(fields.collect_slots()),
+            migrating=frozenset(fields.migrating),
+            importing=frozenset(fields.importing),
         )
-        if "myself" in flags:
+        if "myself" in fields.flags:
             myself = line
         else:
             others.append(line)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from pyredis_cluster.cli.up.config.sentinels import read_primary_port
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions
+from pyredis_cluster.protocol.node_lines import find_node_lines
 from pyredis_cluster.server.storage.files import exists
 
 if TYPE_CHECKING:
@@ -76,9 +76,9 @@ def _find_added_ports(options: UpOptions, directory: str, nodes_conf: str) -> li
 def _belongs_to_port(nodes_conf: Path, port: str) -> bool:
     """Whether the `myself` line of this nodes.conf has `port`. If not, the file is a copy or is unusable."""
     with contextlib.suppress(OSError):
-        for line in nodes_conf.read_text("latin-1").splitlines():
-            if " myself," in line:
-                return re.search(rf"(:|tls-port=){port}\b", line) is not None
+        for node in find_node_lines(nodes_conf.read_text("latin-1")):
+            if "myself" in node.flags:
+                return str(node.port) == port or f"tls-port={port}" in node.address.split(",")
     return False
 
 
