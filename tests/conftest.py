@@ -55,13 +55,12 @@ def pytest_report_header() -> str:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
-    """Hide the collected tests from the garbage collector, whose pauses would make servers miss timeouts."""
+    """Collect the tests faster. `gc.freeze` would turn off the finalizer guard that users' tests have."""
     gc.disable()
     try:
         return (yield)
     finally:
         gc.collect()
-        gc.freeze()
         gc.enable()
 
 
