@@ -192,3 +192,24 @@ def test_the_summary_says_once_if_a_marker_bypasses_the_applications_servers(
     result = run(pytester, ini, "-n", workers)
     result.assert_outcomes(passed=2)
     assert result.stdout.str().count("has started separate servers") == note_count
+
+
+def test_the_summary_names_a_marker_whose_fixture_is_not_used(pytester):
+    pytester.makepyfile("""
+        import pytest
+
+        pytestmark = pytest.mark.redis_sentinel(replicas=1)
+
+        @pytest.mark.redis_cluster(primaries=5)
+        def test_wrong(redis_server):
+            pass
+
+        @pytest.mark.redis_server(seed=1)
+        def test_right(request):
+            request.getfixturevalue("async_redis_server")
+    """)
+    result = run(pytester, "")
+    result.assert_outcomes(passed=2)
+    (note,) = [line for line in result.outlines if "has no effect" in line]
+    assert "`redis_cluster`" in note
+    assert "::test_wrong," in note
