@@ -11,6 +11,8 @@ RUN useradd --system --uid 10001 --create-home --home-dir /data redis
 USER 10001
 WORKDIR /data
 ENV PATH=/opt/pyredis-cluster/bin:$PATH
+# The health check reads what `up` publishes here. This is writable for any user, also with --read-only.
+ENV PYREDIS_CLUSTER_HOME=/dev/shm/pyredis-cluster
 EXPOSE 7000-7005
 HEALTHCHECK --interval=5s --timeout=5s --start-period=5s CMD ["python", "-m", "pyredis_cluster.cli.health"]
 ENTRYPOINT ["pyredis-cluster"]

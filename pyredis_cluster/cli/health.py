@@ -1,7 +1,7 @@
 """Container health check: `python -m pyredis_cluster.cli.health` exits with 0 if all nodes serve clients.
 
 It needs no arguments, whatever command the container runs. It checks the ports on which `pyredis-cluster`
-processes listen, and takes the user and password from their command line or configuration file. Linux only.
+processes listen. `up` publishes its login; that of a single server is in its configuration. Linux only.
 """
 
 from __future__ import annotations
@@ -10,9 +10,7 @@ import contextlib
 import os
 import socket
 import sys
-import tempfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -21,6 +19,11 @@ import hiredis
 from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.tls import TlsOptions
 from pyredis_cluster.cli.taken_ports import listening_sockets, open_targets
+from pyredis_cluster.cli.up.background.selection import list_running
+from pyredis_cluster.cli.up.background.state_directory import list_foreground_directories
+from pyredis_cluster.config.bind import client_host
+from pyredis_cluster.config.command_line import parse_command_line
+from pyredis_cluster.deployment.configuration.loading import load_config
 from pyredis_cluster.deployment.configuration.login import Login, LoginError, choose_login
 from pyredis_cluster.protocol.command_stream import encode_requests
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
@@ -50,7 +53,11 @@ def check(processes: Mapping[int, Sequence[str]]) -> int:
     # Use the command line of the oldest process: the other processes of `up --processes` are its children,
     # and get their options from it.
     oldest_id = min(processes)
-    settings = _find_connection_settings(oldest_id, processes[oldest_id])
+    arguments = processes[oldest_id]
+    settings = _settings_of_up(oldest_id) if arguments[:1] == ["up"] else _settings_of_server(arguments)
+    if settings is None:
+        print("the nodes are starting")
+        return 1
     if not settings.has_sentinels:
         # Leave out the ports of the cluster bus, each of which is `bus_offset` above a node's port.
         ports = [port for port in ports if port - settings.bus_offset not in ports]
@@ -97,79 +104,32 @@ class _ConnectionSettings(NamedTuple):
     bus_offset: int = BUS_PORT_OFFSET
 
 
-def _find_connection_settings(process_id: int, arguments: Sequence[str]) -> _ConnectionSettings:
-    """Work out how to connect to the nodes of a process that was started with these arguments.
-
-    This loads the same configuration as that process. If the password cannot be found out, the default
-    settings are returned.
-    """
-    # Imported here, because the check does not need these modules while no server listens yet.
-    from pyredis_cluster.cli.commands import up
-    from pyredis_cluster.cli.up.config.layers import shared_config
-    from pyredis_cluster.cli.up.directory.last_start import read_last_start
-    from pyredis_cluster.cli.up.options import UpOptions
-    from pyredis_cluster.cli.up.request.directives import parse_directives
-    from pyredis_cluster.cli.up.request.merging import apply_bind_from_file, merge_last_start
-    from pyredis_cluster.cli.up.request.reading import split_addresses
-    from pyredis_cluster.cli.up.shape import Shape, UpError
-    from pyredis_cluster.config.bind import client_host
-    from pyredis_cluster.config.command_line import parse_command_line
-    from pyredis_cluster.deployment.configuration.loading import load_config
-
-    # LoginError is raised if the configuration has only a hash of the password.
-    with contextlib.suppress(LoginError, UpError):
-        if arguments[:1] != ["up"]:  # a single server, with the arguments of redis-server
-            config = load_config(parse_command_line(list(arguments)))
-            host = client_host(config.words("bind"))
-            return _ConnectionSettings(
-                host, choose_login(config, _COMMANDS), _client_tls_options(config), config.integer("tls-port")
-            )
-        context = up.make_context("up", list(arguments[1:]))
-        params = context.params
-        last_start = read_last_start(params["directory"])
-        options = UpOptions(
-            last_start.shape if last_start is not None else Shape(1, 0, 0, 1),
-            bind=split_addresses(params["bind"]),
-            directory=params["directory"],
-            config_file=params["config_file"],
-            directives=parse_directives(context.args),
-            tls=params["tls"],
-        )
-        if last_start is not None:
-            given_names = [name for name in ("bind", "config_file") if params[name]]
-            options = merge_last_start(last_start, options, given_names)
-        if options.tls:
-            options = replace(options, certificates=_find_certificates(process_id, options.directory))
-        config = shared_config(options)
-        host = apply_bind_from_file(options).host
-        tls = _client_tls_options(config) if options.tls else None
-        has_sentinels = bool(params["sentinels"] or options.shape.sentinels)
-        shape = options.shape
-        if last_start is None and params["port"]:
-            shape = replace(
-                shape, port=params["port"], endpoint=params["endpoint"], cluster_port=params["cluster_port"]
-            )
+def _settings_of_server(arguments: Sequence[str]) -> _ConnectionSettings:
+    """Load the configuration of a single server, whose `arguments` are those of redis-server."""
+    config = load_config(parse_command_line(list(arguments)))
+    login = Login()
+    with contextlib.suppress(LoginError):  # The configuration has only a hash of the password.
         login = choose_login(config, _COMMANDS)
-        return _ConnectionSettings(host, login, tls, has_sentinels=has_sentinels, bus_offset=shape.bus_offset)
-    return _ConnectionSettings()
+    host = client_host(config.words("bind"))
+    return _ConnectionSettings(host, login, _client_tls_options(config), config.integer("tls-port"))
 
 
-def _find_certificates(process_id: int, directory: str | None) -> str:
-    """Return the directory in which a process of `up --tls` keeps its certificates, or "" if none is found.
-
-    `directory` is the value of that process's --dir option.
-    """
-    if directory is not None:
-        return os.path.join(directory, "tls")
-    # The process normally holds a lock file that has the name of its scratch directory plus `.lock`.
-    with contextlib.suppress(OSError):
-        for target in open_targets(Path(f"/proc/{process_id}")):
-            certificates = os.path.join(target.removesuffix(".lock"), "tls")
-            if target.endswith(".lock") and os.path.isdir(certificates):
-                return certificates
-    # Otherwise it had to use a temporary directory. Take the newest one.
-    candidates = Path(tempfile.gettempdir()).glob("pyredis-cluster-*/tls")
-    return str(max(candidates, key=lambda path: path.stat().st_mtime, default=""))
+def _settings_of_up(process_id: int) -> _ConnectionSettings | None:
+    """Return what a process of `up` has published, or None if it has not finished its start."""
+    if not list_foreground_directories():  # Without a writable home directory, `up` publishes nothing.
+        return _ConnectionSettings()
+    details = next((each.details for each in list_running().values() if each.pid == process_id), None)
+    if details is None:
+        return None
+    node = details["nodes"][0]
+    files = details.get("tls")
+    return _ConnectionSettings(
+        host=node["host"],
+        login=Login(details["user"] or "", details["password"] or ""),
+        tls=TlsOptions(ca_file=files["ca"], certificate=files["cert"], key=files["key"]) if files else None,
+        has_sentinels="sentinels" in details,
+        bus_offset=node["bus_port"] - node["port"] if "bus_port" in node else BUS_PORT_OFFSET,
+    )
 
 
 def _client_tls_options(config: Config) -> TlsOptions | None:
