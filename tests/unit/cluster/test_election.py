@@ -304,3 +304,13 @@ def test_a_primary_pauses_and_resumes_after_five_seconds() -> None:
     assert bench.hear(MessageType.MFSTART, A).events == [ResumeWrites(), PauseWrites(10_000)]
     assert ResumeWrites() not in bench.advance(5000).events
     assert ResumeWrites() in bench.advance(1).events
+
+
+def test_the_winner_keeps_the_epoch_of_its_election_if_the_current_epoch_has_risen() -> None:
+    bench = Candidate()
+    assert bench.is_standing()
+    bench.state.current_epoch = 9
+    for voter in VOTERS[:2]:
+        bench.hear(MessageType.FAILOVER_AUTH_ACK, voter, current_epoch=1)
+    assert not bench.core.is_replica
+    assert bench.state.myself.config_epoch == 1

@@ -416,3 +416,18 @@ def test_a_stopped_replica_misses_the_replicaof_of_the_last_tick(world: World) -
     late.thaw()
     world.run_until(lambda: late.follows == heir.port, 300_000)
     assert "+fix-slave-config" in sentinel.types()
+
+
+def test_a_promotion_keeps_the_epoch_of_its_failover_if_the_current_epoch_has_risen(world: World) -> None:
+    master, _ = world.group()
+    settle(world)
+    master.stop()
+    world.run_until(lambda: any("+elected-leader" in sentinel.types() for sentinel in world.sentinels))
+    leader = leader_of(world)
+    assert "+promoted-slave" not in leader.types()
+    leader.core.state.current_epoch = 9
+    world.run(10_000)
+    for sentinel in world.sentinels:
+        saved = b"\n".join(sentinel.disk)
+        assert b"sentinel current-epoch 9" in saved
+        assert b"sentinel config-epoch mymaster 1" in saved
