@@ -28,6 +28,12 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
     "request_hit": ("gets request {number}, with {fault}: {request}", "A fault run injects its fault."),
     "expired_early": ("keys that had up to {seconds} s to live expire", "The fault `expiry` strikes."),
     "endpoint_moved": ("has the endpoint, port {port}", "New connections to the endpoint reach this node."),
+    "full_sync_began": ("begins a full sync", "A replica is about to copy all data of its primary."),
+    "full_sync_ended": ("has {key_count} key(s) after a full sync", "It has loaded that copy."),
+    "keys_lost": (
+        "loses {key_count} key(s) in a full sync[, such as {keys}]",
+        "The copy lacks keys that the replica had. Above 100,000 keys, only their numbers are compared.",
+    ),
     "met": ("meets {peer}", "A cluster node learns of another."),
     "forgot": ("forgets {peer}", "It removes another from its table."),
     "suspected": ("PFAIL of {peer}", "It has had no reply within the node timeout."),

@@ -21,6 +21,7 @@ _SENTENCES: Final[dict[str, tuple[str, Tone]]] = {
     "cluster_ok": ("serves clients", "good"),
     "became_primary": ("becomes a primary[, epoch {epoch}]", "good"),
     "became_replica": ("becomes a replica of {primary}", ""),
+    "keys_lost": ("loses {key_count} key(s) in a full sync", "bad"),
     "slots_gained": ("takes over slots {slots}", ""),
     # The channels of sentinels.
     "+sdown": ("suspects {peer}: no reply in time", "warn"),
@@ -45,7 +46,16 @@ _SENTENCES: Final[dict[str, tuple[str, Tone]]] = {
 """For a kind of event, the predicate of its sentence and its tone. Other kinds keep their own text."""
 
 _DETAILS: Final = frozenset(
-    {"met", "forgot", "fault_ended", "slots_lost", "slot_migrating", "slot_importing", "slot_closed"}
+    {
+        "full_sync_ended",
+        "met",
+        "forgot",
+        "fault_ended",
+        "slots_lost",
+        "slot_migrating",
+        "slot_importing",
+        "slot_closed",
+    }
 )
 """The kinds that get no sentence: there are thousands of them, or another sentence covers them."""
 

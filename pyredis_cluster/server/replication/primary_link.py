@@ -17,6 +17,7 @@ from pyredis_cluster.server.replication import primary_stream
 from pyredis_cluster.server.replication.blocking_read import BlockingRead
 from pyredis_cluster.server.replication.incoming_data import IncomingData
 from pyredis_cluster.server.replication.primary_stream import PrimaryStream
+from pyredis_cluster.server.replication.sync_events import SyncEvents
 from pyredis_cluster.socket_errors import reason_of
 from pyredis_cluster.version import has, is_valkey
 
@@ -48,6 +49,7 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
         self._log = server.log
         self._side = side
         self._owner = owner
+        self._events = SyncEvents(server.state)
         self._data = IncomingData(server, self._replacing, self._hold, self._loaded)
         self._blocking_read = BlockingRead(server)
         self._connecting: asyncio.Task[None] | None = None
@@ -205,6 +207,7 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
             case effects.Store():
                 self._store(effect.data)
             case effects.Prepare():
+                self._events.begin()
                 is_same_history = self._side.incoming_replid == self._state.replication.replid
                 if not self._data.prepare(is_same_history=is_same_history):
                     self._side.failed(self._now_s())
@@ -241,6 +244,7 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
             self._connection.hold(on)
 
     def _loaded(self, database: int | None) -> None:
+        self._events.end(is_loaded=database is not None)
         if database is None:
             self._side.failed(self._now_s())
         else:
@@ -250,6 +254,7 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
     def _replacing(self) -> None:
         """Before the old dataset is dropped, stop the AOF, remove the backlog and disconnect all replicas."""
         state = self._state
+        self._events.remember_keys()
         if state.append_only is not None:
             state.append_only.stop()
         if self._side.forget_position():
