@@ -235,6 +235,8 @@ class ServerState:
         self.service_release = ""
         """The version of a hosted service, if INFO and HELLO report that instead of the emulated one."""
         self.service: Service | None = None
+        self.checks_rdb_version = False
+        """Whether data is refused if the real server would refuse its RDB version. Otherwise it is logged."""
         self.function_libraries: list[bytes] = []
         """The code of all function libraries, as snapshots and the AOF contain it."""
         self._resumed: list[Session] = []
