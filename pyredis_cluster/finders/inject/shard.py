@@ -114,7 +114,7 @@ class Shard:
         The endpoint is the one address that leads to the current primary, as on a managed service.
         """
         endpoint = self.deployment.endpoint
-        if endpoint is None or self._is_cluster or not self._replicas:
+        if endpoint is None or self._is_cluster or not self._candidates():
             return False
         if self._sentinels():  # Sentinels close all client connections of a demoted primary.
             return False
