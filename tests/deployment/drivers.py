@@ -1,5 +1,9 @@
 """The same operations on a deployment, through Python and through FAULT. Nodes are named by their ports."""
 
+import asyncio
+import contextlib
+import inspect
+
 from tests.support.wire import RawClient, parse
 
 
@@ -107,93 +111,144 @@ class ByPython:
     """Calls the methods of a blocking handle."""
 
     def __init__(self, handle):
-        self._handle = handle
+        self.handle = handle
         self.ports = [node.port for node in self._nodes()]
         self._is_cluster = hasattr(handle, "move_slots")
 
+    def _call(self, method, *arguments, **options):
+        return method(*arguments, **options)
+
+    def run_blocking(self, function, *arguments):
+        """Call a function that blocks, while the nodes keep running."""
+        return function(*arguments)
+
+    def ask_client(self, port, *words, **options):
+        """Send a command with the `client(**options)` of a node, or of the deployment if `port` is None."""
+        owner = self._node(port) if port else self.handle
+        return self._call(self._ask_client, owner, words, options)
+
+    def _ask_client(self, owner, words, options):
+        with owner.client(**options) as client:
+            return client.execute_command(*words)
+
     def _nodes(self):
-        return getattr(self._handle, "nodes", [self._handle])
+        return getattr(self.handle, "nodes", [self.handle])
 
     def _node(self, port):
         return next(node for node in self._nodes() if node.port == port)
 
     def kill(self, port):
-        self._node(port).kill()
+        self._call(self._node(port).kill)
 
     def stop(self, port, save):
-        self._node(port).stop(save=save)
+        self._call(self._node(port).stop, save=save)
 
     def start(self, port):
-        self._node(port).start()
+        self._call(self._node(port).start)
 
     def restart(self, port):
-        self._node(port).restart()
+        self._call(self._node(port).restart)
 
     def pause(self, port):
-        self._node(port).pause()
+        self._call(self._node(port).pause)
 
     def resume(self, port):
-        self._node(port).resume()
+        self._call(self._node(port).resume)
 
     def add(self, primary):
         if self._is_cluster:
-            return self._handle.add_node(replica_of=primary and self._node(primary)).port
-        return self._handle.add_node().port
+            return self._call(self.handle.add_node, replica_of=primary and self._node(primary)).port
+        return self._call(self.handle.add_node).port
 
     def remove(self, port):
         try:
-            self._handle.remove_node(self._node(port))
+            self._call(self.handle.remove_node, self._node(port))
         except ValueError as error:
             raise RefusedError(str(error)) from error
 
     def replace(self, port):
         if self._is_cluster:
-            return self._handle.replace_node(self._node(port), grace_s=1).port
-        self._node(port).replace(grace_s=1)
+            return self._call(self.handle.replace_node, self._node(port), grace_s=1).port
+        self._call(self._node(port).replace, grace_s=1)
         return port
 
     def fail_over(self, port, force=False):
         if port:
-            self._handle.fail_over(self._node(port), force=force)
+            self._call(self.handle.fail_over, self._node(port), force=force)
         else:
-            self._handle.fail_over()
+            self._call(self.handle.fail_over)
 
     def migrate(self, slot, port, part=None, atomic=False):
         if part is None:
-            self._handle.move_slots([slot], self._node(port), atomic=atomic)
+            self._call(self.handle.move_slots, [slot], self._node(port), atomic=atomic)
         else:
-            self._handle.half_migrate(slot, self._node(port), moved=part, atomic=atomic)
+            self._call(self.handle.half_migrate, slot, self._node(port), moved=part, atomic=atomic)
 
     def partition(self, port, other):
-        self._handle.partition([self._node(port)], [self._node(other)])
+        self._call(self.handle.partition, [self._node(port)], [self._node(other)])
 
     def isolate(self, port):
-        self._handle.partition([self._node(port)], [node for node in self._nodes() if node.port != port])
+        self._call(
+            self.handle.partition, [self._node(port)], [node for node in self._nodes() if node.port != port]
+        )
 
     def heal(self):
-        self._handle.heal()
+        self._call(self.handle.heal)
 
     def advance(self, seconds):
-        self._handle.clock.advance(seconds)
+        self._call(self.handle.clock.advance, seconds)
 
     def freeze(self, on):
         if on:
-            self._handle.clock.freeze()
+            self._call(self.handle.clock.freeze)
         else:
-            self._handle.clock.unfreeze()
+            self._call(self.handle.clock.unfreeze)
 
     def reset(self):
-        self._handle.reset()
+        self._call(self.handle.reset)
 
     def snapshot(self):
-        self._saved = self._handle.snapshot()
+        self._saved = self._call(self.handle.snapshot)
 
     def restore(self):
-        self._handle.restore(self._saved)
+        self._call(self.handle.restore, self._saved)
 
     def wait(self):
         if len(self.ports) > 1:  # One server is ready when `start` returns.
-            self._handle.wait_ready()
+            self._call(self.handle.wait_ready)
 
     def events(self):
-        return self._handle.story
+        return self.handle.story
+
+
+class ByAsyncio(ByPython):
+    """Awaits the methods of an `async with` block. As in a test, the nodes stand still between two calls."""
+
+    def __init__(self, handle, runner):
+        super().__init__(handle)
+        self._runner = runner
+
+    @classmethod
+    @contextlib.contextmanager
+    def started(cls, deployment):
+        """Run a deployment on a new event loop, and yield its driver."""
+        with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:
+            stack = contextlib.AsyncExitStack()
+            try:
+                yield cls(runner.run(stack.enter_async_context(deployment)), runner)
+            finally:
+                runner.run(stack.aclose())
+
+    def _call(self, method, *arguments, **options):
+        async def call():
+            result = method(*arguments, **options)
+            return await result if inspect.isawaitable(result) else result
+
+        return self._runner.run(call())
+
+    def run_blocking(self, function, *arguments):
+        return self._call(asyncio.to_thread, function, *arguments)
+
+    async def _ask_client(self, owner, words, options):
+        async with owner.client(**options) as client:
+            return await client.execute_command(*words)

@@ -7,8 +7,7 @@ import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from tests.deployment.drivers import ByFault, ByPython, ask
-from tests.deployment.sequences.machines import list_ports
-from tests.deployment.sequences.model import ask_for_primary
+from tests.deployment.sequences.probe import Probe
 from tests.support.up import up_with_faults
 
 pytestmark = pytest.mark.level(2)
@@ -45,22 +44,28 @@ def deploy(request, tmp_path):
         yield start
 
 
-def test_sentinels_know_each_server_once_if_servers_announce_a_name(deploy):
+@pytest.fixture
+def probe():
+    with contextlib.closing(Probe()) as probe:
+        yield probe
+
+
+def test_sentinels_know_each_server_once_if_servers_announce_a_name(deploy, probe):
     nodes = deploy("sentinels", ANNOUNCED_NAME)
     servers, sentinels = nodes.ports[:3], nodes.ports[3:]
     servers.append(nodes.add(None))
     nodes.fail_over(None)
     nodes.wait()
-    primary = ask_for_primary(servers[0])
+    primary = probe.ask_for_primary(servers[0])
     assert primary != servers[0]
     for sentinel in sentinels:
-        assert sorted([primary, *list_ports(sentinel, "REPLICAS")]) == sorted(servers)
+        assert sorted([primary, *probe.list_ports(sentinel, "REPLICAS")]) == sorted(servers)
 
 
-def test_a_failover_without_sentinels_finds_a_replica_that_announces_a_name(deploy):
+def test_a_failover_without_sentinels_finds_a_replica_that_announces_a_name(deploy, probe):
     nodes = deploy("endpoint", ANNOUNCED_NAME)
     nodes.fail_over(None)
-    assert ask_for_primary(nodes.ports[0]) in nodes.ports[1:]
+    assert probe.ask_for_primary(nodes.ports[0]) in nodes.ports[1:]
 
 
 async def test_a_partition_cuts_off_a_replica_that_knows_its_primary_by_name():
@@ -76,7 +81,7 @@ async def test_a_partition_cuts_off_a_replica_that_knows_its_primary_by_name():
 
 @pytest.mark.parametrize("priority", [0, 200])
 @pytest.mark.parametrize("is_planned", [True, False], ids=["planned", "outage"])
-def test_a_failover_without_sentinels_respects_the_priority(deploy, priority, is_planned):
+def test_a_failover_without_sentinels_respects_the_priority(deploy, probe, priority, is_planned):
     nodes = deploy("endpoint", {"repl-ping-replica-period": "3600"})  # This keeps the offsets equal.
     old, avoided, preferred = nodes.ports
     nodes.port = preferred
@@ -86,7 +91,7 @@ def test_a_failover_without_sentinels_respects_the_priority(deploy, priority, is
     else:
         nodes.kill(old)
     nodes.wait()
-    assert ask_for_primary(avoided) == preferred
+    assert probe.ask_for_primary(avoided) == preferred
 
 
 async def test_there_is_no_failover_if_all_replicas_have_priority_0():

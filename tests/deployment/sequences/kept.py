@@ -5,7 +5,7 @@ from hypothesis.stateful import rule
 
 from tests.deployment.drivers import ByFault
 from tests.deployment.sequences.machines import TAGS, ClusterOperations, GroupOperations
-from tests.deployment.sequences.model import Model
+from tests.deployment.sequences.probe import Probe
 from tests.support.detached import DetachedUp
 
 
@@ -15,11 +15,12 @@ class WithDirectory:
     add_node = remove_node = replace_node = None  # A --dir has a fixed list of ports.
 
     def __init__(self, deployment: DetachedUp, options):
+        super().__init__()
         self.deployment = deployment
         deployment.up("--port", "auto", "--enable-fault-command", "yes", *options)
         ports = deployment.ports
         endpoint_port = ports[0] - 1 if "--endpoint" in options else None
-        super().__init__(ByFault(ports), Model.observe(ports), endpoint_port)
+        self.attach(ByFault(ports), Probe(), endpoint_port)
 
     @rule(killed_tag=st.none() | TAGS)
     def down_and_up(self, killed_tag):
@@ -42,6 +43,7 @@ class WithDirectory:
         try:
             self.wait_ready()
         finally:
+            self.probe.close()
             self.deployment.run("down")
 
 

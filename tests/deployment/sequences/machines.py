@@ -4,6 +4,7 @@ Rules draw a number instead of a node, and check their preconditions themselves.
 generates does not depend on which replica has won an election.
 """
 
+import contextlib
 import copy
 
 import hiredis
@@ -13,9 +14,8 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 
 from pyredis_cluster.protocol.errors import CommandError
-from tests.deployment.drivers import ByFault, RefusedError, ask
-from tests.deployment.sequences.model import SLOTS, Model, ask_for_primary
-from tests.support.wire import RawClient, parse
+from tests.deployment.drivers import ByFault, RefusedError
+from tests.deployment.sequences.model import SLOTS, Model
 
 NUMBERS = st.sampled_from(range(12))
 TAGS = st.sampled_from(list(SLOTS))
@@ -31,12 +31,13 @@ class Operations(RuleBasedStateMachine):
 
     replaces_primaries = True
 
-    def __init__(self, driver, initial, endpoint_port):
-        super().__init__()
+    def attach(self, driver, probe, endpoint_port):
+        """Begin to work on a deployment that is in its initial state."""
         self.driver = driver
-        self.initial = initial
+        self.probe = probe
+        self.initial = Model.observe(driver.ports, probe)
         self.endpoint_port = endpoint_port
-        self.model = copy.deepcopy(initial)
+        self.model = copy.deepcopy(self.initial)
         self.uses_fault = isinstance(driver, ByFault)
         self.has_returned_node = False
         """Whether a node has come back since the last `wait_ready`, which operations then require."""
@@ -73,12 +74,12 @@ class Operations(RuleBasedStateMachine):
         """The postcondition of each administrative operation."""
         model = self.model
         for port in model.reachable(model.primary_of):
-            assert ask_for_primary(port) == model.primary_of[port], port
+            assert self.probe.ask_for_primary(port) == model.primary_of[port], port
 
     def learn_successor(self, old):
         """Find out which server of the shard of `old` is its primary now."""
         shard = self.model.reachable([old, *self.model.replicas_of(old)])
-        (new,) = [port for port in shard if ask_for_primary(port) == port]
+        (new,) = [port for port in shard if self.probe.ask_for_primary(port) == port]
         self.model.hand_over(old, new)
         return new
 
@@ -91,7 +92,8 @@ class Operations(RuleBasedStateMachine):
     def write(self, tag):
         self.prepare_operation()
         key = f"{{{tag}}}{len(self.model.keys)}".encode()
-        ask(self.endpoint_port or self.model.owners[tag], "SET", key, "x" * 10_000)
+        self.probe.ask(self.endpoint_port or self.model.owners[tag], "SET", key, "x" * 10_000)
+        self.probe.disconnect(self.endpoint_port)  # The connection would not follow a failover.
         self.model.keys[key] = tag
 
     @rule()
@@ -101,7 +103,7 @@ class Operations(RuleBasedStateMachine):
         self.check_roles()
         model = self.model
         for port in filter(model.answers, model.primary_of):
-            keys = set(ask(port, "KEYS", "*"))
+            keys = set(self.probe.ask(port, "KEYS", "*"))
             if port in model.isolated:
                 assert keys <= model.isolated[port], f"a write has crossed the partition of {port}"
             else:
@@ -187,6 +189,10 @@ class Operations(RuleBasedStateMachine):
         self.check_roles()
 
     def teardown(self):
+        with contextlib.closing(self.probe):
+            self.reset()
+
+    def reset(self):
         """Check the keys, and that a reset brings back the initial state."""
         try:
             self.wait_ready()
@@ -195,7 +201,7 @@ class Operations(RuleBasedStateMachine):
                 self.heal()
                 self.start_all()
             self.do("reset")
-        self.model = Model.observe(self.driver.ports)
+        self.model = Model.observe(self.driver.ports, self.probe)
         assert self.model == self.initial
         self.wait_ready()
 
@@ -211,7 +217,9 @@ class ClusterOperations(Operations):
         model = self.model
         reachable = model.reachable(model.nodes)
         for viewer in reachable:
-            lines = [line.split() for line in ask(viewer, "CLUSTER", "NODES").decode().splitlines()]
+            lines = [
+                line.split() for line in self.probe.ask(viewer, "CLUSTER", "NODES").decode().splitlines()
+            ]
             ports = {line[0]: int(line[1].split("@")[0].split(":")[1]) for line in lines}
             assert set(reachable) <= set(ports.values()) <= set(model.nodes), viewer
             for node_id, _, _, primary_id, _, _, _, link, *ranges in lines:
@@ -260,6 +268,7 @@ class ClusterOperations(Operations):
         elif not model.has_slots(model.primary_of[port]):
             self.refuse(CommandError, "replace", port)
         elif not self.is_needed_for_reset(port):
+            self.probe.disconnect(port)  # The node would wait for this client to leave.
             new = self.do("replace", port)
             model.primary_of[new] = model.primary_of[port]
             model.hand_over(port, new)
@@ -316,13 +325,13 @@ class GroupOperations(Operations):
         super().check_roles()
         model = self.model
         for sentinel in model.reachable(model.sentinels):
-            assert int(ask(sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")[1]) == self.primary
-            known = {
-                self.primary,
-                sentinel,
-                *list_ports(sentinel, "REPLICAS"),
-                *list_ports(sentinel, "SENTINELS"),
-            }
+            assert (
+                int(self.probe.ask(sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")[1])
+                == self.primary
+            )
+            replicas = self.probe.list_ports(sentinel, "REPLICAS")
+            assert len(replicas) == len(set(replicas)), f"{sentinel} knows a replica twice"
+            known = {self.primary, sentinel, *replicas, *self.probe.list_ports(sentinel, "SENTINELS")}
             assert set(model.reachable(model.nodes)) <= known <= set(model.nodes), (sentinel, known, model)
 
     @rule()
@@ -343,11 +352,3 @@ class GroupOperations(Operations):
             port = self.do("add", self.primary)
             self.model.primary_of[port] = self.primary
             self.check_roles()
-
-
-def list_ports(sentinel, kind):
-    """Return the ports of the REPLICAS or SENTINELS that a sentinel knows."""
-    with RawClient(sentinel) as client:
-        reply = parse(client.call("SENTINEL", kind, "mymaster"))
-    descriptions = [[word.value for word in instance.items] for instance in reply.items]
-    return [int(words[words.index(b"port") + 1]) for words in descriptions]

@@ -2,8 +2,6 @@
 
 from dataclasses import dataclass, field
 
-from tests.deployment.drivers import ask
-
 SLOTS = {"b": 3300, "c": 7365, "a": 15495}
 """The hash tags of the keys, with their slots. In a new cluster, each primary has one."""
 
@@ -25,10 +23,10 @@ class Model:
     """The nodes behind a partition, each with the keys that existed when it began."""
 
     @classmethod
-    def observe(cls, ports):
+    def observe(cls, ports, probe):
         """Describe a new deployment."""
-        sentinels = [port for port in ports if ask(port, "ROLE")[0] == b"sentinel"]
-        primary_of = {port: ask_for_primary(port) for port in ports if port not in sentinels}
+        sentinels = [port for port in ports if probe.ask(port, "ROLE")[0] == b"sentinel"]
+        primary_of = {port: probe.ask_for_primary(port) for port in ports if port not in sentinels}
         primaries = [port for port, primary in primary_of.items() if port == primary]
         owners = {tag: primaries[index % len(primaries)] for index, tag in enumerate(SLOTS)}
         return cls(primary_of, sentinels, owners, set(primaries))
@@ -70,9 +68,3 @@ class Model:
         self.down.discard(port)
         self.paused.discard(port)
         self.isolated.pop(port, None)
-
-
-def ask_for_primary(port):
-    """Return the port of the primary that a server follows, or else its own."""
-    role = ask(port, "ROLE")
-    return int(role[2]) if role[0] == b"slave" else port

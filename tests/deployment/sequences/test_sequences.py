@@ -1,29 +1,23 @@
 """Random sequences of operations on each shape. PYREDIS_TEST_SEQUENCES sets their number for each test."""
 
 import os
-import sys
-import threading
 
 import hypothesis
 import pytest
 from hypothesis.stateful import run_state_machine_as_test
 
 from pyredis_cluster import Cluster, SentinelGroup
-from tests.deployment.drivers import ByFault, ByPython
+from tests.deployment.drivers import ByFault
+from tests.deployment.sequences.drawn import DrawnClusterOperations, DrawnGroupOperations
 from tests.deployment.sequences.kept import KeptClusterOperations, KeptGroupOperations
 from tests.deployment.sequences.machines import ClusterOperations, GroupOperations
-from tests.deployment.sequences.model import Model
+from tests.deployment.sequences.probe import Probe
+from tests.deployment.sequences.settings import CONFIG
 from tests.support.detached import DetachedUp
-from tests.support.program import wait_until
 from tests.support.seed import SEED
 from tests.support.up import up_with_faults
 
 SEQUENCES = int(os.environ.get("PYREDIS_TEST_SEQUENCES", "3"))
-CONFIG = {
-    "maint-notifications": "yes",  # for `replace_node`
-    "save": "3600 1",  # A primary keeps its keys in a restart.
-    "cluster-migration-barrier": "99",  # Replicas do not change their shard by themselves.
-}
 DIRECTIVES = [word for name, value in CONFIG.items() for word in (f"--{name}", value)]
 SHAPES = {
     "cluster": (Cluster, {"node_timeout_ms": 2000}, "--cluster-node-timeout 2000"),
@@ -41,6 +35,7 @@ SHAPES = {
     "replicas": (SentinelGroup, {"sentinels": 0}, "--standalone --replicas 2"),
 }
 MACHINES = {Cluster: ClusterOperations, SentinelGroup: GroupOperations}
+DRAWN_MACHINES = {Cluster: DrawnClusterOperations, SentinelGroup: DrawnGroupOperations}
 KEPT_MACHINES = {Cluster: KeptClusterOperations, SentinelGroup: KeptGroupOperations}
 
 
@@ -57,30 +52,11 @@ def run_sequences(create_machine, count):
     run_state_machine_as_test(hypothesis.seed(SEED)(create_machine), settings=settings)
 
 
-def count_resources():
-    open_files = os.listdir("/dev/fd") if os.path.isdir("/dev/fd") else []
-    return {"threads": threading.active_count(), "files": len(open_files)}
-
-
 @pytest.mark.level(2)
 @pytest.mark.parametrize("shape", SHAPES)
-def test_methods_work_in_any_order(shape):
+def test_methods_work_in_any_order_with_any_settings(shape):
     kind, options, _ = SHAPES[shape]
-    with kind(**options, config=CONFIG) as handle:
-        driver = ByPython(handle)
-        handle.wait_ready()
-        at_start = count_resources()
-        initial = Model.observe(driver.ports)
-
-        class Machine(MACHINES[kind]):
-            def teardown(self):
-                if isinstance(sys.exception(), Exception):
-                    # Hypothesis lists the steps only of a failure that it can repeat.
-                    print(handle.story)
-                super().teardown()
-                wait_until(lambda: all(count <= at_start[name] for name, count in count_resources().items()))
-
-        run_sequences(lambda: Machine(driver, initial, handle.endpoint and handle.endpoint[1]), SEQUENCES)
+    run_sequences(lambda: DRAWN_MACHINES[kind](options), SEQUENCES)
 
 
 @pytest.mark.level(3)
@@ -89,10 +65,15 @@ def test_fault_commands_work_in_any_order_on_processes(shape, tmp_path):
     kind, options, words = SHAPES[shape]
     with up_with_faults(tmp_path, "--processes", *words.split(), *DIRECTIVES) as (_, ports):
         endpoint_port = ports[0] - 1 if options.get("endpoint") else None
-        initial = Model.observe(ports)
+
+        def create_machine():
+            machine = MACHINES[kind]()
+            machine.attach(ByFault(ports), Probe(), endpoint_port)
+            return machine
+
         # These sequences take much longer, because their time cannot be skipped.
         count = max(2, SEQUENCES // 20)
-        run_sequences(lambda: MACHINES[kind](ByFault(ports), initial, endpoint_port), count)
+        run_sequences(create_machine, count)
 
 
 @pytest.fixture(params=["snapshots", "aof", "snapshots-processes", "aof-processes"])
