@@ -49,12 +49,18 @@ def _contact(state: SentinelState, instance: Instance) -> None:
     if link.is_disconnected:
         link.last_reconnect_ms = 0
         links.reconnect(state, instance)
-    elif not link.pending_commands:
+    elif not _awaits_reply(instance):
         links.ping(state, instance)
         if isinstance(instance, DataInstance):
             links.send(state, instance, "info", b"INFO")
         else:
             send_hello(state, instance)
+
+
+def _awaits_reply(instance: Instance) -> bool:
+    """Whether a command is unanswered. `pending_commands` drifts if only one of the connections closes."""
+    connection = instance.link.command
+    return connection is not None and bool(connection.awaited)
 
 
 def disqualify_unreachable(state: SentinelState, master: Master, ports: Container[object]) -> None:
@@ -78,7 +84,7 @@ def reconfigure_strays(state: SentinelState, ports: Container[object]) -> None:
         if master.address.port not in ports or master.role_reported != "master":
             continue
         for replica in master.replicas.values():
-            if replica.address.port in ports and replica.info_ms and not replica.link.pending_commands:
+            if replica.address.port in ports and replica.info_ms and not _awaits_reply(replica):
                 _reconfigure_if_stray(state, replica)
 
 

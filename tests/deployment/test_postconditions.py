@@ -12,6 +12,7 @@ from pyredis_cluster.cluster.wire import MessageType
 from pyredis_cluster.commands.registry import COMMANDS
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.sentinel import links, shortcuts
 from tests.deployment.drivers import ByFault, ask
 from tests.support.up import up_with_faults
 
@@ -141,6 +142,18 @@ async def test_a_failover_needs_force_as_soon_as_the_primary_is_down():
             await cluster.fail_over(replica, limit_s=2)
         await cluster.fail_over(replica, force=True, limit_s=2)
         assert cluster.node_for("b") is replica
+
+
+async def test_a_sentinel_learns_of_a_new_node_after_it_has_lost_a_connection_during_the_handshake():
+    async with SentinelGroup(sentinels=1, quorum=1) as group:
+        sentinel = group.sentinels[0]
+        state, primary = sentinel.view, sentinel.view.masters[b"mymaster"]
+        links.close_both(state, primary.link)
+        shortcuts.poll(state, {group.primary.port})
+        links.close_command(state, primary.link)
+        await group.clock.advance(1.5)
+        added = await group.add_node()
+        assert added.port in [replica.address.port for replica in primary.replicas.values()]
 
 
 async def test_a_detached_replica_does_not_prevent_a_failover():
