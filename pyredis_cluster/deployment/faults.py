@@ -220,6 +220,15 @@ class NodeFaults:
         except CommandError:
             raise ValueError(f"this server has no client with the id {client_id!r}") from None
 
+    def disk_full(self) -> int:
+        """Make the server's writes to files fail with ENOSPC. No space is used, and no file is damaged.
+
+        As in Redis, clients get MISCONF once a write to the AOF has failed, or a background save if there are
+        save points. After `heal`, that lasts until the next such write or save succeeds. Returns the number
+        of the fault.
+        """
+        return int(self._call(self._faults.fill_disk))
+
     def hold_replication(self, *, seconds: float = 0, bytes: int = 0) -> int:
         """Delay the data that this replica gets from its primary, without closing the connection.
 

@@ -58,6 +58,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.cluster.asking import Asking
     from pyredis_cluster.server.cluster.driver import ClusterDriver
     from pyredis_cluster.server.cluster.migration.driver import MigrationDriver
+    from pyredis_cluster.server.faults.disk import FaultyDisk
     from pyredis_cluster.server.faults.network import FaultyNetwork
     from pyredis_cluster.server.migrate import Migrations
     from pyredis_cluster.server.sentinel.driver import SentinelDriver
@@ -104,14 +105,17 @@ class Server:
         if disk is None:
             disposable_directory = config.text("dir") if is_disposable else None
             disk = self._own_disk = SystemDisk(loop, self._directories.locate, disposable_directory)
-        self.disk: Disk = disk
+        self.underlying_disk = disk
+        """The disk without injected faults."""
+        self._faulty_disk = _faulty_disk(disk) if may_fail else None
+        self.disk: Disk = self._faulty_disk or disk
         self.freezer = Freezer(loop)
         self._stalls = Stalls(loop, self._loop_stalled)
         self.cron = Cron(self.call_later, lambda: self.state.now_ms, clock.monotonic_ns)
         self.stopping = Stopping(self)
         self.state = ServerState(_commands_of(config), config, self, clock, random_source)
-        if self._faulty_network is not None:
-            self.state.faults = _faults(self.state, self._faulty_network)
+        if self._faulty_network is not None and self._faulty_disk is not None:
+            self.state.faults = _faults(self.state, self._faulty_network, self._faulty_disk)
         self.clients = Clients(self)
         self.tls = Tls(config, self.log)
         self.listeners = Listeners(
@@ -196,6 +200,16 @@ class Server:
     def has_dropped_packets(self) -> bool:
         """Whether a fault has put any connection into a black hole since the start."""
         return self._faulty_network is not None and self._faulty_network.has_dropped_packets
+
+    @property
+    def has_met_full_disk(self) -> bool:
+        """Whether a fault has made any write to a file fail since the start."""
+        return self._faulty_disk is not None and self._faulty_disk.has_refused_writes
+
+    def end_disk_faults(self) -> None:
+        """Heal a full disk, so that the injected fault does not prevent the last save to a user's folder."""
+        if self.state.faults is not None:
+            self.state.faults.free_disk()
 
     def drop_connections(self, wire: str) -> int:
         """Close all connections of kind `wire`, such as `bus`. Return their number.
@@ -645,15 +659,22 @@ def _faulty(network: Network, random_source: Random) -> FaultyNetwork:
     return FaultyNetwork(network, random_source)
 
 
-def _faults(state: ServerState, network: FaultyNetwork) -> Faults:
+def _faulty_disk(disk: Disk) -> FaultyDisk:
+    from pyredis_cluster.server.faults.disk import FaultyDisk
+
+    return FaultyDisk(disk)
+
+
+def _faults(state: ServerState, network: FaultyNetwork, disk: FaultyDisk) -> Faults:
     from pyredis_cluster.execution.faults.replies import Faults
+    from pyredis_cluster.server.faults.disk import DiskFullFault
     from pyredis_cluster.server.faults.network import WireFault
 
     def bus_port_of(host: str, port: int) -> int | None:
         return None if state.cluster is None else state.cluster.bus_port_of(host, port)
 
     network.bus_port_of = bus_port_of
-    return Faults(state, partial(WireFault, network), network.drop)
+    return Faults(state, partial(WireFault, network), network.drop, partial(DiskFullFault, disk))
 
 
 def _commands_of(config: Config) -> Mapping[bytes, Command]:

@@ -78,7 +78,7 @@ async def observe_deployment(nodes):
     for at, node in enumerate(nodes):
         fields = [line.partition(":") for line in node.run("INFO", "everything").decode().splitlines()]
         seen |= {(at, name): value for name, _, value in fields if not RUNNING_FIGURES.search(name)}
-        disk = node.server.disk
+        disk = node.server.underlying_disk
         seen |= {
             (at, path): path.endswith(".conf") and normalize_conf(disk.read(path)) for path in disk._files
         }

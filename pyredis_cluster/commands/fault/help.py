@@ -58,6 +58,8 @@ WIRE <option> <value> [<option> <value>]...
 BLACKHOLE <milliseconds> [ID <client-id>]
     Lose all packets of that client, or of this node and its ports, for so long;
     with 0, until HEAL. Without ID, this connection is spared.
+DISKFULL
+    Make all writes to files fail with ENOSPC, until HEAL.
 NOTIFY <notification>
     Send a maintenance notification, and do nothing else. Notifications are:
     * MOVING <seconds> [<address>]

@@ -160,6 +160,21 @@ def fault_blackhole(call: Call, argv: list[bytes]) -> Reply:
     return faults_of(call).black_hole(duration_ms, client_id, call.session.connection)
 
 
+@fault.command(
+    "FAULT DISKFULL",
+    arity=2,
+    flags=FLAGS,
+    since=SINCE,
+    summary="Makes all writes to files fail, as on a full disk.",
+)
+def fault_diskfull(call: Call, argv: list[bytes]) -> Reply:
+    """FAULT DISKFULL
+
+    Replies with the id of the fault, which lasts until FAULT HEAL.
+    """
+    return faults_of(call).fill_disk()
+
+
 def _amount(word: bytes) -> float:
     amount = floating(word, _BAD_AMOUNT)
     if not 0 < amount < _MOST:

@@ -71,6 +71,7 @@ def _read_lasting_values(server: Server) -> list[object]:
         # Rewrites of the AOF leave files, and full syncs leave a backlog.
         server.background_job_count - server.persistence.own_job_count,
         server.persistence.last_save_ok,
+        server.has_met_full_disk,  # Its files may be outdated.
         server.has_dropped_packets,  # The kernel may still retransmit old requests.
         server.is_frozen or server.freezer.holds_background,
         server.migrations is not None,  # MIGRATE caches its connections.

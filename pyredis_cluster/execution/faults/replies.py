@@ -210,13 +210,20 @@ class Faults:
 
     `wire_fault` creates a network fault, which disturbs the server's connections. It takes a `WireTrouble`,
     and optionally the `Connection` of the client that it names, or else of the one that asks for it.
+    `disk_fault` creates a fault that makes the disk full.
     """
 
     def __init__(
-        self, server: ServerState, wire_fault: Callable[..., Fault], drop_connections: Callable[[str], int]
+        self,
+        server: ServerState,
+        wire_fault: Callable[..., Fault],
+        drop_connections: Callable[[str], int],
+        disk_fault: Callable[[], Fault],
     ) -> None:
         self._server = server
         self.wire_fault = wire_fault
+        self._disk_fault = disk_fault
+        self._filling_disk: set[int] = set()
         self._made = 0
         self.active: dict[int, Fault] = {}
         self._silenced: list[Session] = []
@@ -262,6 +269,17 @@ class Faults:
         """Whether the whole server is in a black hole."""
         return bool(self._cutting_off)
 
+    def fill_disk(self) -> int:
+        """Make all writes to files fail with ENOSPC. Returns the number of the fault."""
+        number = self.begin(self._disk_fault())
+        self._filling_disk.add(number)
+        return number
+
+    def free_disk(self) -> None:
+        """End the faults of `fill_disk`, and no others."""
+        for number in sorted(self._filling_disk):
+            self.heal(number)
+
     def heal(self, number: int) -> bool:
         """End a fault. Returns whether there was one with this number."""
         fault = self.active.pop(number, None)
@@ -271,6 +289,7 @@ class Faults:
         if (callback := self.on_end.pop(number, None)) is not None:
             callback()
         self._cutting_off.discard(number)
+        self._filling_disk.discard(number)
         self._update_gate()
         if self._server.observer is not None:
             self._server.observer.happened("fault_ended", number=number)

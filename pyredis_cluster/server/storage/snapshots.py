@@ -234,6 +234,8 @@ class Snapshots(interface.Snapshots):
         if self.is_saving:
             self._server.background.cancel()
         self._server.background.last_rdb_duration_s = -1
+        self.last_save_ok = True
+        self._judge_writes()
         self.changes_are_saved()
 
     def options(self, *, aof_base: bool = False, begun_ns: int = 0) -> RdbOptions:

@@ -362,6 +362,8 @@ class ServerGroup(ABC, Generic[_NodeT]):
         if self._deployment is not None:
             self._deployment.end()
         for node in self.nodes:
+            if node.is_up:
+                node.server.end_disk_faults()
             node.stop(save=False)
         self._deployment = None
         self._initial_ports.close()

@@ -42,4 +42,4 @@ class NodeServer(Server):
 
     @property
     def _has_acl_file_on_disk(self) -> bool:
-        return self.disk is not self.memory or self.memory.exists(self.config.path("aclfile"))
+        return self.underlying_disk is not self.memory or self.memory.exists(self.config.path("aclfile"))

@@ -112,6 +112,6 @@ class HistoryRecorder:
         )
         content = json.dumps(asdict(self._history)) + "\n"
         try:
-            server.disk.replace_content(server.config.in_directory(HISTORY_FILE), content.encode())
+            server.underlying_disk.replace_content(server.config.in_directory(HISTORY_FILE), content.encode())
         except OSError as error:
             server.log.warning(f"Cannot write {HISTORY_FILE}: {error.strerror}")

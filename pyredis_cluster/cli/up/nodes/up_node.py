@@ -196,6 +196,7 @@ class UpNode(LocalNode):
             return None
         if self._options.directory is None:
             self.server.log.set_level("nothing")  # The user has just asked for the shutdown.
+        self.server.end_disk_faults()
         self._warnings.take()  # Discard older warnings: only those of the shutdown can explain a failure.
         save, is_forced = self._shutdown_options(signal_name)
         return self._save_and_stop(save, force=force or is_forced)

@@ -80,6 +80,7 @@ class UpServer(Server):
         needs_snapshot = (
             self.has_changes and bool(self.config.save_points) and not self.append_only.has_all_data
         )
+        self.end_disk_faults()
         if needs_snapshot and not self.stopped.is_set():
             if self.persistence.is_saving:
                 self.background.cancel()
