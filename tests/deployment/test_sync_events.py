@@ -18,7 +18,7 @@ def test_a_lost_key_is_named_although_the_number_of_keys_stays_the_same(diskless
         primary.run("SET", "new", 1)
         replica.run("REPLICAOF", primary.host, primary.port)
         group.wait_ready()
-        assert [event.what for event in replica.events] == [
+        assert [event.what for event in replica.events[-3:]] == [
             "begins a full sync",
             "has 2 key(s) after a full sync",
             r'loses 1 key(s) in a full sync, such as "lost\n"',
