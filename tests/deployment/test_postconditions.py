@@ -145,13 +145,14 @@ async def test_a_failover_needs_force_as_soon_as_the_primary_is_down():
 
 
 async def test_a_sentinel_learns_of_a_new_node_after_it_has_lost_a_connection_during_the_handshake():
-    async with SentinelGroup(sentinels=1, quorum=1) as group:
+    async with SentinelGroup(sentinels=1, quorum=1, config={"requirepass": "secret"}) as group:
         sentinel = group.sentinels[0]
         state, primary = sentinel.view, sentinel.view.masters[b"mymaster"]
         links.close_both(state, primary.link)
         shortcuts.poll(state, {group.primary.port})
         links.close_command(state, primary.link)
-        await group.clock.advance(1.5)
+        shortcuts.poll(state, {group.primary.port})
+        await group.clock.advance(0.5)
         added = await group.add_node()
         assert added.port in [replica.address.port for replica in primary.replicas.values()]
 
