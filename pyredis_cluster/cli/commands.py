@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
@@ -225,7 +226,11 @@ def ps(is_json: bool) -> int:
 @click.option(
     "--name", metavar="NAME", default="", help="Choose the deployment by name, if several use the same port."
 )
-def node(action: str, addresses: tuple[str, ...], name: str) -> int:
+@click.option("--redis-version", metavar="VERSION", help="Start or restart as this version of Redis.")
+@click.option("--valkey-version", metavar="VERSION", help="Start or restart as this version of Valkey.")
+def node(
+    action: str, addresses: tuple[str, ...], name: str, redis_version: str | None, valkey_version: str | None
+) -> int:
     """Stop, start or pause nodes of a running `up`, detached or not.
 
     `stop` shuts a node down, which saves its data if you used `up --dir`. `kill` stops it without saving, as
@@ -234,14 +239,20 @@ def node(action: str, addresses: tuple[str, ...], name: str) -> int:
 
     To see a failover, kill a primary, as in `node kill 7000`, and run `status --watch`. In a cluster, it
     begins after 15 seconds, unless you give `up` a shorter --cluster-node-timeout.
+
+    To rehearse an upgrade, restart one node after another, as in `node restart 7003 --redis-version 8.6`.
     """
     from pyredis_cluster.cli.up.background.node_control import NodeSelector, control_nodes
+    from pyredis_cluster.deployment.configuration.directives import with_version
 
     try:
         selectors = [NodeSelector.parse(address) for address in addresses]
+        version = with_version({}, redis_version, valkey_version)
     except ValueError as error:
-        raise click.UsageError(str(error)) from None
-    control_nodes(action, selectors, name)
+        raise click.UsageError(re.sub(r"(redis|valkey)_version", r"--\1-version", str(error))) from None
+    if version and action not in ("start", "restart"):
+        raise click.UsageError(f"Only `start` and `restart` accept a version, not `{action}`.")
+    control_nodes(action, selectors, name, version)
     return 0
 
 

@@ -10,6 +10,10 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, overload
 
+from pyredis_cluster.deployment.configuration.changes import (
+    NodeChanges,
+    Overrides,
+)
 from pyredis_cluster.deployment.cuts import Cuts
 from pyredis_cluster.deployment.data.clearing import clear, delete_data, was_used
 from pyredis_cluster.deployment.data.snapshot import Data, restore_snapshot, take_snapshot
@@ -19,6 +23,7 @@ from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
 from pyredis_cluster.server import real_time
 from pyredis_cluster.server.errors import StartError, StateError
+from pyredis_cluster.server.storage.load_at_start import keep_loading
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.initial_data.keeper import DataKeeper
@@ -76,6 +81,8 @@ class LocalNode(ABC):
         self.endpoint_port = 0
         """The port of the endpoint (the address that follows the primary) while this node has it; else 0."""
         self.cuts = Cuts()
+        self._original_port = port
+        self._overrides = Overrides()
         self._data_keeper: DataKeeper | None = None
         self._handover: Handover | None = None
         """The in-memory data of a killed server, which the next start takes instead of reading files."""
@@ -91,6 +98,7 @@ class LocalNode(ABC):
         """The original values of the directives, which `clear` restores."""
         self._timeline: Timeline | None = None
         self._restarting: asyncio.Task[None] | None = None
+        self._slow_start: asyncio.Task[None] | None = None
 
     def __repr__(self) -> str:
         return f"<Node {self.address}{'' if self.is_up else ' (down)'}>"
@@ -106,6 +114,19 @@ class LocalNode(ABC):
         With `only_snapshot`, delete only the RDB file of the running server. Otherwise, delete all files of
         the stopped server.
         """
+
+    @abstractmethod
+    def _changing_files(self, changes: NodeChanges) -> contextlib.AbstractContextManager[None]:
+        """Return a context for a start, which adapts the files to `changes` and restores them on an error."""
+
+    def _set_overrides(self, overrides: Overrides) -> None:
+        self._overrides = overrides
+        self.port = overrides.port or self._original_port
+        if self._server is not None:
+            self._server.state.checks_rdb_version = overrides.checks_rdb_version
+
+    def _forget_config_file(self) -> None:  # noqa: B027
+        """Undo any CONFIG REWRITE, if the node's redis.conf is only in memory."""
 
     def _remember_snapshot(self) -> None:  # noqa: B027
         """Remember the RDB file from a new replica's first full sync, so that a reset can restore it."""
@@ -207,12 +228,14 @@ class LocalNode(ABC):
         self._cancel_restart()
         self._is_prepared = True
         server.handover = self._handover
+        server.state.checks_rdb_version = self._overrides.checks_rdb_version
         server.listeners.endpoint_port = self.endpoint_port
         if self._profile is not None:
             from pyredis_cluster.deployment.profiles.service import ProfiledService
 
-            server.state.set_service(ProfiledService(self._profile, self.port))
-            server.state.service_release = self._profile.choose_reported_release(server.config.version)
+            profile = self._profile.with_version_from(self._overrides.directives)
+            server.state.set_service(ProfiledService(profile, self.port))
+            server.state.service_release = profile.choose_reported_release(server.config.version)
         server.shows_logo = server.config.flag("always-show-logo")
         server.stopping.start_again = self._start_after
         server.stopping.on_stop.append(lambda: self._record_event("stopped"))
@@ -220,7 +243,6 @@ class LocalNode(ABC):
         self.report_to(self._timeline)
         return server
 
-    @final
     async def start(self) -> None:
         """Start the server with the files on its disk, and wait until it accepts clients.
 
@@ -231,15 +253,33 @@ class LocalNode(ABC):
             self.prepare()
             self._record_event("started")
         self._is_prepared = False
+        server = self.server
         try:
-            await self.server.start()
+            await server.start()
         except StartError as error:
             fallback_message = (
                 f"The server on {self.address} cannot start, and its `loglevel` hides the reason."
             )
             raise StartError(self._explain_start() or str(error) or fallback_message) from None
-        self._handover = None
-        self._on_started()
+        if server is self._latest:  # Otherwise the node was restarted while this server was loading.
+            self._handover = None
+            self._on_started()
+
+    async def _start_slowly(self, loading_s: float) -> None:
+        """Start the server, and return when it has read its files. It then loads for `loading_s` more."""
+        server = self.prepare()
+        self._record_event("started")
+        has_read_files: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+
+        async def linger() -> None:
+            has_read_files.set_result(None)
+            await keep_loading(server, loading_s)
+
+        server.after_reading = linger
+        start = self._slow_start = asyncio.ensure_future(self.start())
+        await asyncio.wait((start, has_read_files), return_when=asyncio.FIRST_COMPLETED)
+        if start.done():
+            start.result()
 
     def _start_after(self, delay_s: float) -> None:
         """Schedule a start in `delay_s` seconds, for DEBUG RESTART.
@@ -284,7 +324,6 @@ class LocalNode(ABC):
             self.server.shutdown(save=save, now=True, force=True)
         self._server = None
 
-    @final
     async def restart(self) -> None:
         """Stop the server if it runs, and start it again. Raises StartError if it cannot start."""
         self.stop()
@@ -388,6 +427,36 @@ class LocalNode(ABC):
         self._last_cleared_server = self.server
 
 
+def set_overrides(node: LocalNode, overrides: Overrides) -> None:
+    """Replace the lasting changes of a node. Its port and directives apply to the next server."""
+    node._set_overrides(overrides)
+
+
+async def start_changed(node: LocalNode, changes: NodeChanges) -> None:
+    """Start a node whose overrides already include `changes`. A StartError leaves its files as they were."""
+    with node._changing_files(changes):
+        if changes.loading_s:
+            await node._start_slowly(changes.loading_s)
+        else:
+            await node.start()
+
+
+async def restart_as_configured(node: LocalNode) -> None:
+    """Kill a node, and start it with its data files, but without the changes to its redis.conf."""
+    node.kill()
+    node._forget_config_file()
+    await node.start()
+
+
+def has_user_files(node: LocalNode) -> bool:
+    """Return whether the node's files belong to the user, and so must not be deleted."""
+    try:
+        node._require_own_files()
+    except StateError:
+        return True
+    return False
+
+
 def get_data_keeper(node: LocalNode) -> DataKeeper | None:
     """Return the object that restores the node's initial data, or None if a reset empties the node."""
     return node._data_keeper
@@ -440,10 +509,8 @@ async def prepare_clearing(node: LocalNode) -> bool:
             break
         for _ in range(_LOOP_ITERATIONS_PER_CHECK):  # Let the event loop read more data from the sockets.
             await asyncio.tasks.sleep(0)
-    try:
-        node._require_own_files()
-    except StateError:
-        return True  # The files belong to the user, so a restart without them is not an option.
+    if has_user_files(node):
+        return True  # A restart without the files is not an option.
     return node._unclearable_state is not None and node._unclearable_state.matches(server)
 
 

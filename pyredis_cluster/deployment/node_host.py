@@ -6,6 +6,10 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Generic, TypeVar
 
+from pyredis_cluster.deployment.configuration.changes import (
+    NodeChanges,
+    Overrides,
+)
 from pyredis_cluster.deployment.node import Member
 
 if TYPE_CHECKING:
@@ -45,11 +49,22 @@ class NodeHost(ABC, Generic[MemberT]):
         """Create another node on a free port, without starting it."""
 
     @abstractmethod
+    def reserve_port(self) -> int:
+        """Return a free port to which a node can move."""
+
+    @abstractmethod
+    def check_changes(self, node: MemberT, changes: NodeChanges, overrides: Overrides) -> None:
+        """Check a start with `changes`, after which the node would have `overrides`.
+
+        Raises ValueError if the node refuses them, and StartError if another program has the new port.
+        """
+
+    @abstractmethod
     async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
         """Await `start()`, which starts all nodes, and add the cause to the error if it fails."""
 
     def release_added_nodes(self) -> None:
-        """Release the ports of the nodes from `new_node`, because a reset has removed these nodes."""
+        """Release the ports from `new_node` and `reserve_port`, which no node has after a reset."""
 
     def record_primary(self, primary: MemberT) -> None:
         """Remember a failover without sentinels for the next start, also for the servers that are down."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from dataclasses import replace
 from typing import Final
 
 from pyredis_cluster.deployment.node import LocalNode, Member, set_cuts
@@ -49,6 +50,17 @@ async def join_side(new: Member, neighbor: Member, nodes: Collection[Member]) ->
         for trouble in list(node.cuts.troubles):
             if trouble.peer == (neighbor.host, neighbor.port):
                 await _block_traffic(node, new, blocks_in=trouble.blocks_in, blocks_out=trouble.blocks_out)
+
+
+async def move_cuts(moved: Member, old_port: int, nodes: Collection[Member]) -> None:
+    """Keep a node on its side of all partitions after its port has changed."""
+    old_address = moved.host, old_port
+    for node in nodes:
+        troubles = [
+            replace(trouble, peer=(moved.host, moved.port)) if trouble.peer == old_address else trouble
+            for trouble in node.cuts.troubles
+        ]
+        await _update_cuts(node, troubles)
 
 
 async def forget_cuts(removed: Member, nodes: Collection[Member]) -> None:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
+from pyredis_cluster.server.errors import UnsupportedError
 from pyredis_cluster.server.net.inheritance import not_inherited
 from pyredis_cluster.server.net.originals import Socket
 from pyredis_cluster.socket_errors import reason_of
@@ -23,6 +24,7 @@ from pyredis_cluster.socket_errors import reason_of
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
+HIGHEST_PORT: Final = 65535
 LOCALHOST: Final = ("127.0.0.1", "::1")
 _REPLY_LIMIT_S: Final = 2.0
 _QUESTION: Final = b"HEAD / HTTP/1.1\r\n\r\n"
@@ -58,6 +60,14 @@ def ports_of(config: Config) -> list[int]:
         chosen_port = config.integer("cluster-port") if config.has("cluster-port") else 0
         ports.append(chosen_port or client_port + BUS_PORT_OFFSET)
     return [port for port in ports if port]
+
+
+def list_new_ports(old: Config, new: Config) -> list[int]:
+    """Return the ports that only the `new` configuration uses. Raises ValueError for one that is too high."""
+    ports = [port for port in ports_of(new) if port not in ports_of(old)]
+    if max(ports, default=0) > HIGHEST_PORT:
+        raise UnsupportedError(f"port {new.client_port} is too high: the cluster bus would need {max(ports)}")
+    return ports
 
 
 def find_conflicts(addresses: Sequence[str], ports: Iterable[int]) -> list[Conflict]:

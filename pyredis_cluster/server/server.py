@@ -6,7 +6,7 @@ import asyncio
 import random
 import signal
 from collections import ChainMap
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
@@ -142,6 +142,8 @@ class Server:
         """Whether the start has loaded all data. Until then, no data file may be replaced."""
         self.on_loaded: list[Callable[[], None]] = []
         """Callbacks that run once `has_loaded` is set, before any client is served. May raise StartError."""
+        self.after_reading: Callable[[], Awaitable[None]] | None = None
+        """Awaited when the start has read the data files, before `has_loaded` is set."""
         self.handover: Handover | None = None
         """The data that `start` loads instead of the RDB file."""
         self.persistence = Snapshots(self)
@@ -354,6 +356,10 @@ class Server:
             return
         if self.cluster is not None:
             check_databases(self)
+        if self.after_reading is not None:
+            await self.after_reading()
+            if self.stopped.is_set():
+                return
         self.has_loaded = True
         for callback in self.on_loaded:
             callback()

@@ -46,7 +46,7 @@ FORWARDINGS = {
         Node,
         "_node",
         "events is_up is_paused is_replica kill stop pause resume snapshot restore run",
-        thread_safe="url certificates",
+        thread_safe="address url certificates",
     ),
     "RemoteServer": Forwarding(ServerNode, "_node", "story heal"),
     "RemoteClusterNode": Forwarding(ClusterNode, "_node", "node_id primary_id slots"),

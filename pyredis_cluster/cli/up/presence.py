@@ -20,6 +20,9 @@ from pyredis_cluster.cli.up.nodes.node_actions import act_on_node
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.report import SENTINEL, NodeReport
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.deployment.configuration.changes import (
+    NodeChanges,
+)
 
 _READY_LIMIT_S: Final = 60.0
 """How long a repeated `up --detach` waits for the nodes that it has started."""
@@ -115,6 +118,8 @@ class Presence:
                     return await self._start_ended_nodes()
                 case ["node", str(action), int(port)]:
                     return await act_on_node(self._fleet, action, port)
+                case ["node", str(action), int(port), dict(version)]:
+                    return await act_on_node(self._fleet, action, port, NodeChanges(version))
         raise UpError(
             "The deployment was started by another version of pyredis-cluster, which does not support this"
             " request. Restart it with `down` and `up`."
@@ -167,7 +172,7 @@ class Presence:
             return NodeView(
                 member.host, member.port, report.role, await member.query(UpNode.run_state) or "down"
             )
-        role = SENTINEL if member.port in self._nodes.options.shape.sentinel_ports else None
+        role = SENTINEL if self._fleet.node_plans[member].is_sentinel else None
         # A process that runs but does not answer was suspended by a signal.
         return NodeView(member.host, member.port, role, "paused" if member.is_up else "down")
 

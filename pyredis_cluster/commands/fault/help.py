@@ -90,8 +90,19 @@ NODE <port> <action>
     * REPLACE [PAUSE <milliseconds>] [GRACE <seconds>]
       Replace it, with maintenance notifications. Writes wait during PAUSE, and
       old connections are closed after GRACE.
-ADD [REPLICAOF <port>]
-    Start another node, and return its port.
+    START, RESTART and REBOOT accept these options:
+    * REDIS-VERSION <version>, VALKEY-VERSION <version>
+      Come back as that version.
+    * CONFIG <directive> <value>
+      Change a directive that CONFIG SET allows. May be repeated.
+    * PORT <port>
+      Move to that port, or with 0 to a free one, and return it.
+    * LOSE-FILES
+      Start without the data files and nodes.conf.
+    * LOADING <milliseconds>
+      Stay in the loading state for that long.
+ADD [REPLICAOF <port>] [<option> ...]
+    Start another node, and return its port. Accepts a version and CONFIG.
 FAILOVER [<port> [FORCE]]
     Let a replica take over, in a cluster the one on that port; reply afterwards.
 PARTITION <port> [<port> ...] [FROM <port> [<port> ...]] [ONEWAY]

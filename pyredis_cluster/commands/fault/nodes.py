@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from pyredis_cluster.commands.fault.performing import parse_port, perform, reply_later
 from pyredis_cluster.commands.fault.replies import FLAGS, SINCE, fault
+from pyredis_cluster.commands.fault.start_options import parse_start_options
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.interfaces.control import Operation, replacement_reply
 from pyredis_cluster.execution.maintenance.replacement import Schedule, replace_endpoint
@@ -20,14 +21,12 @@ _BAD_TIME = CommandError("ERR time is moved on by milliseconds, up to 100 years"
 _BAD_GRACE = CommandError("ERR GRACE takes whole seconds, above 0")
 _BOTH_SIDES = CommandError("ERR a node cannot be on both sides of a partition")
 _FOR_EVER_MS = float("inf")
-_PLAIN_ACTIONS: dict[bytes, Operation] = {
-    b"KILL": "kill",
-    b"START": "start",
-    b"RESTART": "kill_and_start",
-    b"REBOOT": "restart",
-    b"RESUME": "resume",
-    b"REMOVE": "remove",
-}
+_PLAIN_ACTIONS: dict[bytes, Operation] = {b"KILL": "kill", b"RESUME": "resume", b"REMOVE": "remove"}
+_STARTS: dict[bytes, Operation] = {b"START": "start", b"RESTART": "kill_and_start", b"REBOOT": "restart"}
+_SETTINGS_SYNTAX = (
+    "[REDIS-VERSION redis-version | VALKEY-VERSION valkey-version]"
+    " [CONFIG directive value [CONFIG directive value ...]]"
+)
 _SAVING: dict[tuple[bytes, ...], bool | None] = {(): None, (b"SAVE",): True, (b"NOSAVE",): False}
 
 
@@ -37,7 +36,9 @@ _SAVING: dict[tuple[bytes, ...], bool | None] = {(): None, (b"SAVE",): True, (b"
     flags=FLAGS,
     since=SINCE,
     syntax=(
-        "port action=<KILL | stop=(STOP [SAVE | NOSAVE]) | START | RESTART | REBOOT"
+        "port action=<KILL | stop=(STOP [SAVE | NOSAVE])"
+        f" | start=(<START | RESTART | REBOOT> {_SETTINGS_SYNTAX}"
+        " [PORT new-port] [LOSE-FILES] [LOADING milliseconds])"
         " | pause=(PAUSE [milliseconds]) | RESUME | REMOVE"
         " | replace=(REPLACE [PAUSE milliseconds] [GRACE seconds])>"
     ),
@@ -48,7 +49,7 @@ def fault_node(call: Call, argv: list[bytes]) -> Reply:
 
     OK when it is done. There is no reply if a client ends the node it is connected to. Raises an error if
     there is no such node, or if it is in the wrong state. REPLACE replies with the `port` of the new node and
-    the number of `closed` connections.
+    the number of `closed` connections. A start with PORT replies with the new port.
     """
     port = parse_port(argv[2])
     action, arguments = argv[3].upper(), argv[4:]
@@ -58,6 +59,8 @@ def fault_node(call: Call, argv: list[bytes]) -> Reply:
         return perform(call, argv, "pause", port, _duration_ms(arguments))
     if action == b"STOP" and (saving := tuple(map(bytes.upper, arguments))) in _SAVING:
         return perform(call, argv, "stop", port, _SAVING[saving])
+    if action in _STARTS:
+        return perform(call, argv, _STARTS[action], port, parse_start_options(arguments))
     if arguments or action not in _PLAIN_ACTIONS:
         raise SYNTAX_ERROR
     return perform(call, argv, _PLAIN_ACTIONS[action], port)
@@ -99,16 +102,24 @@ def _duration_ms(arguments: list[bytes]) -> float:
 
 
 @fault.command(
-    "FAULT ADD", arity=-2, flags=FLAGS, since=SINCE, syntax="[REPLICAOF port]", summary="Starts another node."
+    "FAULT ADD",
+    arity=-2,
+    flags=FLAGS,
+    since=SINCE,
+    syntax=f"[REPLICAOF port] {_SETTINGS_SYNTAX}",
+    summary="Starts another node.",
 )
 def fault_add(call: Call, argv: list[bytes]) -> Reply:
-    """FAULT ADD [REPLICAOF port]
+    """FAULT ADD [REPLICAOF port] [option ...]
 
     The port of the new node: in a cluster a primary without slots or a replica, elsewhere a replica.
     """
-    if argv[2:] and (len(argv) != 4 or argv[2].upper() != b"REPLICAOF"):
-        raise SYNTAX_ERROR
-    return perform(call, argv, "add", parse_port(argv[3]) if argv[2:] else 0)
+    words = argv[2:]
+    primary_port = 0
+    if len(words) >= 2 and words[0].upper() == b"REPLICAOF":
+        primary_port = parse_port(words[1])
+        words = words[2:]
+    return perform(call, argv, "add", primary_port, parse_start_options(words, is_new=True))
 
 
 @fault.command(

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
+from pyredis_cluster.deployment.configuration.changes import (
+    NodeChanges,
+)
+from pyredis_cluster.deployment.configuration.directives import with_version
 from pyredis_cluster.deployment.node import LocalNode, Member, stop
-from pyredis_cluster.execution.interfaces.control import Operation, replacement_reply
+from pyredis_cluster.execution.interfaces.control import Operation, StartOptions, replacement_reply
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.server.errors import MissingError, StartError, StateError, UnsupportedError
@@ -71,13 +75,14 @@ class FaultOperations:
 
         With `is_up=True` the node must be running, with False it must be down, and with None either is fine.
         """
-        for node in self._deployment.nodes:
-            if node.port == port:
-                if is_up is not None and node.is_up != is_up:
-                    raise MissingError(f"the node on port {port} is {'down' if is_up else 'running'}")
-                found: Member = node
-                return found
-        raise MissingError(f"there is no node on port {port} in this deployment")
+        # A node may have moved to the port of another that is down.
+        nodes: list[Member] = [node for node in self._deployment.nodes if node.port == port]
+        if not nodes:
+            raise MissingError(f"there is no node on port {port} in this deployment")
+        fitting = [node for node in nodes if is_up in (None, node.is_up)]
+        if not fitting:
+            raise MissingError(f"the node on port {port} is {'down' if is_up else 'running'}")
+        return max(fitting, key=lambda node: node.is_up)
 
     async def _kill(self, port: int) -> None:
         await self._find_node(port).call(LocalNode.kill)
@@ -85,17 +90,35 @@ class FaultOperations:
     async def _stop(self, port: int, save: bool | None) -> None:
         await self._find_node(port).call(stop, save)
 
-    async def _start(self, port: int) -> None:
-        await self._find_node(port, is_up=False).call(LocalNode.start)
+    async def _start(self, port: int, options: StartOptions | None = None) -> int | None:
+        node = self._find_node(port, is_up=False)
+        if options is not None:
+            return await self._start_changed(node, options)
+        await node.call(LocalNode.start)
         await self._deployment.move_endpoint()
+        return None
 
-    async def _kill_and_start(self, port: int) -> None:
+    async def _kill_and_start(self, port: int, options: StartOptions | None = None) -> int | None:
+        if options is not None:
+            return await self._start_changed(self._find_node(port), options, lambda: self._kill(port))
         await self._kill(port)
-        await self._start(port)
+        return await self._start(port)
 
-    async def _restart(self, port: int) -> None:
-        await self._find_node(port, is_up=None).call(LocalNode.restart)
+    async def _restart(self, port: int, options: StartOptions | None = None) -> int | None:
+        node = self._find_node(port, is_up=None)
+        if options is not None:
+            return await self._start_changed(node, options, lambda: self._stop(port, None))
+        await node.call(LocalNode.restart)
         await self._deployment.move_endpoint()
+        return None
+
+    async def _start_changed(
+        self, node: Member, options: StartOptions, stop_first: Callable[[], Awaitable[None]] | None = None
+    ) -> int | None:
+        """Start a node with options. Return its port if they include a new one."""
+        async with self._restart_lock:
+            await self._deployment.start_node(node, _to_changes(options), stop_first)
+        return None if options.port is None else node.port
 
     async def _pause(self, port: int, duration_ms: float) -> None:
         await self._find_node(port).call(LocalNode.pause, duration_ms / 1000)
@@ -107,10 +130,10 @@ class FaultOperations:
         successor, closed_count = await self._deployment.replace_node(self._find_node(port), schedule)
         return replacement_reply(successor.port, closed_count)
 
-    async def _add(self, primary_port: int) -> int:
+    async def _add(self, primary_port: int, options: StartOptions | None = None) -> int:
         """Add a node and return its port. If `primary_port` is not 0, it replicates the node on that port."""
         primary = self._find_node(primary_port) if primary_port else None
-        node: Member = await self._deployment.add_node(primary)
+        node: Member = await self._deployment.add_node(primary, _to_changes(options or StartOptions()))
         return node.port
 
     async def _remove(self, port: int) -> None:
@@ -195,6 +218,14 @@ class FaultOperations:
         """Return the events of all nodes: as maps if `has_fields` is true, or else as lines of text."""
         events = self._deployment.node_host.timeline.events
         return [_event_to_map(event) if has_fields else str(event).encode() for event in events]
+
+
+def _to_changes(options: StartOptions) -> NodeChanges:
+    try:
+        directives = with_version(options.config, options.redis_version, options.valkey_version)
+    except ValueError as error:
+        raise UnsupportedError(str(error)) from None
+    return NodeChanges(directives, options.port, options.lose_files, options.loading_ms / 1000)
 
 
 def _event_to_map(event: Event) -> dict[bytes, object]:

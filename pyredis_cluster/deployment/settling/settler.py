@@ -40,7 +40,7 @@ class Settler(Generic[_MemberT]):
 
     async def find_reachable(self) -> dict[_MemberT, NodeState]:
         """Return the nodes that are neither down, paused nor cut off, each with its state."""
-        nodes = {node.port: node for node in self._list_nodes()}
+        nodes = {node.port: node for node in self._list_nodes() if node.is_up}
         answers = [await node.query(read_state) for node in nodes.values()]
         states = [state for state in answers if state is not None]
         return {nodes[state.port]: state for state in select_reachable(states)}

@@ -8,15 +8,21 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final, Generic
 
+from pyredis_cluster.deployment.configuration.changes import (
+    NO_CHANGES,
+    NodeChanges,
+)
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import (
     LocalNode,
     Member,
     clear_to_initial_data,
+    has_user_files,
     needs_clearing,
     prepare_clearing,
     remember_initial_state,
+    restart_as_configured,
 )
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.node_state import (
@@ -38,6 +44,7 @@ from pyredis_cluster.deployment.readiness import (
 )
 from pyredis_cluster.deployment.settling.conditions import EarlierWrites
 from pyredis_cluster.deployment.settling.settler import Settler
+from pyredis_cluster.deployment.shapes.node_changer import NodeChanger
 from pyredis_cluster.deployment.waiting import Deadline, WaitTimeoutError, describe_timeout, now_s, until
 from pyredis_cluster.server.errors import StartError, StateError, UnsupportedError
 
@@ -73,6 +80,7 @@ class Deployment(ABC, Generic[MemberT]):
         self._initial_nodes = list(nodes)
         self._initial_fingerprints: list[Fingerprint | None] = []
         self._settler = Settler(lambda: self.nodes)
+        self._changer = NodeChanger(node_host, lambda: self.nodes)
         self._operations: dict[asyncio.Task[Any], bool] = {}
         """Maps each task that is in `run_unless_reset` to whether a reset has cancelled it."""
 
@@ -136,6 +144,37 @@ class Deployment(ABC, Generic[MemberT]):
         await self.node_host.supervise(start)
         if self.endpoint is not None and not self.has_ended:
             self.endpoint.follow(self._choose_endpoint_holder)
+
+    async def start_node(
+        self, node: MemberT, changes: NodeChanges, stop_first: Callable[[], Awaitable[None]] | None = None
+    ) -> None:
+        """Start one node with `changes`. If it runs, `stop_first` stops it once they have been checked.
+
+        Raises ValueError for changes that are refused, and StartError.
+        """
+        if node.is_up and stop_first is None:
+            raise StateError(f"the server on {node.host}:{node.port} is already running")
+        changes = self._check_changes(node, changes)
+        if node.is_up and stop_first is not None:
+            await stop_first()
+        await self._changer.start(node, changes)
+        self._settler.removed.discard(node.port)
+        await self.move_endpoint()
+
+    def _check_changes(self, node: MemberT, changes: NodeChanges) -> NodeChanges:
+        """Raise ValueError or StartError for impossible `changes`. Return them with a free port for 0."""
+        if changes == NO_CHANGES:
+            return changes
+        if changes.lose_files:
+            self._require_temporary_nodes("cannot lose their files, because that would delete your data")
+        if changes.port is not None:
+            self._require_temporary_nodes("cannot move, because the directory stores a fixed list of ports")
+        if changes.has_version:
+            self._require_temporary_nodes(
+                "cannot change their version one by one, because the next `up` might not read their files."
+                " Rehearse on a copy of the data with `up --load DIR`"
+            )
+        return self._changer.check(node, changes)
 
     async def move_endpoint(self) -> None:
         """Give the endpoint to the node that should have it now, without waiting for the next check."""
@@ -219,6 +258,7 @@ class Deployment(ABC, Generic[MemberT]):
             if self._is_clock_frozen:
                 sentences.append("The servers' clock is frozen: unfreeze or advance it.")
             problems = await describe_problems(self.nodes, has_managed_failover=self.has_managed_failover)
+            sentences += await self._changer.describe_missed_moves()
             sentences += problems or [error.obstacle]
             raise TimeoutError(" ".join(dict.fromkeys(sentences)).strip()) from None
 
@@ -283,14 +323,23 @@ class Deployment(ABC, Generic[MemberT]):
         their files are deleted, and they are started again.
         """
         self._require_temporary_nodes("are not reset, because that would delete the data in the directory")
+        await self._undo_changes_keeping_files()
         if not await self.clear():
             await self._cancel_operations()
             await self._set_nodes(self._initial_nodes)
+            await self._changer.undo()
             self.node_host.release_added_nodes()
             await self._start_all(self._rewind_clock_and_launch, forget=True)
             await self._load_initial_data()
             await self._remember_initial_state()
             self.node_host.timeline.begin()
+
+    async def _undo_changes_keeping_files(self) -> None:
+        """Restart a changed `Server` with `dir` as it was. Its files rule out a start from scratch."""
+        node = self.nodes[0]
+        if self._changer.has_changes and self.node_host.is_local and await node.call(has_user_files):
+            await self._changer.undo()
+            await node.call(restart_as_configured)
 
     async def _rewind_clock_and_launch(self) -> None:
         """Undo any change that a test has made to the servers' time, and then start the servers."""
@@ -305,6 +354,8 @@ class Deployment(ABC, Generic[MemberT]):
         unless the server is paused, has faults, or has unprocessed input.
         """
         if self._operations or not all(await self._call_each(self.running, prepare_clearing)):
+            return False
+        if self._changer.has_changes:
             return False
         movable = self.node_host.movable
         if self.nodes != self._initial_nodes or (movable is not None and movable.was_moved):
@@ -382,10 +433,10 @@ class Deployment(ABC, Generic[MemberT]):
         return node, await node.call(replace_standalone, schedule)
 
     @abstractmethod
-    async def add_node(self, primary: MemberT | None = None) -> MemberT:
+    async def add_node(self, primary: MemberT | None = None, changes: NodeChanges = NO_CHANGES) -> MemberT:
         """Start another node, as a replica of `primary` if that is given. Raises StartError."""
 
-    async def _start_new_node(self, neighbor: MemberT) -> MemberT:
+    async def _start_new_node(self, neighbor: MemberT, changes: NodeChanges) -> MemberT:
         """Add a node on the same side of any partition as `neighbor`, and start it. Raises StartError."""
         self._require_temporary_nodes(
             "cannot be added or replaced, because the directory stores a fixed list of ports"
@@ -394,8 +445,9 @@ class Deployment(ABC, Generic[MemberT]):
         self.nodes.append(node)
         self._settler.removed.discard(node.port)
         try:
-            await node.call(LocalNode.start)
-        except StartError:
+            await self._changer.start(node, self._check_changes(node, changes))
+        except (StartError, ValueError):
+            await node.call(LocalNode.kill)
             self.nodes.remove(node)
             raise
         await join_side(node, neighbor, self.nodes)

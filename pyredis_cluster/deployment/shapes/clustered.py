@@ -17,6 +17,10 @@ from pyredis_cluster.deployment.cluster.slot_migration import (
     find_slot_owners,
     prepare_migration_source,
 )
+from pyredis_cluster.deployment.configuration.changes import (
+    NO_CHANGES,
+    NodeChanges,
+)
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data, has_same_owners
 from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver, is_replica
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
@@ -108,6 +112,7 @@ class ClusterDeployment(Deployment[MemberT]):
                 " nodes, and wait for the cluster to recover"
             )
         ports = tuple(node.port for node in self.nodes)
+        self._nodes_by_port.update(zip(ports, self.nodes, strict=True))  # Nodes may have moved.
         nodes_conf = tuple(await self._call_each(self.nodes, _render_nodes_conf))
         data: list[Data | None] = []
         for node in self.nodes:
@@ -125,8 +130,9 @@ class ClusterDeployment(Deployment[MemberT]):
                 "cannot restore a snapshot with different roles or slots, because that would delete their"
                 " files"
             )
-            if self._nodes_by_port.keys() >= set(snapshot.ports):
-                await self._set_nodes([self._nodes_by_port[port] for port in snapshot.ports])
+            known = [self._nodes_by_port[port] for port in snapshot.ports if port in self._nodes_by_port]
+            if len(set(known)) == len(snapshot.ports):
+                await self._set_nodes(known)
             elif (count := len(snapshot.ports)) != len(self.nodes):  # The snapshot is of another cluster.
                 raise UnsupportedError(
                     f"cannot restore a snapshot of {count} nodes on a cluster of {len(self.nodes)}"
@@ -160,7 +166,7 @@ class ClusterDeployment(Deployment[MemberT]):
             yield
             await self._settler.wait_for_agreement()
 
-    async def add_node(self, primary: MemberT | None = None) -> MemberT:
+    async def add_node(self, primary: MemberT | None = None, changes: NodeChanges = NO_CHANGES) -> MemberT:
         """Start a new node, and return it when the reachable nodes know it and its role.
 
         It becomes a replica of `primary` if that is given, or else a primary without slots. A replica may
@@ -173,7 +179,7 @@ class ClusterDeployment(Deployment[MemberT]):
             await self._settler.require_reachable(neighbor)
             if primary is not None and await primary.call(is_replica):
                 raise CommandError("ERR I can only replicate a master, not a replica.")
-            node = await self._start_new_node(neighbor)
+            node = await self._start_new_node(neighbor, changes)
             self._nodes_by_port[node.port] = node
             if primary is None:
                 # A replica may not have received the latest functions yet.
@@ -221,8 +227,9 @@ class ClusterDeployment(Deployment[MemberT]):
             state = await node.call(read_state)
             primaries = [other for other in self.nodes if (other.host, other.port) == state.primary]
             await self._settler.require_reachable(*primaries)
+            changes = NodeChanges(self._changer.get_overrides(node).directives)
             successor, closed_count = await membership.replace_in_cluster(
-                node, self.nodes, self.add_node, schedule
+                node, self.nodes, partial(self.add_node, changes=changes), schedule
             )
             self._settler.removed.add(state.node_id)
             self.nodes.remove(successor)

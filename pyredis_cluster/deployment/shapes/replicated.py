@@ -6,6 +6,10 @@ import contextlib
 from collections.abc import Iterator, Sequence
 
 from pyredis_cluster.deployment.announced_names import is_name_of
+from pyredis_cluster.deployment.configuration.changes import (
+    NO_CHANGES,
+    NodeChanges,
+)
 from pyredis_cluster.deployment.fault_effects import Delay
 from pyredis_cluster.deployment.node import LocalNode, is_replica, run_internal
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
@@ -73,6 +77,11 @@ class ReplicatedDeployment(Deployment[MemberT]):
             yield Obstacle(states[0], "has only sentinels that are down, paused or cut off")
         yield from find_obstacles(states)
 
+    def _check_changes(self, node: MemberT, changes: NodeChanges) -> NodeChanges:
+        if node in self._sentinels and (changes.lose_files or changes.loading_s):
+            raise UnsupportedError("a sentinel has no data to lose or to load")
+        return super()._check_changes(node, changes)
+
     async def _update_outdated_servers(self) -> None:
         """Without sentinels, make the servers that have missed a failover follow the new primary."""
         if self._outdated_servers:
@@ -106,14 +115,14 @@ class ReplicatedDeployment(Deployment[MemberT]):
             return await self.primary()
         return None
 
-    async def add_node(self, primary: MemberT | None = None) -> MemberT:
+    async def add_node(self, primary: MemberT | None = None, changes: NodeChanges = NO_CHANGES) -> MemberT:
         """Start another replica, and return it when the sentinels know it. It may still be syncing."""
         current_primary = await self.primary()
         if primary not in (None, current_primary):
             raise UnsupportedError(
                 f"a new server can only follow the primary, which is on port {current_primary.port}"
             )
-        node = await self._start_new_node(current_primary)
+        node = await self._start_new_node(current_primary, changes)
         await node.call(set_replicaof, current_primary.host, current_primary.port)
         if current_primary in await self._settler.find_reachable():
             await self._settler.wait_for_agreement()

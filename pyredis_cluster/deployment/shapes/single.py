@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from pyredis_cluster.deployment.configuration.changes import (
+    NO_CHANGES,
+    NodeChanges,
+)
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.node_host import MemberT
 from pyredis_cluster.deployment.shapes.base import Deployment
@@ -14,7 +18,7 @@ class SingleDeployment(Deployment[MemberT]):
     async def _launch(self) -> None:
         await self._call_each(self.nodes, LocalNode.start)
 
-    async def add_node(self, primary: MemberT | None = None) -> MemberT:
+    async def add_node(self, primary: MemberT | None = None, changes: NodeChanges = NO_CHANGES) -> MemberT:
         """Raise UnsupportedError."""
         raise UnsupportedError(
             "cannot add nodes to a single server: start a primary with at least one replica instead"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, Literal, Protocol
 
 from pyredis_cluster.protocol.reply import Reply
@@ -20,6 +21,18 @@ Operation = Literal[
 
 IMMEDIATE: Final[frozenset[Operation]] = frozenset({"kill", "pause", "resume", "partition", "heal", "freeze"})
 """The operations that never wait if all nodes run in this process."""
+
+
+@dataclass(slots=True)
+class StartOptions:
+    """The options with which FAULT starts or adds a node."""
+
+    redis_version: str | None = None
+    valkey_version: str | None = None
+    config: dict[str, str] = field(default_factory=dict)
+    port: int | None = None
+    lose_files: bool = False
+    loading_ms: int = 0
 
 
 class Control(Protocol):

@@ -67,6 +67,13 @@ async def load_snapshot(server: Server, handover: Handover | None, *, is_replica
     state.set_gate(GATE_LOADING, False)
 
 
+async def keep_loading(server: Server, seconds: float) -> None:
+    """Keep a server that has read its files in the loading state. Returns early if it is shut down."""
+    server.state.update_time()
+    if await loaded(server, lambda done: server.loading.prolong(round(1000 * seconds), done)):
+        server.state.set_gate(GATE_LOADING, False)
+
+
 async def loaded(server: Server, begin: Callable[[Done], None]) -> bool:
     """Call `begin` to start loading, and wait for the end. Return False if the server is shut down meanwhile.
 

@@ -106,6 +106,22 @@ class _Nothing:
         return True
 
 
+class _Countdown:
+    """A source without data, whose position is the number of milliseconds that have passed."""
+
+    def __init__(self, server: Server, duration_ms: int) -> None:
+        self._loop = server.loop
+        self._started_s = server.loop.time()
+        self._duration_ms = duration_ms
+
+    @property
+    def position(self) -> int:
+        return min(int(1000 * (self._loop.time() - self._started_s)), self._duration_ms)
+
+    def advance(self, budget: int) -> bool:
+        return self.position == self._duration_ms
+
+
 class _Run:
     def __init__(self, source: Source, total_bytes: int, started_ms: int, done: Done) -> None:
         self.source = source
@@ -259,6 +275,13 @@ class Loading:
             yield
         finally:
             self._end(run, None)
+
+    def prolong(self, duration_ms: int, done: Done) -> None:
+        """Go on loading for a time, as if there were more data that takes 1 ms per byte. Then call `done`."""
+        server = self._server
+        run = self._run = _Run(_Countdown(server, duration_ms), duration_ms, server.state.now_ms, done)
+        self._enter(GATE_LOADING)
+        run.timer = server.call_later(duration_ms, self._end, run, None)
 
     def abort(self) -> None:
         """Stop loading, if data is being loaded, without calling `done`. Part of the data stays loaded."""

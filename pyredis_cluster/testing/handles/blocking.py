@@ -5,7 +5,7 @@ Do not edit: `python -m tests.support.handles` generates this file from `awaitab
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.testing.handles.remote import (
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from redis.cluster import ClusterNode as StartupNode
     from redis.sentinel import Sentinel
 
+    from pyredis_cluster.deployment.configuration.directives import DirectiveValue
     from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
     from pyredis_cluster.testing.loop_thread import LoopThread
     from pyredis_cluster.testing.servers.cluster import Cluster
@@ -73,16 +74,66 @@ class BlockingNode(RemoteNode):
 
         return clients.create_node_client(self._node, options)
 
-    def start(self) -> None:
+    def start(
+        self,
+        *,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
+        config: Mapping[str, DirectiveValue] | None = None,
+        port: int | None = None,
+        lose_files: bool = False,
+        loading_s: float = 0,
+    ) -> None:
         """Start the server with the files on its disk, and wait until it accepts clients.
 
-        Raises StartError if it cannot start (`log` then says why), and RuntimeError if it already runs.
-        """
-        self._thread.run(self._node.start())
+        * `redis_version`, `valkey_version`: come back as this version. From then on, all nodes refuse
+          the RDB versions that real servers refuse
+        * `config`: change these directives, and keep the others
+        * `port`: move to this port, or with 0 to a free one
+        * `lose_files`: start without the data files and nodes.conf
+        * `loading_s`: stay in the loading state for this long on the servers' clock. The call does not wait
 
-    def restart(self) -> None:
-        """Stop the server if it runs, and start it again. Raises StartError if it cannot start."""
-        self._thread.run(self._node.restart())
+        Version, directives and port last until the next change or the reset.
+
+        Raises ValueError for a refused argument, and RuntimeError if the server already runs. Raises
+        StartError if it cannot start; it then keeps its old files and settings, and `log` says why.
+        """
+        self._thread.run(
+            self._node.start(
+                redis_version=redis_version,
+                valkey_version=valkey_version,
+                config=config,
+                port=port,
+                lose_files=lose_files,
+                loading_s=loading_s,
+            )
+        )
+
+    def restart(
+        self,
+        *,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
+        config: Mapping[str, DirectiveValue] | None = None,
+        port: int | None = None,
+        lose_files: bool = False,
+        loading_s: float = 0,
+    ) -> None:
+        """Stop the server if it runs, and start it again. Raises StartError if it cannot start.
+
+        `redis_version`, `valkey_version`, `config`, `port`, `lose_files` and `loading_s` are as for `start`.
+        If an argument is refused, or the port is taken, the server keeps running.
+        """
+        self._thread.run(
+            self._node.restart(
+                redis_version=redis_version,
+                valkey_version=valkey_version,
+                config=config,
+                port=port,
+                lose_files=lose_files,
+                loading_s=loading_s,
+            )
+        )
 
     def replace(self, *, pause_s: float = 0, grace_s: int = 5) -> int:
         """Simulate maintenance in which a managed service replaces this server and notifies its clients.
@@ -165,17 +216,36 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         source, target = self._wrap(migration.source), self._wrap(migration.target)
         return BlockingSlotMigration(migration, self._thread, source, target)
 
-    def add_node(self, *, replica_of: BlockingClusterNode | None = None) -> BlockingClusterNode:
+    def add_node(
+        self,
+        *,
+        replica_of: BlockingClusterNode | None = None,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
+        config: Mapping[str, DirectiveValue] | None = None,
+    ) -> BlockingClusterNode:
         """Start another node, and return it when the reachable nodes know it and its role.
 
         The new node is a primary without slots, or a replica of the node `replica_of`. Such a replica may
         still be copying the data (see `wait_ready`). During a partition, it joins the majority's side.
 
+        It has the original version and directives, unless `redis_version`, `valkey_version` or `config`
+        change them, as for a node's `start`.
+
         Raises CommandError if `replica_of` is not a primary, RuntimeError if that node is not reachable,
         StartError if the new node cannot start, and TimeoutError if it does not join in time.
         """
         unwrapped_replica_of = None if replica_of is None else self._unwrap(replica_of)
-        return self._wrap(self._thread.run(self._group.add_node(replica_of=unwrapped_replica_of)))
+        return self._wrap(
+            self._thread.run(
+                self._group.add_node(
+                    replica_of=unwrapped_replica_of,
+                    redis_version=redis_version,
+                    valkey_version=valkey_version,
+                    config=config,
+                )
+            )
+        )
 
     def remove_node(self, node: BlockingClusterNode) -> None:
         """Kill `node`, a replica or a primary without slots, and make the reachable nodes forget it.
@@ -331,13 +401,28 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
         """
         self._thread.run(self._group.fail_over(limit_s))
 
-    def add_node(self) -> BlockingNode:
+    def add_node(
+        self,
+        *,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
+        config: Mapping[str, DirectiveValue] | None = None,
+    ) -> BlockingNode:
         """Start another replica, and return it when the reachable sentinels know it.
+
+        It has the original version and directives, unless `redis_version`, `valkey_version` or `config`
+        change them, as for a node's `start`.
 
         It may still be copying the data (see `wait_ready`). Raises LookupError if no primary runs, and
         StartError if the replica cannot start.
         """
-        return self._wrap(self._thread.run(self._group.add_node()))
+        return self._wrap(
+            self._thread.run(
+                self._group.add_node(
+                    redis_version=redis_version, valkey_version=valkey_version, config=config
+                )
+            )
+        )
 
     def remove_node(self, node: BlockingNode) -> None:
         """Kill `node`, a replica or a sentinel, and make the reachable sentinels forget it.

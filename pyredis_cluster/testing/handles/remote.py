@@ -36,11 +36,14 @@ class RemoteNode:
         self._node = node
         self._thread = thread
         self.host = node.host
-        self.port = node.port
-        self.address = node.address
 
     def __repr__(self) -> str:
         return repr(self._node)
+
+    @property
+    def port(self) -> int:
+        """The port for clients."""
+        return self._node.port
 
     @property
     def log(self) -> list[str]:
@@ -56,6 +59,11 @@ class RemoteNode:
         return NodeFaults(self._thread.call(lambda: self._node.server), self._thread.call)
 
     # `python -m tests.support.handles` generates the rest of this class.
+
+    @property
+    def address(self) -> str:
+        """The address for clients, as `host:port`."""
+        return self._node.address
 
     @property
     def url(self) -> str:

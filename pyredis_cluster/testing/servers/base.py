@@ -12,6 +12,10 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Generic, TypeVar
 
+from pyredis_cluster.deployment.configuration.changes import (
+    NodeChanges,
+    Overrides,
+)
 from pyredis_cluster.deployment.configuration.directives import DirectiveValue
 from pyredis_cluster.deployment.control.operations import FaultOperations
 from pyredis_cluster.deployment.control.requests import ControlRequests
@@ -26,7 +30,13 @@ from pyredis_cluster.server.errors import InitialDataError, StartError
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import is_program_loop, running_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
-from pyredis_cluster.testing.servers.node import WARNING_MARK, Node, SharedResources, build_start_config
+from pyredis_cluster.testing.servers.node import (
+    WARNING_MARK,
+    Node,
+    SharedResources,
+    build_start_config,
+    check_changes,
+)
 from pyredis_cluster.testing.settings import refuse_file_as_seed
 
 if TYPE_CHECKING:
@@ -48,16 +58,27 @@ class _TestProcessHost(NodeHost[_NodeT]):
     """Gives a deployment what it needs to run in the test's process: new nodes, the clock, the timeline."""
 
     def __init__(
-        self, surroundings: SharedResources, new_node: Callable[[], _NodeT], added_ports: contextlib.ExitStack
+        self,
+        surroundings: SharedResources,
+        new_node: Callable[[int], _NodeT],
+        reserve_port: Callable[[], int],
+        added_ports: contextlib.ExitStack,
     ) -> None:
         self.timeline, self.random = surroundings.timeline, surroundings.random
         self.clock, self.movable = surroundings.time, surroundings.movable
         self._log = surroundings.log
         self._new_node = new_node
+        self._reserve_port = reserve_port
         self._added_ports = added_ports
 
     def new_node(self) -> _NodeT:
-        return self._new_node()
+        return self._new_node(self.reserve_port())
+
+    def reserve_port(self) -> int:
+        return self._reserve_port()
+
+    def check_changes(self, node: _NodeT, changes: NodeChanges, overrides: Overrides) -> None:
+        check_changes(node, changes)
 
     def release_added_nodes(self) -> None:
         self._added_ports.close()
@@ -167,7 +188,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         self._remove_certificates: Callable[[], object] = lambda: None
         self._initial_ports = contextlib.ExitStack()
         self._added_ports = contextlib.ExitStack()
-        """The reservations for the ports of added nodes, which last only until the next reset."""
+        """The reservations for the ports of added and moved nodes, which last only until the next reset."""
         self._surroundings: SharedResources | None = None
         self._deployment: Deployment[_NodeT] | None = None
 
@@ -255,9 +276,9 @@ class ServerGroup(ABC, Generic[_NodeT]):
 
     def _create_deployment(self, resources: SharedResources) -> None:
         """Create the nodes, any endpoint, and the handler of the FAULT command, without starting them."""
-        node_host = _TestProcessHost(resources, self._create_added_node, self._added_ports)
+        node_host = _TestProcessHost(resources, self._new_node, self._reserve_added_port, self._added_ports)
         ports = self._ports or self._reserve_ports(self._count, self._initial_ports)
-        deployment = self._deployment = self._deploy(node_host, ports)
+        deployment = self._deployment = resources.deployment = self._deploy(node_host, ports)
         for node in deployment.nodes:
             resources.claim_ports(build_start_config(node))
         if self._endpoint_policy is not None:
@@ -266,8 +287,8 @@ class ServerGroup(ABC, Generic[_NodeT]):
         perform = FaultOperations(deployment).perform
         resources.control = ControlRequests(perform, lambda: self.nodes, is_local=True)
 
-    def _create_added_node(self) -> _NodeT:
-        return self._new_node(self._reserve_ports(1, self._added_ports)[0])
+    def _reserve_added_port(self) -> int:
+        return self._reserve_ports(1, self._added_ports)[0]
 
     async def _start_nodes(self) -> None:
         """Read the files with the initial data, if any, and start the nodes."""

@@ -23,6 +23,7 @@ from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, slot_of
+from pyredis_cluster.testing.servers.node_config import parse_changes
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 from pyredis_cluster.testing.settings import require_mapping
 
@@ -289,16 +290,26 @@ class Cluster(ServerGroup[ClusterNode]):
             needed[_REFRESH_INTERVAL_OPTION] = 0
         return {**needed, **choose_login_node(self.nodes).client_options(options)}
 
-    async def add_node(self, *, replica_of: ClusterNode | None = None) -> ClusterNode:
+    async def add_node(
+        self,
+        *,
+        replica_of: ClusterNode | None = None,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
+        config: Mapping[str, DirectiveValue] | None = None,
+    ) -> ClusterNode:
         """Start another node, and return it when the reachable nodes know it and its role.
 
         The new node is a primary without slots, or a replica of the node `replica_of`. Such a replica may
         still be copying the data (see `wait_ready`). During a partition, it joins the majority's side.
 
+        It has the original version and directives, unless `redis_version`, `valkey_version` or `config`
+        change them, as for a node's `start`.
+
         Raises CommandError if `replica_of` is not a primary, RuntimeError if that node is not reachable,
         StartError if the new node cannot start, and TimeoutError if it does not join in time.
         """
-        return await self._cluster.add_node(replica_of)
+        return await self._cluster.add_node(replica_of, parse_changes(redis_version, valkey_version, config))
 
     async def remove_node(self, node: ClusterNode) -> None:
         """Kill `node`, a replica or a primary without slots, and make the reachable nodes forget it.

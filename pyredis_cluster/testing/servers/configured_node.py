@@ -4,11 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from pyredis_cluster.deployment.configuration.changes import (
+    NO_CHANGES,
+)
 from pyredis_cluster.deployment.configuration.directives import (
     DirectiveValue,
 )
 from pyredis_cluster.sentinel.state import SentinelState
+from pyredis_cluster.server.server import Server
 from pyredis_cluster.testing.servers.node import Node, SharedResources
+from pyredis_cluster.testing.servers.node_server import CONFIG_FILE
 
 _REAL_PACE_FROM_MS = 1000
 """From this `down-after-milliseconds` upwards, a sentinel pings as seldom as a real one does."""
@@ -17,8 +22,7 @@ _REAL_PACE_FROM_MS = 1000
 class ConfiguredNode(Node):
     """A server that starts from a configuration file in memory, and so keeps its role after a restart.
 
-    Sentinels make a server rewrite this file when they change its role. Raises ValueError for invalid
-    directives.
+    Sentinels make a server rewrite this file when they change its role.
     """
 
     _needs_config_file = True
@@ -50,7 +54,14 @@ class SentinelNode(ConfiguredNode):
 
     def set_lines(self, lines: Iterable[str]) -> None:
         """Replace the `sentinel` lines of the configuration file. They take effect at the next start."""
-        self._set_config_text(lines)
+        self._more_lines = list(lines)
+        self._forget_config_file()
+
+    def _new_server(self) -> Server:
+        server = super()._new_server()
+        if not self._memory.exists(CONFIG_FILE):  # A sentinel edits the file directly.
+            self._memory.replace_content(CONFIG_FILE, self._build_config_text(NO_CHANGES))
+        return server
 
     def _on_started(self) -> None:
         """After each start, shorten the intervals of the sentinel's periodic messages (see `__init__`)."""

@@ -2,23 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from pyredis_cluster.server.server import Server
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk
 
 CONFIG_FILE: Final = "/redis.conf"
-_SAVED_ACL_FILE: Final = "/saved.acl"
+SAVED_ACL_FILE: Final = "/saved.acl"
 
 
 class NodeServer(Server):
     """Keeps its redis.conf on the disk `memory`. Unless `dir` is set, that also has all its other files."""
 
     memory: SimulatedDisk
+    build_config_text: Callable[[], bytes]
 
     def read_config_file(self) -> bytes | None:
         """Return the content of the node's own redis.conf; None if it has none."""
-        return self.memory.read(CONFIG_FILE) if self.config.config_file else None
+        return self.build_config_text() if self.config.config_file else None
 
     def write_config_file(self, content: bytes) -> None:
         """Replace the node's own redis.conf. Raises OSError."""
@@ -26,8 +28,8 @@ class NodeServer(Server):
 
     def read_acl_file(self) -> bytes:
         """Return the result of the node's last ACL SAVE, or else the user's file. Raises OSError."""
-        if self.memory.exists(_SAVED_ACL_FILE):
-            return self.memory.read(_SAVED_ACL_FILE)
+        if self.memory.exists(SAVED_ACL_FILE):
+            return self.memory.read(SAVED_ACL_FILE)
         if self._has_acl_file_on_disk:
             return super().read_acl_file()
         with open(self.config.path("aclfile"), "rb") as file:
@@ -38,7 +40,7 @@ class NodeServer(Server):
         if self._has_acl_file_on_disk:
             super().write_acl_file(content)
         else:
-            self.memory.replace_content(_SAVED_ACL_FILE, content)
+            self.memory.replace_content(SAVED_ACL_FILE, content)
 
     @property
     def _has_acl_file_on_disk(self) -> bool:

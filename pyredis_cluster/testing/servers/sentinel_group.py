@@ -27,6 +27,7 @@ from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.configured_node import ConfiguredNode, SentinelNode
 from pyredis_cluster.testing.servers.node import Node
+from pyredis_cluster.testing.servers.node_config import parse_changes
 from pyredis_cluster.testing.settings import require_mapping
 
 if TYPE_CHECKING:
@@ -263,13 +264,23 @@ class SentinelGroup(ServerGroup[Node]):
         """
         await self._group.restore(snapshot)
 
-    async def add_node(self) -> ConfiguredNode:
+    async def add_node(
+        self,
+        *,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
+        config: Mapping[str, DirectiveValue] | None = None,
+    ) -> ConfiguredNode:
         """Start another replica, and return it when the reachable sentinels know it.
+
+        It has the original version and directives, unless `redis_version`, `valkey_version` or `config`
+        change them, as for a node's `start`.
 
         It may still be copying the data (see `wait_ready`). Raises LookupError if no primary runs, and
         StartError if the replica cannot start.
         """
-        node: ConfiguredNode = await self._group.add_node()
+        changes = parse_changes(redis_version, valkey_version, config)
+        node: ConfiguredNode = await self._group.add_node(changes=changes)
         return node
 
     async def remove_node(self, node: Node) -> None:

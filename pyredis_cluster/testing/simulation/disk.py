@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import errno
 import posixpath
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Iterator
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -83,6 +84,24 @@ class SimulatedDisk:
     def begin_process(self) -> None:
         """Allow writes again after `end_process`. This is called when a simulated server starts."""
         self.is_in_use = True
+
+    def erase(self, keep: Collection[str]) -> None:
+        """Delete all directories, and all files except those in `keep`, which must be in the root."""
+        self._files = {path: content for path, content in self._files.items() if path in keep}
+        self._durable = dict(self._files)
+        self._directories = {"/": None}
+
+    @contextlib.contextmanager
+    def restoring_on_error(self) -> Iterator[None]:
+        """Begin a new process. If the block raises an exception, undo its changes to the files. O(data)."""
+        self.end_process()
+        saved = copy.deepcopy((self._files, self._durable, self._directories))
+        self.begin_process()
+        try:
+            yield
+        except Exception:
+            self._files, self._durable, self._directories = saved
+            raise
 
     def finish_syncs(self) -> None:
         """Complete, in order, the background fsyncs that a test has delayed by setting `holds_syncs`."""

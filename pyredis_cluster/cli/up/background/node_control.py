@@ -38,15 +38,22 @@ class NodeSelector(NamedTuple):
 
 
 @explain_os_errors()
-def control_nodes(action: str, selectors: Sequence[NodeSelector], name: str = "") -> None:
+def control_nodes(
+    action: str,
+    selectors: Sequence[NodeSelector],
+    name: str = "",
+    version: Mapping[str, object] | None = None,
+) -> None:
     """Carry out an action, such as `kill`, on the selected nodes. Raises UpError.
 
     `name` limits the search to that deployment. If one of the nodes is not found, no node is changed.
+    `version` has the directive that selects another version for a start or a restart.
     """
     views = _look_at_named(name) if name else look_at_all()
     targets = [(_find_owner(selector, views), selector.port) for selector in selectors]
+    options = [version] if version else []  # An `up` of an earlier release accepts none.
     for state_dir, port in dict.fromkeys(targets):
-        print(state_dir.ask("node", action, port))
+        print(state_dir.ask("node", action, port, *options))
 
 
 def _look_at_named(name: str) -> dict[StateDirectory, View]:

@@ -177,9 +177,9 @@ def _read_agreed_primary_port(sentinels: Sequence[NodePlan], name: str) -> int:
     return port
 
 
-def sentinel_config(options: UpOptions, node: NodePlan) -> Config:
-    """Return the configuration of one sentinel. Raises UpError."""
-    overrides = b"\n".join([*sentinel_lines(options), *fixed_lines(node)])
+def sentinel_config(options: UpOptions, node: NodePlan, own_lines: bytes = b"") -> Config:
+    """Return the configuration of one sentinel, with `own_lines` on top of its file. Raises UpError."""
+    overrides = b"\n".join([*sentinel_lines(options), own_lines, *fixed_lines(node)])
     try:
         command_line = CommandLine(config_file=node.conf_file, overrides=overrides, sentinel=True)
         return load_config(command_line, directory=node.directory)

@@ -14,21 +14,28 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakKeyDictionary
 
-from pyredis_cluster.cli.up.config.layers import node_config
+from pyredis_cluster.cli.up.config.layers import load_chosen_profile, node_config
+from pyredis_cluster.cli.up.config.overrides import build_node_config
 from pyredis_cluster.cli.up.config.sentinels import write_group_files, write_roles
 from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
 from pyredis_cluster.cli.up.nodes.progress import StartProgress, StopProgress
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
-from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions, relocate_options
+from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions, relocate_options, relocate_paths
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import NodeReport, complain, saving_message
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
+from pyredis_cluster.deployment.configuration.changes import (
+    NodeChanges,
+    Overrides,
+)
 from pyredis_cluster.deployment.configuration.files import current_directory
 from pyredis_cluster.deployment.control.operations import FaultOperations, failures_as_replies
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import is_replica
 from pyredis_cluster.deployment.node_host import NodeHost
+from pyredis_cluster.deployment.port_check import find_conflicts, list_new_ports
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.deployment.shapes.base import Deployment
 from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
@@ -36,7 +43,7 @@ from pyredis_cluster.deployment.shapes.replicated import ReplicatedDeployment
 from pyredis_cluster.deployment.shapes.single import SingleDeployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.server.errors import StateError
+from pyredis_cluster.server.errors import StartError, StateError, UnsupportedError
 from pyredis_cluster.server.storage.moving_directory import MovingDirectory, locate_in
 
 if TYPE_CHECKING:
@@ -99,7 +106,10 @@ class Fleet(NodeHost[Any]):
         self._is_loading = bool(options.load)
         """Whether a start with --load is unfinished. If the nodes stop now, their files are deleted."""
         self._port_reservation = contextlib.ExitStack()
-        self.deployment = self._create_deployment(list(map(self._create_node, plans)))
+        nodes = list(map(self._create_node, plans))
+        self.node_plans = WeakKeyDictionary(zip(nodes, plans, strict=True))
+        """The plan with which each node was created. The node may have another port by now."""
+        self.deployment = self._create_deployment(nodes)
         if (shape := options.shape).endpoint:
             down_after_ms = options.monitoring.down_after_ms or DOWN_AFTER_MS
             self.deployment.endpoint = Endpoint(self, shape.port, shape.endpoint, down_after_ms / 1000)
@@ -134,8 +144,7 @@ class Fleet(NodeHost[Any]):
         sentinels = [node for node in nodes if node.port in shape.sentinel_ports]
         return ReplicatedDeployment(self, [node for node in nodes if node not in sentinels], sentinels)
 
-    def new_node(self) -> Any:
-        """Create another node, with a free port and an empty directory, without starting it."""
+    def reserve_port(self) -> int:
         self._port_reservation.close()
         shape = self.options.shape
         reservation = PortReservation(
@@ -145,14 +154,33 @@ class Fleet(NodeHost[Any]):
             in_order=True,
             bus_offset=shape.bus_offset,
         )
-        port = self._port_reservation.enter_context(contextlib.closing(reservation)).ports[0]
+        return self._port_reservation.enter_context(contextlib.closing(reservation)).ports[0]
+
+    def check_changes(self, node: Any, changes: NodeChanges, overrides: Overrides) -> None:
+        options, plan = relocate_paths(self.options, self.node_plans[node], self.locate)
+        try:
+            config = build_node_config(options, plan, overrides)
+            if options.shape.hosted and (profile := load_chosen_profile(options)) is not None:
+                profile.require_fixed_settings(config)
+        except (UpError, ValueError) as error:
+            raise UnsupportedError(str(error)) from None
+        unmoved = build_node_config(options, plan, replace(overrides, port=node.port))
+        ports = set(list_new_ports(unmoved, config)) - self.shared_ports.idle_ports
+        if conflicts := find_conflicts(options.addresses, ports):
+            raise StartError(f"Port {conflicts[0].port} is not available. Use another port.")
+
+    def new_node(self) -> Any:
+        """Create another node, with a free port and an empty directory, without starting it."""
+        port = self.reserve_port()
         node_directory = os.path.join(os.path.dirname(self._plans[0].directory), str(port))
         shutil.rmtree(node_directory, ignore_errors=True)  # An earlier node may have had this port.
         os.makedirs(node_directory)
         plan = NodePlan(port, node_directory, "", tls=self.options.tls)
         if not self.options.shape.is_cluster:
             write_privately(plan.conf_file, "")
-        return self._create_node(plan)
+        node = self._create_node(plan)
+        self.node_plans[node] = plan
+        return node
 
     def _spare_ports(self) -> range:
         """Return the range of ports in which to look for a new node's port.
@@ -162,6 +190,8 @@ class Fleet(NodeHost[Any]):
         """
         offset = self.options.shape.bus_offset
         ports = {node.port for node in self.deployment.nodes}
+        # A node that has moved keeps the directory of its first port, and returns there at a reset.
+        ports |= {self.node_plans[node].port for node in self.deployment.nodes}
         used = ports | {port + offset for port in ports}
         first = max(ports) + 1
         while first in used or first + offset in used:
@@ -346,7 +376,7 @@ class Fleet(NodeHost[Any]):
         """
         sentinels, primaries, replicas = [], [], []
         for node in self.deployment.nodes:
-            if node.port in self.options.shape.sentinel_ports:
+            if self.node_plans[node].is_sentinel:
                 sentinels.append(node)
             elif await node.query(is_replica):
                 replicas.append(node)

@@ -9,8 +9,12 @@ from typing import Any, Final
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.deployment.configuration.changes import (
+    NO_CHANGES,
+    NodeChanges,
+)
 from pyredis_cluster.deployment.node_state import NodeState, collect_states, read_state
-from pyredis_cluster.server.errors import MissingError, StartError, StateError
+from pyredis_cluster.server.errors import MissingError, StartError, StateError, UnsupportedError
 
 _PAST_TENSES: Final = {
     "stop": "Stopped",
@@ -22,13 +26,15 @@ _PAST_TENSES: Final = {
 }
 
 
-async def act_on_node(fleet: Fleet, action: str, port: int) -> str:
+async def act_on_node(fleet: Fleet, action: str, port: int, changes: NodeChanges = NO_CHANGES) -> str:
     """Carry out an action, such as `kill`, and return a sentence about the result. Raises UpError."""
     node = next((node for node in fleet.deployment.nodes if node.port == port), None)
     if node is None:
         raise UpError(f"The node on port {port} has been removed.")
     address = f"{node.host}:{port}"
     if action == "start" and node.is_up:
+        if changes != NO_CHANGES:
+            raise UpError(f"{address} is already running. Use `node restart` to change its version.")
         is_paused = await node.query(UpNode.run_state) != "running"
         return (
             f"{address} is paused. Resume it with `pyredis-cluster node resume {port}`."
@@ -42,10 +48,10 @@ async def act_on_node(fleet: Fleet, action: str, port: int) -> str:
     replicas = await _find_replicas(fleet, port) if action in ("start", "restart") else []
     fleet.awaited_nodes.add(node)
     try:
-        await _perform(fleet, action, node)
+        await _perform(fleet, action, node, changes)
     except StartError as error:  # Its text names the node.
         raise UpError(str(error)) from None
-    except (MissingError, StateError, OSError) as error:
+    except (MissingError, StateError, UnsupportedError, OSError) as error:
         raise UpError(f"Cannot {action} {address}: {error}") from None
     finally:
         if node.is_up:
@@ -76,10 +82,12 @@ async def _warn_of_resync(node: Any, replicas: Sequence[NodeState]) -> str:
     )
 
 
-async def _perform(fleet: Fleet, action: str, node: Any) -> None:
+async def _perform(fleet: Fleet, action: str, node: Any, changes: NodeChanges) -> None:
     match action:
         case "stop":
             await _stop(node)
+        case "start" | "restart" if changes != NO_CHANGES:
+            await fleet.deployment.start_node(node, changes, lambda: _stop(node))
         case "restart":
             await _stop(node)
             await fleet.run_operation("start", [node.port])

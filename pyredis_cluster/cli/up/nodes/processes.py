@@ -75,7 +75,7 @@ class ProcessFleet(Fleet):
 
         After `stop`, only report an exit that has lost data.
         """
-        self.shared_ports.end_loans(borrower=node.port)
+        self.shared_ports.end_loans(borrower=self.node_plans[node].port)
         self._crashed.discard(node)
         if self.is_stopped:
             if self.is_kept and node.exit_code != 0:

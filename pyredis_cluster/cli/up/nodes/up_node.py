@@ -5,11 +5,11 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
-from pyredis_cluster.cli.up.config.layers import inherited_config, load_chosen_profile, node_config
-from pyredis_cluster.cli.up.config.sentinels import sentinel_config
+from pyredis_cluster.cli.up.config.layers import inherited_config, load_chosen_profile
+from pyredis_cluster.cli.up.config.overrides import apply_overrides, build_node_config
 from pyredis_cluster.cli.up.directory.history import HistoryRecorder
 from pyredis_cluster.cli.up.nodes.logs import LogBuffer, RecentWarnings, start_log
 from pyredis_cluster.cli.up.nodes.obstacles import StartStatus, find_obstacle
@@ -17,6 +17,11 @@ from pyredis_cluster.cli.up.nodes.progress import current_work
 from pyredis_cluster.cli.up.nodes.up_server import UpServer
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, relocate_paths
 from pyredis_cluster.cli.up.report import NodeReport, cannot_save_message, make_node_report, not_saved_message
+from pyredis_cluster.deployment.configuration.changes import (
+    NodeChanges,
+    Overrides,
+)
+from pyredis_cluster.deployment.file_backup import emptying_unless_error, restoring_on_error
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.node_state import read_state
 from pyredis_cluster.deployment.readiness import are_serving
@@ -70,20 +75,39 @@ class UpNode(LocalNode):
 
     def _new_server(self) -> UpServer:
         """Load the node's configuration, open its log, and create its server."""
-        options, plan = relocate_paths(self._options, self._plan, self.locate)
-        config = sentinel_config(options, plan) if plan.is_sentinel else node_config(options, plan)
+        options, plan = self._locate_settings()
+        config = build_node_config(options, plan, self._overrides)
         log, self._warnings = start_log(config, plan, self._log_buffer, self._clock)
         wants_aof = config.flag("appendonly")  # Read it now: `UpServer` changes it while it loads its data.
         server = self._create_server(config, log)
         if options.directory is not None and not config.is_sentinel:
             _protect_saved_keys(server)
         if config.config_file and not config.is_sentinel:
-            server.inherited = inherited_config(options, plan)
+            server.inherited = inherited_config(*apply_overrides(options, plan, self._overrides))
             for name in {"masterauth", "masteruser"} - config.origins.keys():
                 # `up` chooses these at each start. Treat them as inherited, so CONFIG REWRITE omits them.
                 server.inherited.put(name, config.text(name))
         self._settings = self._settings or {**config.values, "appendonly": wants_aof}
         return server
+
+    def _set_overrides(self, overrides: Overrides) -> None:
+        if overrides != self._overrides:
+            self._settings = {}
+        super()._set_overrides(overrides)
+
+    def _locate_settings(self) -> tuple[UpOptions, NodePlan]:
+        return relocate_paths(self._options, self._plan, self.locate)
+
+    @contextlib.contextmanager
+    def _changing_files(self, changes: NodeChanges) -> Iterator[None]:
+        options, plan = self._locate_settings()
+        if changes.lose_files:
+            backup = emptying_unless_error(plan.directory, keep=plan.conf_file)
+        else:
+            config = build_node_config(options, plan, self._overrides)
+            backup = restoring_on_error(config.path("cluster-config-file"))
+        with backup:
+            yield
 
     def _on_started(self) -> None:
         self._record_history()

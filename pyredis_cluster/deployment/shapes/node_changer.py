@@ -1,0 +1,108 @@
+"""Starts nodes with another version, configuration or port, and remembers that until the reset."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Generic
+
+from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
+from pyredis_cluster.deployment.node import set_overrides, start_changed
+from pyredis_cluster.deployment.node_host import MemberT, NodeHost
+from pyredis_cluster.deployment.node_state import NodeState, collect_states
+from pyredis_cluster.deployment.partitions import move_cuts
+from pyredis_cluster.server.errors import StartError, StateError
+
+
+class NodeChanger(Generic[MemberT]):
+    """Keeps the `Overrides` of the nodes that `list_nodes` returns."""
+
+    def __init__(self, node_host: NodeHost[MemberT], list_nodes: Callable[[], Sequence[MemberT]]) -> None:
+        self._node_host = node_host
+        self._list_nodes = list_nodes
+        self._overrides: dict[MemberT, Overrides] = {}
+        self._old_ports: dict[MemberT, set[int]] = {}
+        self._checks_rdb_version = False
+
+    @property
+    def has_changes(self) -> bool:
+        """Whether any node has been started by `start` since the last `undo`."""
+        return bool(self._overrides)
+
+    def get_overrides(self, node: MemberT) -> Overrides:
+        """Return the lasting changes of a node."""
+        return replace(self._overrides.get(node, Overrides()), checks_rdb_version=self._checks_rdb_version)
+
+    def check(self, node: MemberT, changes: NodeChanges) -> NodeChanges:
+        """Return `changes` with a free port in place of 0. The node may still be running.
+
+        Raises ValueError for changes that the node refuses, and StartError for a port that is taken.
+        """
+        if changes.port == 0:
+            changes = replace(changes, port=self._node_host.reserve_port())
+        for other in self._list_nodes():
+            if other is node or other.port != changes.port:
+                continue
+            if other.is_up:
+                raise StartError(f"Port {other.port} is taken by another node. Stop that node first.")
+            if node.cuts.troubles or other.cuts.troubles:  # Partitions tell nodes apart by their ports.
+                raise StateError("a node cannot take the port of another during a partition: heal it first")
+        self._node_host.check_changes(node, changes, self.get_overrides(node).after(changes))
+        return changes
+
+    async def start(self, node: MemberT, changes: NodeChanges) -> None:
+        """Start a node with the result of `check`. After a StartError, it has its old settings and files."""
+        if changes.has_version and not self._checks_rdb_version:
+            self._checks_rdb_version = True
+            for other in self._list_nodes():
+                await self._override(other, self.get_overrides(other))
+        previous = self.get_overrides(node)
+        old_port = node.port
+        await self._override(node, previous.after(changes))
+        try:
+            await node.call(start_changed, changes)
+        except Exception:
+            await self._override(node, previous)
+            raise
+        if node.port != old_port:
+            self._old_ports.setdefault(node, set()).add(old_port)
+
+    async def undo(self) -> None:
+        """Give all nodes their original settings for their next start."""
+        self._checks_rdb_version = False
+        self._old_ports.clear()
+        while self._overrides:
+            node, _ = self._overrides.popitem()
+            await node.call(set_overrides, Overrides())
+
+    async def describe_missed_moves(self) -> list[str]:
+        """Return a sentence about each node that others still look for at a former port."""
+        nodes = self._list_nodes()
+        states = {state.port: state for state in await collect_states(nodes)}
+        sentences = []
+        for node, old_ports in self._old_ports.items():
+            if node.is_up and node.port in states:
+                others = [state for state in states.values() if state.port != node.port]
+                if problem := _describe_missed_move(states[node.port], old_ports, others):
+                    sentences.append(f"{node.host}:{node.port} has moved, {problem}.")
+        return sentences
+
+    async def _override(self, node: MemberT, overrides: Overrides) -> None:
+        old_port = node.port
+        self._overrides[node] = overrides
+        await node.call(set_overrides, overrides)
+        if node.port != old_port:
+            await move_cuts(node, old_port, self._list_nodes())
+
+
+def _describe_missed_move(moved: NodeState, old_ports: set[int], others: Sequence[NodeState]) -> str:
+    if moved.node_id:
+        if others and not moved.connected_ids and not moved.blocked_ports:
+            return "and has no contact with the other nodes: introduce them with CLUSTER MEET"
+        return ""
+    followed_ports = {state.primary[1] for state in others if state.primary} - {moved.port}
+    if moved.is_primary and followed_ports & old_ports:
+        return "but its replicas follow its old address: send them REPLICAOF"
+    if moved.is_primary and any(state.is_primary for state in others):
+        return "and has missed a failover: send it REPLICAOF"
+    return ""
