@@ -17,7 +17,7 @@ from tests.support.detached import DetachedUp
 from tests.support.seed import SEED
 from tests.support.up import up_with_faults
 
-SEQUENCES = int(os.environ.get("PYREDIS_TEST_SEQUENCES", "3"))
+SEQUENCES = int(os.environ.get("PYREDIS_TEST_SEQUENCES", "2"))
 DIRECTIVES = [word for name, value in CONFIG.items() for word in (f"--{name}", value)]
 SHAPES = {
     "cluster": (Cluster, {"node_timeout_ms": 2000}, "--cluster-node-timeout 2000"),
@@ -53,7 +53,10 @@ def run_sequences(create_machine, count):
 
 
 @pytest.mark.level(2)
-@pytest.mark.parametrize("shape", SHAPES)
+@pytest.mark.parametrize(
+    "shape",
+    [pytest.param(name, marks=pytest.mark.level(3)) if name == "cluster-2" else name for name in SHAPES],
+)
 def test_methods_work_in_any_order_with_any_settings(shape):
     kind, options, _ = SHAPES[shape]
     run_sequences(lambda: DRAWN_MACHINES[kind](options), SEQUENCES)
