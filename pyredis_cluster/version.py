@@ -61,6 +61,11 @@ def name_of(of: Version) -> str:
     return f"{_VALKEY if is_valkey(of) else ''}{of[-2]}.{of[-1]}"
 
 
+def title_of(of: Version) -> str:
+    """The name of a version in messages, such as `Redis 7.0` or `Valkey 9.1`."""
+    return f"{product_of(of)} {of[-2]}.{of[-1]}"
+
+
 @lru_cache(maxsize=4096)
 def first_release(of: Version, since: str) -> str:
     """The release that added a feature to the product of version `of`; empty if `of` lacks the feature.

@@ -27,6 +27,7 @@ _OWN_MODULES: Final = (
     "persistence.rdb.form",
     "persistence.rdb.reader",
     "persistence.loading",
+    "server.storage.version_check",
     "persistence.aof.commands_format",
     "commands.keys.generic",
     "commands.scripting.scripts",

@@ -17,6 +17,7 @@ from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.diagnosis.reasons import reasons
 from pyredis_cluster.diagnosis.survey import Belief, Doubt, Facts, Link, OpenSlot, Role, Rules, Survey
 from pyredis_cluster.sentinel import instance
+from pyredis_cluster.version import title_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.node import KnownNode
@@ -79,6 +80,9 @@ def collect_node_facts(node: LocalNode) -> Facts:
         keys=server.state.keyspace.key_count(),
         offset=read_replication_progress(node).offset,
         link=_describe_primary_link(server) if roles.primary is not None else None,
+        title=title_of(server.config.version),
+        version_refusal=server.loading.version_refusal,
+        unserved_ports=frozenset(server.replicas.full_sync.unserved_ports),
     )
     if server.cluster is not None:
         return _add_cluster_facts(facts, server.cluster.core.state, now_ms)

@@ -10,6 +10,7 @@ from pyredis_cluster.diagnosis.group_reasons import group_reasons, group_well
 from pyredis_cluster.diagnosis.outlook import Outlook
 from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
+from pyredis_cluster.diagnosis.version_reasons import version_reasons
 from pyredis_cluster.diagnosis.wording import agreeing, listed
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
@@ -22,6 +23,7 @@ def reasons(survey: Survey) -> list[Reason]:
         return [Reason("no-answer", "bad", "No node answers.")]
     outlook = Outlook(survey, survey.viewer)
     found = list(cluster_reasons(outlook) if survey.is_cluster else group_reasons(outlook))
+    found += version_reasons(survey)
     found += _of_any_node(outlook, told=set(_NAME.findall(" ".join([reason.text for reason in found]))))
     found.sort(key=lambda reason: reason.level != "bad")
     if found and found[0].code == "node-missing":

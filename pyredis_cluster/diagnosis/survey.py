@@ -111,6 +111,12 @@ class Facts:
     votes: int = 0
     is_failing_over: bool = False
     cut_from: frozenset[str] = frozenset()
+    title: str = ""
+    """The emulated version, such as `Redis 7.2`. Only nodes of a deployment have this and the next fields."""
+    version_refusal: str | None = None
+    """A sentence with both versions, if the node has refused its latest full sync for its RDB version."""
+    unserved_ports: frozenset[int] = frozenset()
+    """The ports of the replicas whose RDB version cannot hold this node's data."""
 
     @property
     def is_up(self) -> bool:

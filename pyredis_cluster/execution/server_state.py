@@ -237,6 +237,8 @@ class ServerState:
         self.service: Service | None = None
         self.checks_rdb_version = False
         """Whether data is refused if the real server would refuse its RDB version. Otherwise it is logged."""
+        self.restored_rdb_versions: set[int] = set()
+        """The RDB versions of the payloads restored so far, so that each causes at most one warning."""
         self.function_libraries: list[bytes] = []
         """The code of all function libraries, as snapshots and the AOF contain it."""
         self._resumed: list[Session] = []

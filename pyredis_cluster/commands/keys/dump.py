@@ -10,15 +10,12 @@ from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import ASKING, DENYOOM, READONLY, WRITE, Category
 from pyredis_cluster.execution.declarations.group import Group
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, OW, RO, UPDATE, KeyRange
+from pyredis_cluster.execution.payload_versions import as_sent, restorable_versions, warn_if_too_new
 from pyredis_cluster.keyspace.frequency import initial_frequency
 from pyredis_cluster.keyspace.keyspace import ACCESS_CLOCK_MASK, Keyspace
 from pyredis_cluster.keyspace.lazy_free import deletion
 from pyredis_cluster.keyspace.types.value import Value
-from pyredis_cluster.persistence.rdb.dump import (
-    accepted_versions,
-    dump_payload,
-    restore_payload,
-)
+from pyredis_cluster.persistence.rdb.dump import dump_payload, restore_payload
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer
 from pyredis_cluster.protocol.reply import OK, Reply
@@ -69,7 +66,8 @@ def dump(call: Call, argv: list[bytes]) -> Reply:
     value = call.db.read_any(argv[1])
     if value is None:
         return None
-    return dump_payload(value.for_dump(), compress=call.server.config.flag("rdbcompression"))
+    payload = dump_payload(value.for_dump(), compress=call.server.config.flag("rdbcompression"))
+    return as_sent(call.server, payload)
 
 
 @dataclass(slots=True)
@@ -147,11 +145,12 @@ def _restore(call: Call, argv: list[bytes], *, is_import: bool) -> Reply:
     value = restore_payload(
         argv[3],
         keyspace.limits,
-        versions=accepted_versions(call.server.config, is_replayed=call.session.obeys),
+        versions=restorable_versions(call),
         now_ms=keyspace.drops_fields_before_ms,
         check_crc=call.server.debug.checks_checksums and not is_unchecked,
         log=call.server.host.log.verbose,
     )
+    warn_if_too_new(call.server, argv[3])
     when_ms = ttl_ms if options.is_absolute or not ttl_ms else min(ttl_ms + call.now_ms, INT64_MAX)
     if when_ms and when_ms <= call.now_ms and keyspace.expires_on_access:
         if options.may_replace and db.discard_replaced(key) is not None:

@@ -12,6 +12,7 @@ from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import WRITE, Category
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, DELETE, INCOMPLETE, RW, KeyRange, KeyWord
 from pyredis_cluster.execution.interfaces.migration import Migration, Outcome
+from pyredis_cluster.execution.payload_versions import as_sent
 from pyredis_cluster.execution.waiting.later_reply import LaterReply
 from pyredis_cluster.persistence.rdb.dump import dump_payload
 from pyredis_cluster.protocol.command_stream import Request
@@ -123,7 +124,8 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
         if value is not None:
             when_ms = db.expires.get(key)
             ttl_ms = 0 if when_ms is None else max(when_ms - call.now_ms, 1)
-            restores.append([name, key, b"%d" % ttl_ms, dump_payload(value.for_dump(), compress=compress)])
+            payload = as_sent(call.server, dump_payload(value.for_dump(), compress=compress))
+            restores.append([name, key, b"%d" % ttl_ms, payload])
             if options.may_replace:
                 restores[-1].append(b"REPLACE")
     if not restores:

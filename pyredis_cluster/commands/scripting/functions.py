@@ -27,7 +27,8 @@ from pyredis_cluster.execution.declarations.command import (
 )
 from pyredis_cluster.execution.declarations.help import help_lines, with_help_changed
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, RO, RW, UPDATE, KeyCount
-from pyredis_cluster.persistence.rdb.dump import accepted_versions, dump_functions, restore_functions
+from pyredis_cluster.execution.payload_versions import as_sent, restorable_versions, warn_if_too_new
+from pyredis_cluster.persistence.rdb.dump import dump_functions, restore_functions
 from pyredis_cluster.protocol.errors import CommandError, subcommand_syntax
 from pyredis_cluster.protocol.glob import compile_glob
 from pyredis_cluster.protocol.reply import OK, Reply, SetReply, Status
@@ -204,7 +205,8 @@ def function_dump(call: Call, argv: list[bytes]) -> Reply:
 
     All libraries in the serialized form that FUNCTION RESTORE takes, on this or another server.
     """
-    return dump_functions(call.server.function_libraries, compress=call.server.config.flag("rdbcompression"))
+    compress = call.server.config.flag("rdbcompression")
+    return as_sent(call.server, dump_functions(call.server.function_libraries, compress=compress))
 
 
 @scripting.command(
@@ -228,8 +230,9 @@ def function_restore(call: Call, argv: list[bytes]) -> Reply:
     policy = argv[3].lower() if len(argv) == 4 else b"append"
     if policy not in (b"append", b"replace", b"flush"):
         raise _BAD_POLICY
-    versions = accepted_versions(call.server.config, is_replayed=call.session.obeys)
-    scripting_of(call.server).functions.restore(restore_functions(argv[2], versions), policy=policy)
+    codes = restore_functions(argv[2], restorable_versions(call))
+    warn_if_too_new(call.server, argv[2])
+    scripting_of(call.server).functions.restore(codes, policy=policy)
     call.keyspace.dirty += 1
     return OK
 

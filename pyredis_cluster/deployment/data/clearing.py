@@ -69,6 +69,7 @@ def forget_history(state: ServerState) -> None:
     state.acl_log.entries.clear()
     state.reset_statistics()
     state.slowlog.clear()
+    state.restored_rdb_versions.clear()
     state.peak_memory = 0
     state.latency.reset()
     if state.maintenance is not None:

@@ -21,6 +21,7 @@ from pyredis_cluster.execution.clients.gate_bits import GATE_LOADING
 from pyredis_cluster.persistence.aof.manifest import BASE, INCREMENT, AofFile, Manifest
 from pyredis_cluster.persistence.aof.stream import AofFormatError
 from pyredis_cluster.persistence.rdb.errors import RdbError
+from pyredis_cluster.persistence.rdb.real_versions import WOULD_REFUSE
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.aof.directory import AofDirectory
 from pyredis_cluster.server.errors import InitialDataError, StartError, StateError
@@ -191,6 +192,9 @@ class Loader:
 
     def _finish_loading(self) -> None:
         """End the loading, and delete the keys and hash fields that a server would now expire."""
+        for line in self._log.lines:
+            if line.startswith(WOULD_REFUSE):
+                self._add_note(line)
         state = self.server.state
         state.set_gate(GATE_LOADING, False)
         count_before = state.keyspace.key_count()

@@ -78,6 +78,17 @@ def _with_footer(data: bytes, version: int) -> bytes:
     return data + crc64(data).to_bytes(opcodes.CHECKSUM_BYTES, "little")
 
 
+def payload_version(payload: bytes) -> int:
+    """The RDB version of a valid payload."""
+    version: int = _FOOTER.unpack_from(payload, -_FOOTER_BYTES)[0]
+    return version
+
+
+def with_version(payload: bytes, version: int) -> bytes:
+    """A valid payload with its RDB version replaced. O(n)."""
+    return _with_footer(payload[:-_FOOTER_BYTES], version)
+
+
 def accepted_versions(config: Config, *, is_replayed: bool) -> Container[int]:
     """The RDB versions of the payloads that a server with this configuration accepts.
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+WRONG_SIGNATURE = "Wrong signature trying to load DB from file"
 UNEXPECTED_END = "Unexpected EOF reading RDB file"
 SHORT_READ_LINE = "Short read or OOM loading DB. Unrecoverable error, aborting now."
 
@@ -37,6 +38,15 @@ class EmptyValueError(RdbError):
 
     def __init__(self, offset: int) -> None:
         super().__init__("empty value", offset)
+
+
+class RdbVersionError(RdbError):
+    """The real server does not read this RDB version. `line` names the versions of both servers."""
+
+
+def unknown_version(version: int) -> str:
+    """The message of Redis for an RDB version that it does not read."""
+    return f"Can't handle RDB format version {version}"
 
 
 def short_read(offset: int) -> RdbError:

@@ -25,6 +25,8 @@ VALKEY_VERSION: Final = 80
 MAGIC_REDIS: Final = b"REDIS"
 MAGIC_VALKEY: Final = b"VALKEY"
 HEADER_BYTES: Final = 9
+ORIGIN_BYTES: Final = 64
+"""The length of a start of RDB data that includes the auxiliary field with the writer's release."""
 CHECKSUM_BYTES: Final = 8
 FIRST_VERSION_WITH_CHECKSUM: Final = 5
 CHECKSUM_POLYNOMIAL: Final = 0x1AD93D23594C935A9

@@ -23,7 +23,12 @@ from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.persistence.rdb import opcodes
 from pyredis_cluster.persistence.rdb.arriving import ArrivingData
 from pyredis_cluster.persistence.rdb.crc64 import crc64
-from pyredis_cluster.persistence.rdb.errors import EmptyValueError, short_read
+from pyredis_cluster.persistence.rdb.errors import (
+    WRONG_SIGNATURE,
+    EmptyValueError,
+    short_read,
+    unknown_version,
+)
 from pyredis_cluster.persistence.rdb.errors import RdbError as RdbError
 from pyredis_cluster.persistence.rdb.modules import read_auxiliary
 from pyredis_cluster.persistence.rdb.strings import (
@@ -93,12 +98,14 @@ class RdbReader:
         now_ms: int = 0,
         window_bytes: int = _WINDOW_BYTES,
         takes_slot_imports: bool = False,
+        check_version: Callable[[bytes], None] | None = None,
     ) -> None:
         """`data` begins with RDB data and may be longer.
 
         Unless `data` is a `bytes` object, it is copied in parts of `window_bytes`. Hash fields that have
         expired at `now_ms` are dropped; 0 keeps all, as replicas must. Records of unfinished slot imports are
         an error, unless `takes_slot_imports` is set: then they are collected in `slot_imports`.
+        `check_version` gets the first `ORIGIN_BYTES` before anything is loaded, and may raise RdbError.
         """
         self.position = 0
         self.version = 0
@@ -106,6 +113,7 @@ class RdbReader:
         self.checksum_disabled = False
         self.slot_imports: list[SlotImport] = []
         self._takes_slot_imports = takes_slot_imports
+        self._check_version = check_version
         self._data = data
         self._arriving = data if isinstance(data, ArrivingData) else None
         self._view = data if isinstance(data, ArrivingData) else memoryview(data)
@@ -206,13 +214,13 @@ class RdbReader:
             raise short_read(len(header))
         is_valkey = header.startswith(opcodes.MAGIC_VALKEY)
         if not is_valkey and not header.startswith(opcodes.MAGIC_REDIS):
-            raise RdbError("Wrong signature trying to load DB from file", 0)
+            raise RdbError(WRONG_SIGNATURE, 0)
         digits = header[len(opcodes.MAGIC_VALKEY if is_valkey else opcodes.MAGIC_REDIS) :]
         version = int(digits) if digits.isdigit() else 0
         newest = opcodes.REDIS_8_8_VERSION if self._limits.has_rdb_14 else opcodes.REDIS_8_6_VERSION
         is_known = version == opcodes.VALKEY_VERSION if is_valkey else 1 <= version <= newest
         if not is_known:
-            raise RdbError(f"Can't handle RDB format version {version}", 0)
+            raise RdbError(unknown_version(version), 0)
         self.version = version
         self.position = opcodes.HEADER_BYTES
 
@@ -235,6 +243,10 @@ class RdbReader:
         """
         while self._must_wait(opcodes.HEADER_BYTES):
             yield
+        if self._check_version is not None:
+            while self._must_wait(opcodes.ORIGIN_BYTES):
+                yield
+            self._check_version(bytes(self._data[: opcodes.ORIGIN_BYTES]))
         self._read_header()
         entry = self._sink.entry
         limits = self._limits

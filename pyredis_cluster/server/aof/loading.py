@@ -26,7 +26,14 @@ from pyredis_cluster.server.aof.directory import AofDirectory, reason
 from pyredis_cluster.server.aof.orphans import RDB_MAGICS
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.storage.load_at_start import loaded
-from pyredis_cluster.server.storage.loading import Source, advise_modules, library_adder, log_entry
+from pyredis_cluster.server.storage.loading import (
+    Source,
+    advise_modules,
+    is_whole_message,
+    library_adder,
+    log_entry,
+)
+from pyredis_cluster.server.storage.version_check import check_version
 from pyredis_cluster.version import NEWEST
 
 if TYPE_CHECKING:
@@ -263,6 +270,7 @@ class _FileLoading:
             keyspace.limits,
             check_crc=server.config.flag("rdbchecksum") and server.state.debug.checks_checksums,
             takes_slot_imports=server.loading.takes_slot_imports,
+            check_version=partial(check_version, server),
         )
 
     def _advance_snapshot(self, reader: RdbReader, budget: int) -> bool:
@@ -272,7 +280,10 @@ class _FileLoading:
         except RdbError as error:
             if error.line is not None:
                 self._log.warning(error.line)
-            self._log.warning(f"Internal error in RDB reading offset {error.offset} -> {error.message}")
+            if is_whole_message(error):
+                self._log.warning(error.message)
+            else:
+                self._log.warning(f"Internal error in RDB reading offset {error.offset} -> {error.message}")
             log_entry(self._log, error)
             advise_modules(self._log, error)
             what = "RDB preamble of the AOF" if self._is_old_style else "RDB base"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
@@ -15,6 +15,7 @@ from pyredis_cluster.execution.clients.gate_bits import GATE_LOADING
 from pyredis_cluster.replication.primary import ReplicaState, SyncSettings, ready_to_sync
 from pyredis_cluster.server.replication.bulk_transfer import BulkTransfer
 from pyredis_cluster.server.replication.diskless import DisklessTransfer
+from pyredis_cluster.server.replication.old_format import find_unstorable_key, gets_old_format, in_old_format
 from pyredis_cluster.server.storage.background import JobKilledError
 
 if TYPE_CHECKING:
@@ -61,6 +62,8 @@ class FullSync:
         self._has_file = False
         """Whether a full sync has written an RDB file to delete after use (`rdb-del-sync-files`)."""
         self._bulk: dict[ReplicaOutput, BulkTransfer] = {}
+        self.unserved_ports: set[int] = set()
+        """The ports of the replicas whose latest full sync failed, as their RDB version is too old."""
         self._jobs.on_end.append(self.start_pending)
 
     def is_waiting(self, output: ReplicaOutput) -> bool:
@@ -79,7 +82,7 @@ class FullSync:
         replica = output.replica
         if kind == "rdb":
             shared = [each for each in self._waiting_for_end() if replica.accepts_snapshot_of(each.replica)]
-            if shared:
+            if shared and not self._gets_old_format(output):
                 self._set_up(output, shared[0].replica.initial_offset)
                 self._log.notice("Waiting for end of BGSAVE for SYNC")
             else:
@@ -138,14 +141,19 @@ class FullSync:
     def _in_state(self, state: ReplicaState) -> list[ReplicaOutput]:
         return [output for output in self._outputs.values() if output.replica.state is state]
 
-    def _is_diskless(self, outputs: Iterable[ReplicaOutput]) -> bool:
+    def _is_diskless(self, outputs: list[ReplicaOutput]) -> bool:
         """Whether to send the snapshot without a file, which all these replicas must support."""
-        return self._server.config.flag("repl-diskless-sync") and all(
-            output.replica.takes_eof_mark for output in outputs
-        )
+        is_wanted = self._server.config.flag("repl-diskless-sync") or any(map(self._gets_old_format, outputs))
+        return is_wanted and all(output.replica.takes_eof_mark for output in outputs)
+
+    def _gets_old_format(self, output: ReplicaOutput) -> bool:
+        return output.replica.takes_eof_mark and gets_old_format(output.replica, self._state.version)
 
     def _start(self, outputs: list[ReplicaOutput]) -> None:
-        """Start a snapshot for these replicas."""
+        """Start a snapshot for those of these replicas that get the same format as the first."""
+        is_old_format = self._gets_old_format(outputs[0])
+        outputs = [output for output in outputs if self._gets_old_format(output) == is_old_format]
+        self.unserved_ports -= {output.replica.listening_port for output in outputs}
         is_diskless = self._is_diskless(outputs)
         self._log.notice(
             f"Starting BGSAVE for SYNC with target: {'replicas sockets' if is_diskless else 'disk'}"
@@ -175,6 +183,13 @@ class FullSync:
             options = replace(options, compress=False)
         for output in outputs:
             self._set_up(output, self._state.replication.offset)
+        if self._gets_old_format(outputs[0]):
+            unstorable = find_unstorable_key(self._state.keyspace)
+            if unstorable is None:
+                options = in_old_format(options)
+            elif self._state.checks_rdb_version:
+                self._refuse_old_format(outputs, *unstorable)
+                return
         mark = b"%040x" % self._state.random.getrandbits(160)
         self._log.notice(f"Background RDB transfer started by pid {os.getpid()}")
         transfer = self._diskless = DisklessTransfer(
@@ -187,6 +202,13 @@ class FullSync:
             self._diskless_ended,
             finish=transfer.finish,
         )
+
+    def _refuse_old_format(self, outputs: list[ReplicaOutput], database: int, key: bytes) -> None:
+        name = key.decode("utf-8", "surrogateescape")
+        self._log.warning(f"Can't store key '{name}' (db {database}) in RDB version 11")
+        for output in outputs:
+            self.unserved_ports.add(output.replica.listening_port)
+            self._fail(output)
 
     def _diskless_ended(self, error: Exception | None) -> None:
         transfer, self._diskless = self._diskless, None

@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.keyspace.keyspace import Keyspace
 from pyredis_cluster.persistence.rdb.arriving import ArrivingData
+from pyredis_cluster.persistence.rdb.opcodes import ORIGIN_BYTES
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.replication.transfer import Transfer
@@ -100,6 +102,8 @@ class IncomingData:
         arriving = self._arriving
         if arriving is not None:
             if not self._is_loading:
+                if self._refuses_before_flush(data, from_disk=False):
+                    return False
                 if self._is_swapping:
                     self._load_beside(arriving)
                 else:
@@ -204,7 +208,24 @@ class IncomingData:
             )
             with contextlib.suppress(OSError):
                 disk.remove(target)
-        self._replace(data, from_disk=True)
+        if self._refuses_before_flush(data, from_disk=True):
+            self._done(None)
+        else:
+            self._replace(data, from_disk=True)
+
+    def _refuses_before_flush(self, data: bytes | memoryview, *, from_disk: bool) -> bool:
+        """Check the RDB version while the old dataset still exists, as Valkey 9.1 does. Log a refusal."""
+        from pyredis_cluster.server.storage.version_check import find_refusal
+
+        server = self._server
+        if not server.state.checks_rdb_version or not has(server.config.version, "valkey-9.1.0"):
+            return False
+        refusal = find_refusal(server, bytes(data[:ORIGIN_BYTES]))
+        if refusal is None:
+            return False
+        server.loading.report(refusal)
+        self._log_failure(from_disk=from_disk)
+        return True
 
     def _replace(self, data: bytes | memoryview | ArrivingData, *, from_disk: bool) -> None:
         server = self._server

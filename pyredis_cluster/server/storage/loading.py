@@ -9,11 +9,12 @@ from __future__ import annotations
 import contextlib
 import gc
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_ASYNC_LOADING, GATE_LOADING
 from pyredis_cluster.persistence.rdb.arriving import ArrivingData
-from pyredis_cluster.persistence.rdb.errors import RdbError
+from pyredis_cluster.persistence.rdb.errors import WRONG_SIGNATURE, RdbError, RdbVersionError
 from pyredis_cluster.persistence.rdb.lzf import slow_load_advice
 from pyredis_cluster.persistence.rdb.opcodes import TYPE_NAMES
 from pyredis_cluster.server.errors import StartError
@@ -39,7 +40,7 @@ Done = Callable[[Exception | None], None]
 
 
 _WHOLE_MESSAGES: Final = (
-    "Wrong signature trying to load DB from file",
+    WRONG_SIGNATURE,
     "Can't handle RDB format version",
     "FATAL: Data file was created",
     "The RDB file contains AUX module data",
@@ -157,6 +158,8 @@ class Loading:
         """How many keys of the RDB data that was loaded last were skipped, as they had no elements."""
         self.rdb_bytes = 0
         """The length of the RDB data that was loaded last, without any bytes after its end."""
+        self.version_refusal: str | None = None
+        """A sentence that names both servers, if the latest RDB data was refused for its version."""
         self.ignores_slot_imports = False
         """Whether a server that cannot continue slot imports accepts data that has some."""
 
@@ -315,7 +318,7 @@ class Loading:
             while not self._load_slice(reader, len(data)):
                 pass
         except RdbError as error:
-            self._report(error)
+            self.report(error)
             raise
         finally:
             self._leave()
@@ -370,6 +373,7 @@ class Loading:
     ) -> tuple[KeyspaceSink, RdbReader]:
         from pyredis_cluster.persistence.loading import KeyspaceSink
         from pyredis_cluster.persistence.rdb.reader import RdbReader
+        from pyredis_cluster.server.storage.version_check import check_version
 
         server = self._server
         keyspace = into or server.state.keyspace
@@ -387,6 +391,7 @@ class Loading:
             keyspace.limits,
             check_crc=server.config.flag("rdbchecksum") and server.state.debug.checks_checksums,
             takes_slot_imports=self.takes_slot_imports,
+            check_version=partial(check_version, server),
             now_ms=0 if is_replica else keyspace.drops_fields_before_ms,
         )
         self.keys_loaded = self.keys_expired = 0
@@ -401,7 +406,7 @@ class Loading:
         try:
             is_done, wait_ms = self._advance(run)
         except RdbError as error:
-            self._report(error)
+            self.report(error)
             self._end(run, error)
         except Exception as error:
             if not isinstance(error, (OSError, StartError)):
@@ -493,12 +498,15 @@ class Loading:
         self.replication_note = sink.replication_note
         self.keys_empty = len(reader.empty_keys)
         self.rdb_bytes = reader.position
+        self.version_refusal = None
         if self._server.state.slot_migrations is not None:
             self._server.state.slot_migrations.loaded(reader.slot_imports, sink.migration_task)
         if not keeps_libraries:
             self._server.state.function_libraries = sink.function_codes
 
-    def _report(self, error: RdbError) -> None:
+    def report(self, error: RdbError) -> None:
+        """Log why RDB data cannot be loaded."""
+        self.version_refusal = error.line if isinstance(error, RdbVersionError) else None
         log = self._server.log
         if error.line is not None:
             log.warning(error.line)
