@@ -409,6 +409,7 @@ class Server:
             self.end_without_nodes_conf,
         )
         self.stopping.on_stop.append(self.cluster.save_rest)
+        self.clients.admission.cluster_connections = self.cluster.count_connections
         if has(self.config.version, "8.4.0,valkey-9.0.0"):
             from pyredis_cluster.server.cluster.migration.driver import MigrationDriver
 

@@ -166,13 +166,16 @@ class ClusterDriver(Cluster):
         self.bus.close()
         self._file.close()
 
+    def count_connections(self) -> int:
+        """The number of bus connections. Like Redis, estimate one to and one from each other node."""
+        return 2 * (len(self.core.state.nodes) - 1)
+
     def information(self) -> dict[str, str]:
         """The INFO fields about the bus, by name."""
         # Count messages that wait for the next `flush`, too: a transaction may publish many before that.
         waiting = sum(len(data) for _, data in self.core.state.out.ready.sends)
         return {
-            # Like Redis, estimate one link to and one link from each other node.
-            "cluster_connections": str(2 * (len(self.core.state.nodes) - 1)),
+            "cluster_connections": str(self.count_connections()),
             "mem_cluster_links": str(self.bus.memory_bytes() + waiting),
         }
 

@@ -6,7 +6,10 @@ import socket
 
 import pytest
 
+from pyredis_cluster import Cluster
 from tests.support.inloop import peer, serving, until
+from tests.support.replicating import info
+from tests.support.wire import RawClient
 
 
 class TestMaxClients:
@@ -25,15 +28,18 @@ class TestMaxClients:
             async with peer(server) as third:
                 assert await third.call("PING") == b"+PONG\r\n"
 
-    @pytest.mark.both_loops
-    async def test_of_a_cluster(self) -> None:
-        async with serving() as server:
-            server.clients.admission.cluster_connections = lambda: 9999
-            server.config.put("cluster-enabled", True)
-            async with peer(server) as first, peer(server) as second:
-                assert await first.call("PING") == b"+PONG\r\n"
-                text = b"-ERR max number of clients + cluster connections reached\r\n"
-                assert await second.read_to_end() == text
+    def test_of_a_cluster(self, redis_cluster: Cluster) -> None:
+        node = redis_cluster.replicas[0]
+        bus_connections = 2 * (len(redis_cluster.nodes) - 1)
+        with RawClient(node.port) as first:
+            clients = int(info(first, "clients")["connected_clients"])
+            first.call("CONFIG", "SET", "maxclients", clients + bus_connections + 1)
+            with (
+                RawClient(node.port) as second,
+                socket.create_connection((node.host, node.port), 15) as third,
+            ):
+                assert second.call("PING") == b"+PONG\r\n"
+                assert third.recv(100) == b"-ERR max number of clients + cluster connections reached\r\n"
 
 
 class TestProtectedMode:
