@@ -39,8 +39,11 @@ def handle_gossip(
         _answer(state, link, sender, header, body)
     if not link.inbound and not _is_right_peer(state, link, sender, header):
         return
-    # The sender has this node's id, so it is a copy of this node. Its message contains nothing useful.
     if sender is state.myself:
+        # A node that has moved to the former address of a peer pings itself, and so learns its new address.
+        # A message with another port comes from a copy of this node, and contains nothing useful.
+        if header.type == MessageType.PING and header.bus_port == sender.bus_port:
+            update_address(state, sender, link, header)
         return
     if sender is not None:
         sender.flags = sender.flags & ~wire.NOFAILOVER | header.flags & wire.NOFAILOVER

@@ -60,6 +60,13 @@ def test_handshakes_are_one_per_address_and_bounded(bench: Bench) -> None:
     assert len(bench.state.nodes) == 2
 
 
+def test_a_node_whose_ping_reaches_itself_corrects_its_address(bench: Bench) -> None:
+    me = bench.state.myself
+    me.ip = "127.0.0.2"
+    bench.hear(MessageType.PING, me.node_id, port=me.tcp_port, bus_port=me.bus_port)
+    assert me.ip == "127.0.0.1"
+
+
 def test_a_stranger_that_only_pings_gets_a_pong_and_no_place(bench: Bench) -> None:
     body = Gossip((entry(B, wire.PRIMARY),))
     ready = bench.hear(MessageType.PING, A, body)
