@@ -102,6 +102,16 @@ class OutputLimits:
         limit = self._limits[client_class(session)]
         return bool(limit.hard_bytes or limit.soft_bytes)
 
+    @property
+    def replica_hard_bytes(self) -> int:
+        """The hard limit for replicas; 0 if there is none."""
+        hard_bytes = self._limits["slave"].hard_bytes
+        if not hard_bytes:
+            return 0
+        # If a replica were disconnected for less unsent data than the backlog holds, it could request the
+        # same data again at once with a partial sync.
+        return max(hard_bytes, self._state.config.integer("repl-backlog-size"))
+
     def check(self, connection: ClientConnection, session: Session, pending_bytes: int) -> bool:
         """Close a client if its `pending_bytes` of unsent output exceed a limit.
 
@@ -109,11 +119,7 @@ class OutputLimits:
         """
         kind = client_class(session)
         limit = self._limits[kind]
-        hard_bytes = limit.hard_bytes
-        if hard_bytes and kind == "slave":
-            # A replica's hard limit is at least the backlog size. If it were disconnected for less unsent
-            # data, it could request the same data again at once with a partial sync.
-            hard_bytes = max(hard_bytes, self._state.config.integer("repl-backlog-size"))
+        hard_bytes = self.replica_hard_bytes if kind == "slave" else limit.hard_bytes
         if session.gate & GATE_UNAUTHENTICATED and has(self._state.version, "7.2.8,valkey-8.1.0"):
             hard_bytes = REPLY_BUFFER_BYTES + 1
         if hard_bytes and pending_bytes >= hard_bytes:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.execution.interfaces.replicas import is_replica
 from pyredis_cluster.protocol.command_stream import encode_requests
+from pyredis_cluster.protocol.request import hiredis
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.replication.propagation import Batch
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 _NONE_SELECTED: Final = -1
+_REDIS_READ_BYTES: Final = 16 << 10
+"""How much of a pipeline Redis reads before it writes to its replicas."""
 
 
 class ReplicationStream:
@@ -88,8 +91,19 @@ class ReplicationStream:
         if replication.backlog is None:
             self._count_without_backlog(batch.command_count)
             return
-        self.feed(batch.selecting(self._selected, batch.wire()))
+        wire = batch.wire()
+        self.feed(batch.selecting(self._selected, wire))
         self._selected = batch.last_database
+        if len(wire) > _REDIS_READ_BYTES and self._has_oversized_write(batch):
+            self.keep_what_is_unsent()  # Apply the limit before the socket takes part of the data.
+
+    def _has_oversized_write(self, batch: Batch) -> bool:
+        """Whether one command or transaction alone reaches the hard output limit of replicas.
+
+        The size of the whole batch does not count, because Redis would send a long pipeline in parts.
+        """
+        hard_bytes = self._server.clients.output_limits.replica_hard_bytes
+        return 0 < hard_bytes <= len(batch.wire()) and hard_bytes <= _largest_write_bytes(batch.wire())
 
     def feed_own(self, *request: bytes) -> None:
         """Add a command of the server itself, such as PING, to the stream.
@@ -208,3 +222,20 @@ class ReplicationStream:
         """
         self._state.deliver_effects()
         self._send()
+
+
+def _largest_write_bytes(wire: bytes) -> int:
+    """The size of the largest command or transaction among these encoded commands. O(n)."""
+    reader = hiredis.Reader()
+    reader.feed(wire)
+    largest = size = 0
+    is_in_transaction = False
+    while request := reader.gets():
+        size += len(encode_requests([request]))
+        name = request[0].upper()
+        if name in (b"MULTI", b"EXEC"):
+            is_in_transaction = name == b"MULTI"
+        if not is_in_transaction:
+            largest = max(largest, size)
+            size = 0
+    return largest

@@ -414,6 +414,27 @@ class TestReplicaConnection:
 
         run(scenario)
 
+    @pytest.mark.parametrize(
+        ("write", "replicas_left"),
+        [
+            (("SET", "k", "x" * 19_000), "1"),
+            (("SET", "k", "x" * 21_000), "0"),
+            (("EVAL", "for i = 1, 21 do redis.call('set', i, ARGV[1]) end", "0", "x" * 1000), "0"),
+        ],
+    )
+    def test_one_write_above_the_hard_limit_ends_a_fast_one(
+        self, write: tuple[str, ...], replicas_left: str
+    ) -> None:
+        async def scenario(world: World) -> None:
+            _, client, replica = await world.pair(
+                repl_backlog_size="16kb", client_output_buffer_limit="replica 20kb 0 0"
+            )
+            await replica.full_sync()
+            await client.call(*write)
+            assert fields(await client.call("INFO", "replication"))["connected_slaves"] == replicas_left
+
+        run(scenario)
+
     def test_a_slow_one_gets_everything_and_others_do_not_wait(self) -> None:
         async def scenario(world: World) -> None:
             server = await world.serve(repl_diskless_sync_delay=0, repl_backlog_size="16kb")
