@@ -99,6 +99,7 @@ class LocalNode(ABC):
         self._timeline: Timeline | None = None
         self._restarting: asyncio.Task[None] | None = None
         self._slow_start: asyncio.Task[None] | None = None
+        """A start that goes on in the background. The event loop alone would not keep its task alive."""
 
     def __repr__(self) -> str:
         return f"<Node {self.address}{'' if self.is_up else ' (down)'}>"
@@ -446,6 +447,11 @@ async def restart_as_configured(node: LocalNode) -> None:
     node.kill()
     node._forget_config_file()
     await node.start()
+
+
+def is_loading_at_start(node: LocalNode) -> bool:
+    """Return whether a running node is loading its files, rather than the data of a full sync."""
+    return node.server.loading.is_active and not node.server.has_loaded
 
 
 def has_user_files(node: LocalNode) -> bool:

@@ -2,6 +2,7 @@
 
 import socket
 
+import hiredis
 import pytest
 import redis
 
@@ -62,6 +63,20 @@ def test_a_failed_start_keeps_the_files_and_the_settings(server):
     assert (server.port, read_version(server), server.run("GET", "key")) == (port, "9.1", b"value")
 
 
+@pytest.mark.level(3)
+def test_all_nodes_check_rdb_versions_until_the_reset():
+    with SentinelGroup(replicas=1, sentinels=0) as group:
+        group.primary.restart(valkey_version="9.1")
+        group.primary.run("SET", "key", "value")
+        payload = group.primary.run("DUMP", "key")
+        for node in (group.nodes[1], group.add_node()):
+            node.run("REPLICAOF", "NO", "ONE")
+            with pytest.raises(hiredis.ReplyError, match="payload version"):
+                node.run("RESTORE", "copy", 0, payload)
+        group.reset()
+        assert group.primary.run("RESTORE", "copy", 0, payload) == b"OK"
+
+
 def test_files_are_lost_only_by_a_start_that_succeeds():
     with Server(config={"appendonly": True}) as server:
         server.run("SET", "key", "value")
@@ -83,6 +98,8 @@ def test_files_are_lost_only_by_a_start_that_succeeds():
         ({"port": 70000}, "from 0 to 65535"),
         ({"loading_s": -1}, "at least 0"),
         ({"lose_files": True}, "would delete your data"),
+        ({"config": {"appendonly": True}}, "overwrite the snapshot"),
+        ({"redis_version": "8.8"}, "cannot read at the next start"),
     ],
 )
 def test_a_refused_argument_leaves_the_server_running(arguments, message, tmp_path):
@@ -184,6 +201,18 @@ def test_a_cluster_replaces_a_primary_that_loads_for_too_long():
     with Cluster(node_timeout_ms=500) as cluster:
         primary = cluster.primaries[0]
         primary.restart(loading_s=10)
+        with pytest.raises(TimeoutError, match=f"{primary.address} is still loading"):
+            cluster.wait_ready(0.1)
         cluster.clock.advance(10)
         cluster.wait_ready(20)
         assert primary.is_replica
+
+
+@pytest.mark.level(3)
+def test_a_hosted_service_can_move_to_valkey():
+    with SentinelGroup(hosted="elasticache") as group:
+        for _ in group.nodes:
+            group.replicas[0].restart(valkey_version="8.0")
+            group.wait_ready(20)
+            group.fail_over()
+        assert set(map(read_version, group.nodes)) == {"8.0"}

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.directives import find
 from pyredis_cluster.deployment.configuration.directives import VERSION_DIRECTIVES, DirectiveValue
 from pyredis_cluster.deployment.port_check import HIGHEST_PORT
 from pyredis_cluster.protocol.words import split_words
 from pyredis_cluster.server.errors import UnsupportedError
+from pyredis_cluster.version import has
 
 _FIXED_DIRECTIVES: Final = {
     "port": "use the `port` argument of a start or restart",
@@ -72,6 +74,15 @@ class Overrides:
         return replace(self, directives=directives, port=changes.port or self.port)
 
 
+def require_readable_files(original: Config, changed: Config) -> None:
+    """Raise ValueError if a node would leave files in a user's directory that its next run cannot load."""
+    if has(changed.version, "8.8.0") and not has(original.version, "8.8.0"):
+        raise UnsupportedError(
+            f"{changed.product} {changed.release} would write files to your directory that {original.product}"
+            f" {original.release} cannot read at the next start. Rehearse on a copy, with `load` or --load"
+        )
+
+
 def merge_directives(
     old: Mapping[str, DirectiveValue], new: Mapping[str, DirectiveValue]
 ) -> dict[str, DirectiveValue]:
@@ -80,13 +91,13 @@ def merge_directives(
     return {name: value for name, value in old.items() if name not in replaced} | dict(new)
 
 
-def drop_replaced_lines(text: bytes, new: Mapping[str, DirectiveValue]) -> bytes:
+def drop_replaced_lines(text: bytes, new: Collection[str]) -> bytes:
     """Return the text of a valid redis.conf without the lines that the directives in `new` replace."""
     replaced = _list_replaced(new)
     return b"\n".join(line for line in text.split(b"\n") if _read_name(line) not in replaced)
 
 
-def _list_replaced(new: Mapping[str, DirectiveValue]) -> set[str]:
+def _list_replaced(new: Collection[str]) -> set[str]:
     if VERSION_DIRECTIVES.isdisjoint(new):
         return set(new)
     return {*new, *VERSION_DIRECTIVES}

@@ -19,6 +19,7 @@ from pyredis_cluster.deployment.node import (
     Member,
     clear_to_initial_data,
     has_user_files,
+    is_loading_at_start,
     needs_clearing,
     prepare_clearing,
     remember_initial_state,
@@ -169,11 +170,6 @@ class Deployment(ABC, Generic[MemberT]):
             self._require_temporary_nodes("cannot lose their files, because that would delete your data")
         if changes.port is not None:
             self._require_temporary_nodes("cannot move, because the directory stores a fixed list of ports")
-        if changes.has_version:
-            self._require_temporary_nodes(
-                "cannot change their version one by one, because the next `up` might not read their files."
-                " Rehearse on a copy of the data with `up --load DIR`"
-            )
         return self._changer.check(node, changes)
 
     async def move_endpoint(self) -> None:
@@ -251,16 +247,20 @@ class Deployment(ABC, Generic[MemberT]):
         try:
             yield
         except WaitTimeoutError as error:
-            # Imported here, because only tests that fail need it.
-            from pyredis_cluster.deployment.surveying import describe_problems
-
             sentences = [describe_timeout(now_s() - start_s, error.what)]
             if self._is_clock_frozen:
                 sentences.append("The servers' clock is frozen: unfreeze or advance it.")
-            problems = await describe_problems(self.nodes, has_managed_failover=self.has_managed_failover)
-            sentences += await self._changer.describe_missed_moves()
-            sentences += problems or [error.obstacle]
+            sentences += await self._describe_problems() or [error.obstacle]
             raise TimeoutError(" ".join(dict.fromkeys(sentences)).strip()) from None
+
+    async def _describe_problems(self) -> list[str]:
+        # Imported here, because only tests that fail need it.
+        from pyredis_cluster.deployment.surveying import describe_problems
+
+        if loading := [node for node in self.nodes if await node.query(is_loading_at_start)]:
+            return [f"{node.host}:{node.port} is still loading its data." for node in loading]
+        problems = await describe_problems(self.nodes, has_managed_failover=self.has_managed_failover)
+        return [*await self._changer.describe_missed_moves(), *problems]
 
     async def _wait_for_replicas(self) -> None:
         """Wait until all replicas have applied the writes of their primaries."""

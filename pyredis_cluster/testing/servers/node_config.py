@@ -1,9 +1,9 @@
-"""The configuration of a test's node: its directives, and its redis.conf if it has one."""
+"""Reads the arguments that change a test's node, and writes, edits and loads its redis.conf."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from pyredis_cluster.config.command_line import CommandLine
@@ -44,17 +44,17 @@ def format_config_file(directives: Mapping[str, DirectiveValue], more_lines: Ite
     return b"\n".join([text, *map(str.encode, more_lines), b""])
 
 
-def edit_config_file(text: bytes, directives: Mapping[str, DirectiveValue], names: Iterable[str]) -> bytes:
+def edit_config_file(text: bytes, directives: Mapping[str, DirectiveValue], names: Collection[str]) -> bytes:
     """Return a rewritten redis.conf in which these `names` have their values from `directives`.
 
     Raises ValueError.
     """
-    changed = {name: directives[name] for name in names}
+    changed = {name: directives[name] for name in names if name in directives}
     config = build_config(directives)
     if "requirepass" in changed and all(user[0] != b"default" for user in config.users):
         # CONFIG REWRITE has added this line with the old password, which would override the new one.
         text = _DEFAULT_USER_LINE.sub(b"", text)
-    return drop_replaced_lines(text, changed) + format_directives(changed, config) + b"\n"
+    return drop_replaced_lines(text, names) + format_directives(changed, config) + b"\n"
 
 
 def load_config_file(text: bytes, *, is_sentinel: bool) -> Config:

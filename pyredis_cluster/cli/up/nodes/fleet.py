@@ -16,7 +16,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
-from pyredis_cluster.cli.up.config.layers import load_chosen_profile, node_config
+from pyredis_cluster.cli.up.config.layers import load_chosen_profile, node_config, shared_config
 from pyredis_cluster.cli.up.config.overrides import build_node_config
 from pyredis_cluster.cli.up.config.sentinels import write_group_files, write_roles
 from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
@@ -29,6 +29,7 @@ from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
 from pyredis_cluster.deployment.configuration.changes import (
     NodeChanges,
     Overrides,
+    require_readable_files,
 )
 from pyredis_cluster.deployment.configuration.files import current_directory
 from pyredis_cluster.deployment.control.operations import FaultOperations, failures_as_replies
@@ -160,6 +161,8 @@ class Fleet(NodeHost[Any]):
         options, plan = relocate_paths(self.options, self.node_plans[node], self.locate)
         try:
             config = build_node_config(options, plan, overrides)
+            if self.is_kept:
+                require_readable_files(shared_config(options), config)
             if options.shape.hosted and (profile := load_chosen_profile(options)) is not None:
                 profile.require_fixed_settings(config)
         except (UpError, ValueError) as error:

@@ -1,0 +1,91 @@
+"""Changes nodes of `up` with FAULT and with `pyredis-cluster node`."""
+
+import contextlib
+
+import pytest
+
+from pyredis_cluster import Server
+from tests.deployment.drivers import ByFault, RefusedError, ask
+from tests.deployment.sequences.probe import Probe
+from tests.support.detached import DetachedUp
+from tests.support.up import up_with_faults
+
+HOSTINGS = pytest.mark.parametrize("hosting", [[], ["--processes"]], ids=["local", "processes"])
+
+
+def ask_for_version(port):
+    with contextlib.closing(Probe()) as probe:
+        return probe.ask_for_version(port)
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ("CONFIG dbfilename other", "immutable or protected"),
+        ("CONFIG enable-debug-command yes", "immutable or protected"),
+        ("CONFIG include other.conf", "has no directive"),
+        ("CONFIG maxmemory much", "maxmemory 'much'"),
+        ("CONFIG maxmemory", "syntax error"),
+        ("REDIS-VERSION old", "'old'"),
+        ("PORT 70000", "PORT takes"),
+    ],
+)
+def test_fault_refuses_an_option_before_it_stops_the_node(options, message):
+    with Server(config={"enable-fault-command": True}) as server:
+        with pytest.raises(RefusedError, match=message):
+            ask(server.port, "FAULT", "NODE", server.port, "RESTART", *options.split())
+        assert server.is_up
+
+
+@pytest.mark.level(3)
+@HOSTINGS
+def test_fault_changes_a_node_until_the_reset(hosting, tmp_path):
+    with up_with_faults(tmp_path, "--replicas", "0", "--save", "3600 1", *hosting) as (_, ports):
+        fault = ByFault(ports).fault
+        old = ports[2]
+        ask(old, "SET", "a", "value")
+        port = int(fault("NODE", old, "REBOOT", "VALKEY-VERSION", "9.1", "PORT", 0, "CONFIG", "hz", 20))
+        with pytest.raises(RefusedError, match=r"Valkey 9\.1"):
+            fault("NODE", port, "REBOOT", "REDIS-VERSION", "7.2", "PORT", old)
+        fault("NODE", port, "START")
+        fault("WAIT")
+        assert ask_for_version(port) == "valkey-9.1"
+        assert ask(port, "CONFIG", "GET", "hz") == [b"hz", b"20"]
+        assert ask(port, "GET", "a") == b"value"
+
+        with pytest.raises(RefusedError, match="maxmemory"):
+            fault("ADD", "CONFIG", "maxmemory", "much")
+        assert ask_for_version(int(fault("ADD", "REDIS-VERSION", "7.4"))) == "7.4"
+        fault("NODE", port, "RESTART", "LOADING", 600_000)
+        with pytest.raises(RefusedError, match="LOADING"):
+            ask(port, "DBSIZE")
+        fault("NODE", port, "REBOOT", "LOSE-FILES")
+        assert int(ask(port, "DBSIZE")) == 0
+
+        for _ in range(2):  # The second reset restores the directives without a restart.
+            fault("RESET")
+            assert ask_for_version(old) == "7.2"
+            assert ask(old, "CONFIG", "GET", "hz") == [b"hz", b"10"]
+
+
+@pytest.mark.level(3)
+@HOSTINGS
+def test_the_node_command_changes_versions_and_the_directory_stays_usable(hosting, tmp_path):
+    deployment = DetachedUp(tmp_path, *hosting)
+    deployment.up("--port", "auto", "--sentinels", "1", "--replicas", "1", "--enable-fault-command", "yes")
+    try:
+        primary, replica, sentinel = deployment.ports
+        ask(primary, "SET", "key", "value")
+        for options in ("LOSE-FILES", "PORT 0", "REDIS-VERSION 8.8"):
+            with pytest.raises(RefusedError, match=r"--dir|your directory"):
+                ask(primary, "FAULT", "NODE", replica, "RESTART", *options.split())
+        assert "node restart" in deployment.run("node", "start", replica, "--redis-version", "8.6", code=1)
+        deployment.run("node", "restart", sentinel, replica, primary, "--valkey-version", "9.1")
+        assert set(map(ask_for_version, deployment.ports)) == {"valkey-9.1"}
+        ask(replica, "CONFIG", "REWRITE")
+        deployment.run("down")
+        deployment.up()
+        assert set(map(ask_for_version, deployment.ports)) == {"7.2"}
+        assert ask(primary, "GET", "key") == b"value"
+    finally:
+        deployment.run("down")
