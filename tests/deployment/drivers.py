@@ -24,6 +24,19 @@ def decode_reply(raw):
     return [each.value for each in reply.items] if reply.kind == "*" else reply.value
 
 
+def version_arguments(version):
+    """Return the keyword arguments for a version such as `8.6` or `valkey-9.1`, or none for None."""
+    if version is None:
+        return {}
+    product, _, number = version.rpartition("-")
+    return {f"{product or 'redis'}_version": number}
+
+
+def _version_words(version):
+    arguments = version_arguments(version)
+    return [word for name, number in arguments.items() for word in (name.replace("_", "-"), number)]
+
+
 class ByFault:
     """Sends FAULT to the node on `port`. `ports` are those of the nodes at the start."""
 
@@ -42,8 +55,11 @@ class ByFault:
     def start(self, port):
         self.fault("NODE", port, "START")
 
-    def restart(self, port):
-        self.fault("NODE", port, "REBOOT")
+    def restart(self, port, version=None):
+        self.fault("NODE", port, "REBOOT", *_version_words(version))
+
+    def move(self, port):
+        return int(self.fault("NODE", port, "REBOOT", "PORT", 0))
 
     def pause(self, port):
         self.fault("NODE", port, "PAUSE")
@@ -51,8 +67,9 @@ class ByFault:
     def resume(self, port):
         self.fault("NODE", port, "RESUME")
 
-    def add(self, primary):
-        return int(self.fault("ADD", "REPLICAOF", primary) if primary else self.fault("ADD"))
+    def add(self, primary, version=None):
+        role = ["REPLICAOF", primary] if primary else []
+        return int(self.fault("ADD", *role, *_version_words(version)))
 
     def remove(self, port):
         self.fault("NODE", port, "REMOVE")
@@ -146,8 +163,13 @@ class ByPython:
     def start(self, port):
         self._call(self._node(port).start)
 
-    def restart(self, port):
-        self._call(self._node(port).restart)
+    def restart(self, port, version=None):
+        self._call(self._node(port).restart, **version_arguments(version))
+
+    def move(self, port):
+        node = self._node(port)
+        self._call(node.restart, port=0)
+        return node.port
 
     def pause(self, port):
         self._call(self._node(port).pause)
@@ -155,10 +177,11 @@ class ByPython:
     def resume(self, port):
         self._call(self._node(port).resume)
 
-    def add(self, primary):
+    def add(self, primary, version=None):
+        options = version_arguments(version)
         if self._is_cluster:
-            return self._call(self.handle.add_node, replica_of=primary and self._node(primary)).port
-        return self._call(self.handle.add_node).port
+            options["replica_of"] = primary and self._node(primary)
+        return self._call(self.handle.add_node, **options).port
 
     def remove(self, port):
         try:

@@ -12,7 +12,8 @@ from tests.support.detached import DetachedUp
 class WithDirectory:
     """A mixin for `Operations`. Each sequence has a new deployment, because a --dir cannot be reset."""
 
-    add_node = remove_node = replace_node = None  # A --dir has a fixed list of ports.
+    add_node = remove_node = replace_node = move_node = None  # A --dir has a fixed list of ports.
+    upgrade = None  # After the next `up`, a node would refuse its own files at a later change of version.
 
     def __init__(self, deployment: DetachedUp, options):
         super().__init__()
@@ -31,6 +32,7 @@ class WithDirectory:
             self.do("kill", model.owners[killed_tag])
         self.deployment.run("down")
         self.deployment.up()
+        model.versions = set(self.initial.versions)
         model.down.clear()
         model.paused.clear()
         model.isolated.clear()

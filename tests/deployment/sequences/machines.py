@@ -20,6 +20,15 @@ from tests.deployment.sequences.model import SLOTS, Model
 NUMBERS = st.sampled_from(range(12))
 TAGS = st.sampled_from(list(SLOTS))
 MAX_ADDED_NODES = 2
+UPGRADES = {
+    "6.2": ["7.0", "7.2"],
+    "7.0": ["7.2", "valkey-8.0"],
+    "7.2": ["8.6", "valkey-9.1", "7.4"],
+    "7.4": ["8.6"],
+    "8.6": ["8.8"],
+    "valkey-8.0": ["valkey-9.1"],
+}
+"""For each version, newer ones that read its files."""
 
 
 def pick(ports, number):
@@ -141,24 +150,77 @@ class Operations(RuleBasedStateMachine):
 
     @rule(number=NUMBERS)
     def restart(self, number):
+        port = pick(self.model.nodes, number)
+        if self.has_other_server(port):
+            self.restart_node(port)
+
+    def has_other_server(self, port):
+        """Whether FAULT, if it is used, gets a reply while this node restarts."""
+        return not self.uses_fault or self.model.reachable(self.model.primary_of) != [port]
+
+    def restart_node(self, port, version=None):
         model = self.model
-        port = pick(model.nodes, number)
         if model.has_slots(port):
-            self.restart_primary(port)
-            return
-        self.do("restart", port)
+            self.wait_ready()
+        self.do("restart", port, version)
         model.down.discard(port)
         model.paused.discard(port)
-        self.has_returned_node = True
+        if model.has_slots(port):
+            self.skip_time(2)
+            self.do("wait")
+            self.learn_successor(port)
+        else:
+            self.has_returned_node = True
+        if version is not None:
+            assert self.probe.ask_for_version(port) == version
 
-    def restart_primary(self, port):
-        if self.uses_fault and self.model.reachable(self.model.primary_of) == [port]:
-            return  # No other server could reply to FAULT.
+    @rule(number=NUMBERS)
+    def mix_versions(self, number):
+        """Move one node from Redis 7.2 to Valkey 8.0. These two can replicate in both directions."""
+        port = pick(self.model.nodes, number)
+        if "7.2" in self.model.versions and self.has_other_server(port):
+            self.restart_node(port, "valkey-8.0")
+            self.model.versions.add("valkey-8.0")
+
+    @rule(number=NUMBERS)
+    def upgrade(self, number):
+        """Upgrade all nodes. Primaries come last, because old replicas could not sync with them."""
+        model = self.model
+        newer = UPGRADES.get(max(model.versions))
+        if not newer or len(model.primary_of) == 1:
+            return
+        version = pick(newer, number)
+        self.bring_all_back()
+        for port in sorted(model.nodes, key=model.is_primary):
+            self.restart_node(port, version)
+        model.versions = {version}
+
+    @property
+    def version_of_new_nodes(self):
+        return None if self.initial.versions <= self.model.versions else max(self.model.versions)
+
+    @rule(number=NUMBERS)
+    def move_node(self, number):
+        model = self.model
+        port = pick(model.nodes, number)
+        if not self.may_move(port) or self.is_needed_for_reset(port):
+            return
+        self.bring_all_back()  # Two nodes that miss each other's moves may never meet again.
+        new = self.do("move", port)
+        model.move(port, new)
+        if model.has_slots(new):
+            self.skip_time(2)
+            self.do("wait")
+            self.learn_successor(new)
         self.wait_ready()
-        self.do("restart", port)
-        self.skip_time(2)
-        self.do("wait")
-        self.learn_successor(port)
+
+    def may_move(self, port):
+        return True
+
+    def bring_all_back(self):
+        self.heal()
+        self.start_all()
+        self.wait_ready()
 
     @rule()
     def start_all(self):
@@ -254,7 +316,7 @@ class ClusterOperations(Operations):
         elif primary and not model.is_primary(primary):
             self.refuse(CommandError, "add", primary)
         elif self.has_room():
-            port = self.do("add", primary)
+            port = self.do("add", primary, self.version_of_new_nodes)
             model.primary_of[port] = primary or port
         self.check_roles()
 
@@ -313,6 +375,9 @@ class GroupOperations(Operations):
     def replaces_primaries(self):
         return bool(self.model.sentinels or self.endpoint_port)
 
+    def may_move(self, port):
+        return port != self.primary  # Outside a cluster, no node would learn its new address.
+
     def supports(self, how, port):
         sentinels = self.model.sentinels
         if sentinels and self.uses_fault:
@@ -332,7 +397,11 @@ class GroupOperations(Operations):
             replicas = self.probe.list_ports(sentinel, "REPLICAS")
             assert len(replicas) == len(set(replicas)), f"{sentinel} knows a replica twice"
             known = {self.primary, sentinel, *replicas, *self.probe.list_ports(sentinel, "SENTINELS")}
-            assert set(model.reachable(model.nodes)) <= known <= set(model.nodes), (sentinel, known, model)
+            assert set(model.reachable(model.nodes)) <= known <= {*model.nodes, *model.former_ports}, (
+                sentinel,
+                known,
+                model,
+            )
 
     @rule()
     def fail_over(self):
@@ -349,6 +418,6 @@ class GroupOperations(Operations):
     def add_node(self):
         if self.has_room():
             self.prepare_operation()
-            port = self.do("add", self.primary)
+            port = self.do("add", self.primary, self.version_of_new_nodes)
             self.model.primary_of[port] = self.primary
             self.check_roles()

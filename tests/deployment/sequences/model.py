@@ -15,6 +15,10 @@ class Model:
     """The primary for each hash tag."""
     founders: set[int]
     """The primaries that also have other slots than those of the tags."""
+    versions: set[str]
+    """The versions that the nodes may have. All of them write the same RDB version."""
+    former_ports: set[int] = field(default_factory=set)
+    """The ports from which nodes have moved. Sentinels never forget those of replicas."""
     keys: dict[bytes, str] = field(default_factory=dict)
     """Each key with its tag."""
     down: set[int] = field(default_factory=set)
@@ -29,7 +33,7 @@ class Model:
         primary_of = {port: probe.ask_for_primary(port) for port in ports if port not in sentinels}
         primaries = [port for port, primary in primary_of.items() if port == primary]
         owners = {tag: primaries[index % len(primaries)] for index, tag in enumerate(SLOTS)}
-        return cls(primary_of, sentinels, owners, set(primaries))
+        return cls(primary_of, sentinels, owners, set(primaries), set(map(probe.ask_for_version, ports)))
 
     @property
     def nodes(self):
@@ -61,6 +65,16 @@ class Model:
         for table in (self.primary_of, self.owners):
             table.update({name: new for name, port in table.items() if port == old})
         self.founders = {new if port == old else port for port in self.founders}
+
+    def move(self, old, new):
+        """Note that the node on port `old` runs on port `new` now."""
+        if old in self.sentinels:
+            self.sentinels.append(new)
+        else:
+            self.primary_of[new] = self.primary_of[old]
+            self.hand_over(old, new)
+        self.remove(old)
+        self.former_ports.add(old)
 
     def remove(self, port):
         self.primary_of.pop(port, None)

@@ -1,6 +1,7 @@
 """Asks nodes for their state, without the clients and logins that the deployment provides."""
 
 import operator
+import re
 import socket
 import ssl
 from collections.abc import Callable, Sequence
@@ -30,6 +31,12 @@ class Probe:
         """Return the port of the primary that a server follows, or else its own."""
         role = self.ask(port, "ROLE")
         return int(role[2]) if role[0] == b"slave" else port
+
+    def ask_for_version(self, port):
+        """Return the version of a node, such as `8.6` or `valkey-9.1`."""
+        info = self.ask(port, "INFO", "server").decode()
+        versions = dict(re.findall(r"(redis|valkey)_version:(\d+\.\d+)", info))
+        return f"valkey-{versions['valkey']}" if "valkey" in versions else versions["redis"]
 
     def list_ports(self, sentinel, kind):
         """Return the ports of the REPLICAS or SENTINELS that a sentinel knows."""

@@ -4,6 +4,8 @@ from dataclasses import dataclass
 
 from hypothesis import strategies as st
 
+from tests.deployment.drivers import version_arguments
+
 CONFIG = {
     "maint-notifications": "yes",  # for `replace_node`
     "save": "3600 1",  # A primary keeps its keys in a restart.
@@ -73,8 +75,7 @@ class Settings:
             config |= {"replica-announce-ip": "localhost", "bind": "127.0.0.1 -::1"}
         if self.renames_commands:
             config["rename-command"] = _RENAMED + _DISABLED
-        product, _, number = self.version.rpartition("-")
-        return {"config": config, "tls": self.tls, f"{product or 'redis'}_version": number, "modules": "none"}
+        return {"config": config, "tls": self.tls, **version_arguments(self.version), "modules": "none"}
 
 
 SETTINGS = st.builds(

@@ -79,6 +79,21 @@ def test_fault_commands_work_in_any_order_on_processes(shape, tmp_path):
         run_sequences(create_machine, count)
 
 
+@pytest.mark.level(3)
+@pytest.mark.parametrize("shape", ["cluster", "sentinels", "endpoint"])
+def test_processes_keep_all_keys_through_moves_and_an_upgrade(shape, tmp_path):
+    kind, options, words = SHAPES[shape]
+    with up_with_faults(tmp_path, "--processes", *words.split(), *DIRECTIVES) as (_, ports):
+        machine = MACHINES[kind]()
+        machine.attach(ByFault(ports), Probe(), ports[0] - 1 if options.get("endpoint") else None)
+        machine.fill()
+        machine.move_node(-1)
+        machine.move_node(1)
+        machine.mix_versions(1)
+        machine.upgrade(0)
+        machine.teardown()
+
+
 @pytest.fixture(params=["snapshots", "aof", "snapshots-processes", "aof-processes"])
 def start_with_directory(request, shape, tmp_path_factory):
     """A function that starts a deployment in a new --dir, and returns its state machine."""
