@@ -1,4 +1,4 @@
-"""Times a planned failover and a rolling restart of six nodes: ``python -m benchmarks.operations``.
+"""Times a failover, a rolling restart and an upgrade of six nodes: ``python -m benchmarks.operations``.
 
 A `Cluster` with default options and a real cluster take turns. `--checkout DIR` also times the failover with
 the package in that directory.
@@ -11,6 +11,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import click
@@ -59,16 +60,16 @@ def _rolling_restart_s(port: int, restart_shard: Callable[[int], None]) -> float
     return elapsed_s
 
 
-def _our_restart_s() -> float:
+def _our_restart_s(redis_version: str | None = None, valkey_version: str | None = None) -> float:
     with Cluster() as cluster:
 
         def restart_shard(shard: int) -> None:
             primary, replica = cluster.nodes[shard::SHARDS]
-            replica.restart()
+            replica.restart(redis_version=redis_version, valkey_version=valkey_version)
             cluster.wait_ready()
             cluster.fail_over(replica)
             cluster.wait_ready()
-            primary.restart()
+            primary.restart(redis_version=redis_version, valkey_version=valkey_version)
             cluster.wait_ready()
 
         return _rolling_restart_s(cluster.nodes[0].port, restart_shard)
@@ -120,6 +121,13 @@ def main(baseline: str, checkout: Path | None, runs: int) -> None:
         compare(["planned failover", str(checkout)], lambda: _failover_s(checkout), our_failover_s)
     compare(["planned failover", baseline], lambda: _real_failover_s(real), our_failover_s)
     compare(["rolling restart", baseline], lambda: _real_restart_s(real), _our_restart_s)
+    upgrades = {
+        "Redis 8.6": partial(_our_restart_s, redis_version="8.6"),
+        "Valkey 9.1": partial(_our_restart_s, valkey_version="9.1"),
+    }
+    for target, upgrade_s in upgrades.items():
+        upgrade_s()  # This imports the modules of the new version.
+        compare([f"rolling upgrade to {target}", "our rolling restart"], _our_restart_s, upgrade_s)
 
 
 if __name__ == "__main__":
