@@ -117,6 +117,16 @@ def test_config_rewrite_does_not_write_to_the_dir_of_the_server(write_conf, tmp_
     assert read_folder(tmp_path) == before
 
 
+def test_acl_save_stays_in_memory_even_with_a_dir(conf, tmp_path):
+    with Server(config_file=conf, config={"dir": str(tmp_path)}) as server:
+        server.run("ACL", "SETUSER", "new")
+        server.run("ACL", "SAVE")
+        server.restart()
+        assert b"new" in server.run("ACL", "USERS")
+        server.reset()
+        assert b"new" not in server.run("ACL", "USERS")
+
+
 def test_config_rewrite_needs_a_file():
     with Server() as server, pytest.raises(hiredis.ReplyError, match="without a config file"):
         server.run("CONFIG", "REWRITE")

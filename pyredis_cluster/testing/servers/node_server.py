@@ -44,4 +44,7 @@ class NodeServer(Server):
 
     @property
     def _has_acl_file_on_disk(self) -> bool:
-        return self.underlying_disk is not self.memory or self.memory.exists(self.config.path("aclfile"))
+        if self.underlying_disk is self.memory:
+            return self.memory.exists(self.config.path("aclfile"))
+        # With `config_file`, the ACL file may be the one that the user deploys.
+        return not self.config.config_file
