@@ -161,7 +161,6 @@ def test_generated_certificates_replace_those_of_the_file(write_conf):
     [
         ("maxmemry 1", "Did you mean maxmemory"),
         ("user a what", "Error in user declaration"),
-        ("tls-replication yes", "needs tls=True"),
         ("cluster-announce-ip 127.0.0.9", "they listen on 127.0.0.1"),
         ("repl-diskless-sync-delay 60", "does not wait that long"),
     ],
@@ -169,6 +168,13 @@ def test_generated_certificates_replace_those_of_the_file(write_conf):
 def test_a_wrong_line_is_reported_with_its_file_and_number(write_conf, line, reason):
     with pytest.raises(ValueError, match=rf"redis\[1\]\.conf, line 2: {line}: .*{reason}"):
         Cluster(config_file=write_conf("# comment", line))
+
+
+@pytest.mark.parametrize("kind", [Server, Cluster, SentinelGroup])
+@pytest.mark.parametrize("line", ["tls-cluster yes", "tls-replication yes"])
+def test_tls_between_nodes_needs_the_tls_option(write_conf, kind, line):
+    with pytest.raises(ValueError, match=f"line 1: {line}: this needs tls=True"):
+        kind(config_file=write_conf(line))
 
 
 @pytest.mark.parametrize("kind", [Server, Cluster, SentinelGroup])

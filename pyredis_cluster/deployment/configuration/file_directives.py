@@ -32,7 +32,8 @@ _CHOOSE_SERVER: Final = VERSION_DIRECTIVES | {"modules", "loadmodule"}
 """These directives decide which other directives exist."""
 _ONE_LINE_EACH: Final = ("user", "rename-command", "loadmodule", "client-output-buffer-limit")
 """Directives with a line for each user, command, module or class of clients, which the first word names."""
-_REPLACED_BY_TLS: Final = {*INPUT_FILES, "tls-cluster", "tls-replication"} - {"aclfile"}
+_NEED_TLS: Final = ("tls-cluster", "tls-replication")
+_REPLACED_BY_TLS: Final = {*INPUT_FILES, *_NEED_TLS} - {"aclfile"}
 _TOO_LONG_DELAY_S: Final = 60
 
 
@@ -59,6 +60,8 @@ class FileDirectives:
             ignored |= _REPLACED_BY_TLS
         self._lines = {name: origins[name] for name in origins.keys() - ignored - overrides.keys()}
         """The line of each directive that takes effect."""
+        for name in filter(config.flag, _NEED_TLS):
+            self._refuse(name, "this needs tls=True", False)
         self.notes = list(config.warnings)
         """Lines for the log of each node."""
         if names := sorted(ignored.intersection(origins)):
@@ -75,18 +78,12 @@ class FileDirectives:
     def require_working_replication(self) -> None:
         """Raise ValueError for a line that would keep the replicas from syncing at the start."""
         config = self._config
-        self.require_off_without_tls("tls-replication")
         is_diskless = self.of_servers.get("repl-diskless-sync", config.flag("repl-diskless-sync")) not in (
             False,
             "no",
         )
         if is_diskless and config.integer("repl-diskless-sync-delay") >= _TOO_LONG_DELAY_S:
             self._refuse("repl-diskless-sync-delay", "the start does not wait that long for the replicas", 0)
-
-    def require_off_without_tls(self, name: str) -> None:
-        """Raise ValueError if the file turns on a directive such as `tls-cluster`, but TLS is off."""
-        if self._config.flag(name):
-            self._refuse(name, "this needs tls=True", False)
 
     def require_own_address(self, name: str) -> None:
         """Raise ValueError if a directive such as `cluster-announce-ip` leads away from the nodes."""

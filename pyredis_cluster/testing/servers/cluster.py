@@ -166,7 +166,6 @@ class Cluster(ServerGroup[ClusterNode]):
             **self._read_config_file(config_file, directives),
         }
         if self._config_file is not None:
-            self._config_file.require_off_without_tls("tls-cluster")
             self._config_file.require_own_address("cluster-announce-ip")
             if replicas_per_primary:
                 self._config_file.require_working_replication()

@@ -167,7 +167,6 @@ class SentinelGroup(ServerGroup[Node]):
             if replicas:
                 self._config_file.require_working_replication()
             if sentinels:
-                self._config_file.require_off_without_tls("tls-replication")
                 self._config_file.require_own_address("replica-announce-ip")
         self._complete_directives()
 
