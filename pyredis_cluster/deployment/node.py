@@ -126,8 +126,11 @@ class LocalNode(ABC):
         if self._server is not None:
             self._server.state.checks_rdb_version = overrides.checks_rdb_version
 
+    def _has_saved_config(self) -> bool:
+        return False
+
     def _forget_config_file(self) -> None:  # noqa: B027
-        """Undo any CONFIG REWRITE, if the node's redis.conf is only in memory."""
+        """Undo any CONFIG REWRITE or ACL SAVE whose result is only in memory."""
 
     def _remember_snapshot(self) -> None:  # noqa: B027
         """Remember the RDB file from a new replica's first full sync, so that a reset can restore it."""
@@ -442,6 +445,11 @@ async def start_changed(node: LocalNode, changes: NodeChanges) -> None:
             await node.start()
 
 
+def has_saved_config(node: LocalNode) -> bool:
+    """Return whether the node keeps the result of a CONFIG REWRITE or ACL SAVE in memory."""
+    return node._has_saved_config()
+
+
 async def restart_as_configured(node: LocalNode) -> None:
     """Kill a node, and start it with its data files, but without the changes to its redis.conf."""
     node.kill()
@@ -506,7 +514,7 @@ def kill_keeping_data(node: LocalNode) -> None:
 async def prepare_clearing(node: LocalNode) -> bool:
     """Prepare a running node for a reset: end its faults, and let it run the requests that they delayed.
 
-    Returns whether the node can be reset while it runs. If False, it must be restarted without its files.
+    Returns whether the node can be reset while it runs. If False, it must be restarted.
     """
     server = node.server
     node.end_faults()
@@ -516,7 +524,7 @@ async def prepare_clearing(node: LocalNode) -> bool:
         for _ in range(_LOOP_ITERATIONS_PER_CHECK):  # Let the event loop read more data from the sockets.
             await asyncio.tasks.sleep(0)
     if has_user_files(node):
-        return True  # A restart without the files is not an option.
+        return not has_saved_config(node)  # Only a restart that keeps the files is an option.
     return node._unclearable_state is not None and node._unclearable_state.matches(server)
 
 

@@ -114,6 +114,8 @@ def test_config_rewrite_does_not_write_to_the_dir_of_the_server(write_conf, tmp_
         server.run("CONFIG", "REWRITE")
         server.restart()
         assert server.client().config_get("hz") == {"hz": "30"}
+        server.reset()
+        assert server.client().config_get("hz") == {"hz": "20"}
     assert read_folder(tmp_path) == before
 
 

@@ -18,6 +18,7 @@ from pyredis_cluster.deployment.node import (
     LocalNode,
     Member,
     clear_to_initial_data,
+    has_saved_config,
     has_user_files,
     is_loading_at_start,
     needs_clearing,
@@ -337,7 +338,9 @@ class Deployment(ABC, Generic[MemberT]):
     async def _undo_changes_keeping_files(self) -> None:
         """Restart a changed `Server` with `dir` as it was. Its files rule out a start from scratch."""
         node = self.nodes[0]
-        if self._changer.has_changes and self.node_host.is_local and await node.call(has_user_files):
+        if not self.node_host.is_local or not await node.call(has_user_files):
+            return
+        if self._changer.has_changes or await node.call(has_saved_config):
             await self._changer.undo()
             await node.call(restart_as_configured)
 
