@@ -23,12 +23,14 @@ pytestmark = pytest.mark.level(2)
 ROOT = Path(__file__).parents[2]
 DOCUMENTS = (
     "README.md",
+    "docs/index.md",
     "docs/getting-started.md",
     "docs/tasks/choosing-a-version.md",
     "docs/tasks/connecting.md",
     "docs/tasks/failovers.md",
     "docs/tasks/faults.md",
     "docs/tasks/fixtures.md",
+    "docs/tasks/incidents.md",
     "docs/tasks/maintenance-notifications.md",
     "docs/tasks/runbooks.md",
     "docs/tasks/security.md",
