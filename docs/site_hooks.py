@@ -16,9 +16,16 @@ def on_config(config: Any) -> None:
     tabs = {}
     for section in lists.split("\n## ")[1:]:
         title, _, text = section.partition("\n")
-        tabs[title] = re.findall(r"\]\(([^)#]+)\)", text)
+        tabs[title] = [entry for line in text.splitlines() for entry in _entries_of(line)]
     tabs["Start"].insert(0, "index.md")
     config.nav = [{title: pages} for title, pages in tabs.items()]
+
+
+def _entries_of(line: str) -> list[Any]:
+    """Return the pages that a line links. After a label such as `* Tests:`, they form a group."""
+    pages = re.findall(r"\]\(([^)#]+)\)", line)
+    label = re.match(r"\* ([\w ]+): ", line)
+    return [{label[1]: pages}] if label else pages
 
 
 def on_page_markdown(markdown: str, page: Any, **_: object) -> str:
