@@ -10,7 +10,7 @@ from pyredis_cluster.diagnosis.group_reasons import group_reasons, group_well
 from pyredis_cluster.diagnosis.outlook import Outlook
 from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
-from pyredis_cluster.diagnosis.version_reasons import version_reasons
+from pyredis_cluster.diagnosis.version_reasons import version_reason
 from pyredis_cluster.diagnosis.wording import agreeing, listed
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
@@ -23,7 +23,6 @@ def reasons(survey: Survey) -> list[Reason]:
         return [Reason("no-answer", "bad", "No node answers.")]
     outlook = Outlook(survey, survey.viewer)
     found = list(cluster_reasons(outlook) if survey.is_cluster else group_reasons(outlook))
-    found += version_reasons(survey)
     found += _of_any_node(outlook, told=set(_NAME.findall(" ".join([reason.text for reason in found]))))
     found.sort(key=lambda reason: reason.level != "bad")
     if found and found[0].code == "node-missing":
@@ -42,7 +41,7 @@ def _of_any_node(outlook: Outlook, told: Collection[str]) -> Iterator[Reason]:
         primary = beliefs[replica.primary_id]
         if not outlook.is_missing(primary) and not outlook.is_missing(replica):
             text = f"{outlook.name(replica)} is not in sync with its primary {outlook.name(primary)}: {lag}."
-            yield Reason("replica-behind", "warn", text)
+            yield version_reason(outlook.survey, replica, primary) or Reason("replica-behind", "warn", text)
     absent: dict[str, list[str]] = {}
     unasked = []
     for each in outlook.known:
