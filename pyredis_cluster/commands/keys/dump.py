@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pyredis_cluster.commands.arguments.payload_versions import as_sent, restorable_versions, warn_if_too_new
 from pyredis_cluster.commands.keys.generic import generic
 from pyredis_cluster.config.events import NOTIFY_GENERIC
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import ASKING, DENYOOM, READONLY, WRITE, Category
 from pyredis_cluster.execution.declarations.group import Group
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, OW, RO, UPDATE, KeyRange
-from pyredis_cluster.execution.payload_versions import as_sent, restorable_versions, warn_if_too_new
 from pyredis_cluster.keyspace.frequency import initial_frequency
 from pyredis_cluster.keyspace.keyspace import ACCESS_CLOCK_MASK, Keyspace
 from pyredis_cluster.keyspace.lazy_free import deletion

@@ -6,13 +6,13 @@ import contextlib
 import re
 from dataclasses import dataclass, field
 
+from pyredis_cluster.commands.arguments.payload_versions import as_sent
 from pyredis_cluster.commands.keys.generic import generic
 from pyredis_cluster.config.events import NOTIFY_GENERIC
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import WRITE, Category
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, DELETE, INCOMPLETE, RW, KeyRange, KeyWord
 from pyredis_cluster.execution.interfaces.migration import Migration, Outcome
-from pyredis_cluster.execution.payload_versions import as_sent
 from pyredis_cluster.execution.waiting.later_reply import LaterReply
 from pyredis_cluster.persistence.rdb.dump import dump_payload
 from pyredis_cluster.protocol.command_stream import Request

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.commands.arguments.payload_versions import as_sent, restorable_versions, warn_if_too_new
 from pyredis_cluster.commands.scripting.scripts import (
     RO_KEYS_NOTE,
     RUN_FLAGS,
@@ -27,7 +28,6 @@ from pyredis_cluster.execution.declarations.command import (
 )
 from pyredis_cluster.execution.declarations.help import help_lines, with_help_changed
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, RO, RW, UPDATE, KeyCount
-from pyredis_cluster.execution.payload_versions import as_sent, restorable_versions, warn_if_too_new
 from pyredis_cluster.persistence.rdb.dump import dump_functions, restore_functions
 from pyredis_cluster.protocol.errors import CommandError, subcommand_syntax
 from pyredis_cluster.protocol.glob import compile_glob
