@@ -1,6 +1,7 @@
 """A rehearsed change of version fails where it would in production, and the error names both versions."""
 
 import pytest
+import redis
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.protocol.slots import key_slot
@@ -50,6 +51,6 @@ def test_keys_do_not_migrate_to_an_older_version():
         node.restart(redis_version="7.4")
         cluster.wait_ready()
         node.run("SET", "b", 1)
-        with pytest.raises(RuntimeError, match="DUMP payload version"):
+        with pytest.raises(redis.ResponseError, match="DUMP payload version"):
             cluster.move_slots([key_slot(b"b")], cluster.primaries[1])
         assert node.run("GET", "b") == b"1"
