@@ -456,7 +456,7 @@ MOVED: dict[str, str] = {
     "testing.sentinel_group": "testing.servers.sentinel_group",
     "testing.server": "testing.servers.server",
     "testing.settings": "deployment.configuration.directives deployment.configuration.node_logins "
-    "set_password_of_replicas=add_replica_login",
+    "_compat.passwords set_password_of_replicas=add_replica_login",
     "testing.slot_migration": "testing.servers.slot_migration deployment.cluster.slot_migration",
     "testing.snapshot": "deployment.data.snapshot take=take_snapshot put_back=restore_snapshot",
     "testing.surveying": "deployment.surveying",
