@@ -227,7 +227,14 @@ def test_administration_is_a_client_that_uses_no_part_of_a_server(imports: list[
     }
     assert others == {
         f"{PACKAGE}.{name}"
-        for name in ("protocol.ports", "protocol.slots", "protocol.slot_ranges", "socket_errors", "version")
+        for name in (
+            "protocol.node_lines",
+            "protocol.ports",
+            "protocol.slots",
+            "protocol.slot_ranges",
+            "socket_errors",
+            "version",
+        )
     }
 
 
