@@ -216,3 +216,16 @@ def test_a_hosted_service_can_move_to_valkey():
             group.wait_ready(20)
             group.fail_over()
         assert set(map(read_version, group.nodes)) == {"8.0"}
+
+
+@pytest.mark.level(3)
+def test_wait_ready_waits_until_the_sentinels_know_one_that_has_moved():
+    with SentinelGroup() as group:
+        moved, *others = group.sentinels
+        for _ in range(5):
+            moved.restart(port=0)
+            group.wait_ready(20)
+            for other in others:
+                assert any(
+                    b"%d" % moved.port in peer for peer in other.run("SENTINEL", "SENTINELS", "mymaster")
+                )

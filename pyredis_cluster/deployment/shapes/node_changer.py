@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from itertools import permutations
 from typing import Generic
 
 from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
@@ -11,6 +12,7 @@ from pyredis_cluster.deployment.node import set_overrides, start_changed
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.node_state import NodeState, collect_states
 from pyredis_cluster.deployment.partitions import move_cuts
+from pyredis_cluster.deployment.readiness import Kind, Obstacle
 from pyredis_cluster.server.errors import StartError, StateError
 
 
@@ -74,6 +76,14 @@ class NodeChanger(Generic[MemberT]):
         while self._overrides:
             node, _ = self._overrides.popitem()
             await node.call(set_overrides, Overrides())
+
+    def find_unannounced_sentinels(self, states: Sequence[NodeState]) -> Iterator[Obstacle]:
+        """Yield an obstacle for each sentinel that another one knows only by a former port."""
+        old_ports = {node.port: ports for node, ports in self._old_ports.items() if node.is_up}
+        sentinels = [state for state in states if state.is_sentinel]
+        for moved, peer in permutations(sentinels, 2):
+            if moved.port not in peer.voter_ports and peer.voter_ports & old_ports.get(moved.port, set()):
+                yield Obstacle(moved, f"has not announced its new port to {peer.address}", Kind.NO_CONTACT)
 
     async def describe_missed_moves(self) -> list[str]:
         """Return a sentence about each node that others still look for at a former port."""

@@ -72,10 +72,11 @@ class ReplicatedDeployment(Deployment[MemberT]):
         await self._wait_during_start(are_serving, self.nodes)
 
     def _find_obstacles(self, states: Sequence[NodeState]) -> Iterator[Obstacle]:
-        """Also check that a sentinel is reachable, if there are any."""
+        """Also check that a sentinel is reachable, if there are any, and that their new ports are known."""
         if self.sentinels and not any(state.is_sentinel for state in states):
             yield Obstacle(states[0], "has only sentinels that are down, paused or cut off")
         yield from find_obstacles(states)
+        yield from self._changer.find_unannounced_sentinels(states)
 
     def _check_changes(self, node: MemberT, changes: NodeChanges) -> NodeChanges:
         if node in self._sentinels and (changes.lose_files or changes.loading_s):
