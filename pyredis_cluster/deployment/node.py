@@ -10,10 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, overload
 
-from pyredis_cluster.deployment.configuration.changes import (
-    NodeChanges,
-    Overrides,
-)
+from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
 from pyredis_cluster.deployment.cuts import Cuts
 from pyredis_cluster.deployment.data.clearing import clear, delete_data, was_used
 from pyredis_cluster.deployment.data.snapshot import Data, restore_snapshot, take_snapshot

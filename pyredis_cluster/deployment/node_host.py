@@ -6,10 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Generic, TypeVar
 
-from pyredis_cluster.deployment.configuration.changes import (
-    NodeChanges,
-    Overrides,
-)
+from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
 from pyredis_cluster.deployment.node import Member
 
 if TYPE_CHECKING:

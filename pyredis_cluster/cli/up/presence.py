@@ -20,9 +20,7 @@ from pyredis_cluster.cli.up.nodes.node_actions import act_on_node
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.report import SENTINEL, NodeReport
 from pyredis_cluster.cli.up.shape import UpError
-from pyredis_cluster.deployment.configuration.changes import (
-    NodeChanges,
-)
+from pyredis_cluster.deployment.configuration.changes import NodeChanges
 
 _READY_LIMIT_S: Final = 60.0
 """How long a repeated `up --detach` waits for the nodes that it has started."""

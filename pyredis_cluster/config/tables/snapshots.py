@@ -3,26 +3,9 @@
 from __future__ import annotations
 
 from pyredis_cluster.config import checks
-from pyredis_cluster.config.directive import (
-    Declarations,
-    changed,
-    choice,
-    number,
-    special,
-    text,
-    yes_no,
-)
-from pyredis_cluster.config.kinds import (
-    INT_MAX,
-    INT_MIN,
-    BadValue,
-    Text,
-)
-from pyredis_cluster.config.specials import (
-    Directory,
-    SavePoint,
-    SavePoints,
-)
+from pyredis_cluster.config.directive import Declarations, changed, choice, number, special, text, yes_no
+from pyredis_cluster.config.kinds import INT_MAX, INT_MIN, BadValue, Text
+from pyredis_cluster.config.specials import Directory, SavePoint, SavePoints
 
 
 def _named_database_file(name: str) -> None:

@@ -7,9 +7,7 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from pyredis_cluster.deployment.configuration.changes import (
-    NodeChanges,
-)
+from pyredis_cluster.deployment.configuration.changes import NodeChanges
 from pyredis_cluster.deployment.configuration.directives import with_version
 from pyredis_cluster.deployment.node import LocalNode, Member, stop
 from pyredis_cluster.execution.interfaces.control import Operation, StartOptions, replacement_reply

@@ -10,9 +10,7 @@ import sys
 from collections.abc import Callable
 from typing import IO, Any, Final, NamedTuple, TypeVar
 
-from pyredis_cluster.deployment.configuration.changes import (
-    Overrides,
-)
+from pyredis_cluster.deployment.configuration.changes import Overrides
 from pyredis_cluster.deployment.cuts import Cuts
 from pyredis_cluster.deployment.node import LocalNode, set_cuts, set_overrides, start_changed, stop
 from pyredis_cluster.deployment.processes.channel import Channel

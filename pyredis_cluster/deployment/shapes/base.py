@@ -8,10 +8,7 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final, Generic
 
-from pyredis_cluster.deployment.configuration.changes import (
-    NO_CHANGES,
-    NodeChanges,
-)
+from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import (

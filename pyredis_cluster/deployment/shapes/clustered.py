@@ -17,10 +17,7 @@ from pyredis_cluster.deployment.cluster.slot_migration import (
     find_slot_owners,
     prepare_migration_source,
 )
-from pyredis_cluster.deployment.configuration.changes import (
-    NO_CHANGES,
-    NodeChanges,
-)
+from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data, has_same_owners
 from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver, is_replica
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost

@@ -6,10 +6,7 @@ import contextlib
 from collections.abc import Iterator, Sequence
 
 from pyredis_cluster.deployment.announced_names import is_name_of
-from pyredis_cluster.deployment.configuration.changes import (
-    NO_CHANGES,
-    NodeChanges,
-)
+from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
 from pyredis_cluster.deployment.fault_effects import Delay
 from pyredis_cluster.deployment.node import LocalNode, is_replica, run_internal
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from pyredis_cluster.deployment.configuration.changes import (
-    NO_CHANGES,
-    NodeChanges,
-)
+from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.node_host import MemberT
 from pyredis_cluster.deployment.shapes.base import Deployment

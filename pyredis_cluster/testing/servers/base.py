@@ -12,10 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Generic, TypeVar
 
-from pyredis_cluster.deployment.configuration.changes import (
-    NodeChanges,
-    Overrides,
-)
+from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
 from pyredis_cluster.deployment.configuration.directives import DirectiveValue
 from pyredis_cluster.deployment.control.operations import FaultOperations
 from pyredis_cluster.deployment.control.requests import ControlRequests

@@ -4,12 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from pyredis_cluster.deployment.configuration.changes import (
-    NO_CHANGES,
-)
-from pyredis_cluster.deployment.configuration.directives import (
-    DirectiveValue,
-)
+from pyredis_cluster.deployment.configuration.changes import NO_CHANGES
+from pyredis_cluster.deployment.configuration.directives import DirectiveValue
 from pyredis_cluster.sentinel.state import SentinelState
 from pyredis_cluster.server.server import Server
 from pyredis_cluster.testing.servers.node import Node, SharedResources

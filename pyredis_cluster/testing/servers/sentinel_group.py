@@ -8,11 +8,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.deployment.announced_names import is_name_of
-from pyredis_cluster.deployment.configuration.directives import (
-    DirectiveValue,
-    directive_text,
-    with_version,
-)
+from pyredis_cluster.deployment.configuration.directives import DirectiveValue, directive_text, with_version
 from pyredis_cluster.deployment.configuration.node_logins import add_replica_login, add_sentinel_logins
 from pyredis_cluster.deployment.configuration.sentinel_options import format_options, split_sentinel_config
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices

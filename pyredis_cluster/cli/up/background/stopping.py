@@ -5,11 +5,7 @@ from __future__ import annotations
 import time
 from typing import Final
 
-from pyredis_cluster.cli.up.background.messages import (
-    down_command,
-    explain_os_errors,
-    not_running_message,
-)
+from pyredis_cluster.cli.up.background.messages import down_command, explain_os_errors, not_running_message
 from pyredis_cluster.cli.up.background.output import ProcessOutput
 from pyredis_cluster.cli.up.background.records import DetachedCluster
 from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_running

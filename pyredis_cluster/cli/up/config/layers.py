@@ -34,10 +34,7 @@ from pyredis_cluster.deployment.configuration.directives import (
 from pyredis_cluster.deployment.configuration.files import locate_files, share_files
 from pyredis_cluster.deployment.configuration.loading import describe_line, load_for_deployment
 from pyredis_cluster.deployment.configuration.login import REPLICAS, choose_node_login
-from pyredis_cluster.deployment.configuration.shared_file import (
-    list_ignored,
-    list_sentinel_directives,
-)
+from pyredis_cluster.deployment.configuration.shared_file import list_ignored, list_sentinel_directives
 from pyredis_cluster.protocol.words import quote_word
 from pyredis_cluster.server.storage.files import exists
 from pyredis_cluster.server.tls.certificates import certificates_in

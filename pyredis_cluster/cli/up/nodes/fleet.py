@@ -26,11 +26,7 @@ from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions, re
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import NodeReport, complain, saving_message
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
-from pyredis_cluster.deployment.configuration.changes import (
-    NodeChanges,
-    Overrides,
-    require_readable_files,
-)
+from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides, require_readable_files
 from pyredis_cluster.deployment.configuration.files import current_directory
 from pyredis_cluster.deployment.control.operations import FaultOperations, failures_as_replies
 from pyredis_cluster.deployment.endpoint import Endpoint

@@ -9,10 +9,7 @@ from typing import Any, Final
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.shape import UpError
-from pyredis_cluster.deployment.configuration.changes import (
-    NO_CHANGES,
-    NodeChanges,
-)
+from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
 from pyredis_cluster.deployment.node_state import NodeState, collect_states, read_state
 from pyredis_cluster.server.errors import MissingError, StartError, StateError, UnsupportedError
 

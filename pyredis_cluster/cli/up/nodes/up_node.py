@@ -17,10 +17,7 @@ from pyredis_cluster.cli.up.nodes.progress import current_work
 from pyredis_cluster.cli.up.nodes.up_server import UpServer
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, relocate_paths
 from pyredis_cluster.cli.up.report import NodeReport, cannot_save_message, make_node_report, not_saved_message
-from pyredis_cluster.deployment.configuration.changes import (
-    NodeChanges,
-    Overrides,
-)
+from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
 from pyredis_cluster.deployment.file_backup import emptying_unless_error, restoring_on_error
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.node_state import read_state
