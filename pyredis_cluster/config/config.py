@@ -309,13 +309,17 @@ class Config:
         """The name of the emulated server: Redis or Valkey."""
         return product_of(self.version)
 
-    def name_in_file(self, name: str) -> str:
-        """The name or alias under which a generated file has the directive `name`; empty if it must not."""
+    def name_in_file(self, name: str, *, is_portable: bool = False) -> str:
+        """The name or alias under which a generated file has the directive `name`; empty if it must not.
+
+        A portable file avoids Valkey's new names, such as `primaryauth`, which Redis refuses.
+        """
         directive = self.directives[name]
         if directive.is_retired or name == ("redis-version" if is_valkey(self.version) else "valkey-version"):
             return ""
         known = names_in_files(self.version)
-        if directive.alias in known and (directive.prefers_alias or name not in known):
+        prefers_alias = directive.prefers_alias and not is_portable
+        if directive.alias in known and (prefers_alias or name not in known):
             return directive.alias
         return name if name in known or (name in LOCATE_DATA and self.is_set(name)) else ""
 

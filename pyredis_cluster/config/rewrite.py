@@ -47,11 +47,12 @@ def rewritten(
     comments that begin with `# ???`.
 
     A file that is loaded on top of an `inherited` configuration gets only the values that differ from it.
+    It uses the names that both Redis and Valkey accept, because its next start may inherit another version.
     """
     page = _Page(old_text, is_sentinel=config.is_sentinel)
     for name, directive in config.directives.items():
         value = config.present_value(name)
-        written = config.name_in_file(name)
+        written = config.name_in_file(name, is_portable=inherited is not None)
         if inherited is None:
             lines = directive.kind.rewritten(written.encode(), value, config.default(name))
         elif config.value(name) == inherited.value(name):  # a `dir` that has only moved is unchanged

@@ -82,9 +82,11 @@ def test_the_node_command_changes_versions_and_the_directory_stays_usable(hostin
         assert "node restart" in deployment.run("node", "start", replica, "--redis-version", "8.6", code=1)
         deployment.run("node", "restart", sentinel, replica, primary, "--valkey-version", "9.1")
         assert set(map(ask_for_version, deployment.ports)) == {"valkey-9.1"}
+        ask(replica, "CONFIG", "SET", "slowlog-max-len", "7")  # Valkey has another name for it.
         ask(replica, "CONFIG", "REWRITE")
         deployment.run("down")
         deployment.up()
+        assert ask(replica, "CONFIG", "GET", "slowlog-max-len") == [b"slowlog-max-len", b"7"]
         assert set(map(ask_for_version, deployment.ports)) == {"7.2"}
         assert ask(primary, "GET", "key") == b"value"
     finally:
