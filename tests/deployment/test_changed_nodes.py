@@ -209,6 +209,18 @@ def test_a_cluster_replaces_a_primary_that_loads_for_too_long():
 
 
 @pytest.mark.level(3)
+def test_masterauth_replaces_the_line_that_valkey_has_rewritten(tmp_path):
+    conf = tmp_path / "redis.conf"
+    conf.write_text("masterauth secret\n")
+    with Server(config_file=conf, valkey_version="9.1") as server:
+        server.run("CONFIG", "REWRITE")
+        with pytest.raises(ValueError, match="primaryauth"):
+            server.restart(redis_version="7.2")
+        server.restart(redis_version="7.2", config={"masterauth": "secret"})
+        assert read_version(server) == "7.2"
+
+
+@pytest.mark.level(3)
 def test_a_hosted_service_can_move_to_valkey():
     with SentinelGroup(hosted="elasticache") as group:
         for _ in group.nodes:
