@@ -9,7 +9,6 @@ import os
 from collections.abc import Callable
 from concurrent import futures
 from functools import partial
-from pathlib import Path
 
 from pyredis_cluster.server.real_time import has_real_threads
 from pyredis_cluster.server.storage import files
@@ -45,7 +44,8 @@ class SystemDisk(Disk):
         """Whether a file or directory must survive a power failure."""
         if self._disposable_directory is None:
             return True
-        return not Path(os.path.realpath(path)).is_relative_to(os.path.realpath(self._disposable_directory))
+        disposable = os.path.realpath(self._disposable_directory) + os.sep
+        return not (os.path.realpath(path) + os.sep).startswith(disposable)
 
     def _open(self, path: str, flags: int) -> SystemFile:
         fd = os.open(self._locate(path), WRITE | os.O_CREAT | flags, 0o644)
