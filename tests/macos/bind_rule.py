@@ -14,6 +14,7 @@ import struct
 _NETLINK_SOCK_DIAG = 4
 _SOCK_DIAG_BY_FAMILY = 20
 _DUMP_REQUEST = 0x301
+_PIDFD_OPEN = 434
 _PIDFD_GETFD = 438
 _LISTENING = 1 << 10
 _HEADER = struct.Struct("=IHH8x")
@@ -28,9 +29,10 @@ def imitate():
 
 def imitate_in(pid):
     """Apply the rule to the open sockets of a child process that does not run Python, such as Redis."""
-    process = os.pidfd_open(pid)
+    syscall = ctypes.CDLL(None).syscall
+    process = syscall(_PIDFD_OPEN, pid, 0)  # Some builds of Python lack `os.pidfd_open`.
     for number in range(32):
-        copy = ctypes.CDLL(None).syscall(_PIDFD_GETFD, process, number, 0)
+        copy = syscall(_PIDFD_GETFD, process, number, 0)
         if copy < 0:
             continue
         if stat.S_ISSOCK(os.fstat(copy).st_mode):
