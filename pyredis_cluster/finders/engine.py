@@ -13,7 +13,7 @@ from typing import Final, Generic, NamedTuple, TypeVar
 
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME
-from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle, Point
+from pyredis_cluster.finders.points import DIFFERING, RAISE_BUDGET, NotReachedError, Obstacle, Point
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Call, Run
 from pyredis_cluster.finders.report.results import PointCounts, ReportedRun
@@ -21,7 +21,7 @@ from pyredis_cluster.finders.report.results import PointCounts, ReportedRun
 UNREPEATABLE: Final = Obstacle(
     "because the test fails when it is repeated without a fault", "Reset the test's state in a fixture."
 )
-_BEYOND_BUDGET: Final = Obstacle("beyond the budget", "Set a higher fault budget.")
+_BEYOND_BUDGET: Final = Obstacle("beyond the budget", RAISE_BUDGET)
 
 
 class RunSpec(NamedTuple):

@@ -106,6 +106,11 @@ class Obstacle(NamedTuple):
     is_our_failure: bool = False
 
 
+# The advice for an obstacle that is one of our limits. The text report names the option that raises it.
+RAISE_TIME_LIMIT: Final = "Set a higher find-bugs-time, or search fewer tests at a time."
+RAISE_BUDGET: Final = "Set a higher fault budget."
+RAISE_RUN_LIMIT: Final = "Set a higher fault timeout."
+
 WAITS_FOR_REPLICA: Final = Obstacle("the client waits for the replica, which rules out this fault")
 DIFFERING: Final = Obstacle("the requests differ from run to run", "Make the test deterministic.")
 

@@ -31,7 +31,7 @@ from pyredis_cluster.finders.plan.order import (
 from pyredis_cluster.finders.plan.pairs import find_unpairable_calls, pair_step, race_steps
 from pyredis_cluster.finders.plan.steps import Step, Test, function_or_shape
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wait_key
-from pyredis_cluster.finders.points import Obstacle, Point
+from pyredis_cluster.finders.points import RAISE_BUDGET, Obstacle, Point
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.matched_runs import MatchedRunBuilder
 from pyredis_cluster.finders.report.results import MatchedRun, Results
@@ -46,7 +46,7 @@ _OWN_FAULTS: Final = Obstacle("because their test injects its own faults", _ADD_
 _NODE_IS_DOWN: Final = Obstacle(
     "the test tries to control a node that the fault has stopped", _ADD_PLAIN_TEST
 )
-_ONLY_WARNINGS: Final = Obstacle("because they could only give warnings", "Set a fault budget to try them.")
+_ONLY_WARNINGS: Final = Obstacle("because they could only give warnings", RAISE_BUDGET)
 
 
 def find_strict_option(prefix: str, fail_on: str | None, kinds: Sequence[str], replayed: Point | None) -> str:

@@ -142,7 +142,7 @@ class UnseenWatch:
             self._policy.report_effect(
                 Obstacle(
                     f"a repeated call would run {package}, which the tests do not use",
-                    f"Let the test reach that branch. {_harmless_package_hint(package)}",
+                    f"Test that branch, or {_harmless_package_hint(package)}.",
                 )
             )
         return False
@@ -192,7 +192,7 @@ class UnseenWatch:
         if is_driver(package):
             self._policy.report_effect(DIRECT_DRIVER_USE)
             return
-        advice = _MOCK_IT if _is_standard(package) else f"{_MOCK_IT} {_harmless_package_hint(package)}"
+        advice = _MOCK_IT if _is_standard(package) else f"Mock it, or {_harmless_package_hint(package)}."
         self._policy.report_effect(Obstacle(reason, advice))
 
 
@@ -216,4 +216,4 @@ def _is_standard(module: str) -> bool:
 
 
 def _harmless_package_hint(package: str) -> str:
-    return f"If {package} has no side effects, pass --redis-harmless-packages={package}."
+    return f"pass --redis-harmless-packages={package} if it has no side effects"

@@ -14,17 +14,12 @@ from pyredis_cluster.finders.callers import UNKNOWN, Caller
 from pyredis_cluster.finders.faults import Fault, Trait, When
 from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.plan.steps import Step, Test
-from pyredis_cluster.finders.points import Obstacle, Point
+from pyredis_cluster.finders.points import RAISE_BUDGET, RAISE_TIME_LIMIT, Obstacle, Point
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.server import real_time
 
-_HOW_TO_LIFT_LIMIT: Final = "Set a fault budget to lift this limit, or search fewer tests at a time."
-OUT_OF_TIME: Final = Obstacle(
-    "beyond the time limit", "Set a higher find-bugs-time, or search fewer tests at a time."
-)
-OUT_OF_SHARE: Final = Obstacle(
-    "the check used up its share of the time limit", "Set a fault budget to lift this limit."
-)
+OUT_OF_TIME: Final = Obstacle("beyond the time limit", RAISE_TIME_LIMIT)
+OUT_OF_SHARE: Final = Obstacle("the check used up its share of the time limit", RAISE_BUDGET)
 _MAX_SHARE_COUNT: Final = 12
 """With many steps, each gets a twelfth of the time. With its fixtures' teardown, that is under a tenth."""
 _MIN_SHARE_S: Final = 5.0
@@ -171,7 +166,7 @@ class TimeBudget:
                 f"Fix the hang that follows the {kind} fault, and search again.",
             )
         if self._is_hurried and wait_key(step) in self._long_wait_keys:
-            return Obstacle("because they would repeat a long wait", _HOW_TO_LIFT_LIMIT)
+            return Obstacle("because they would repeat a long wait", RAISE_BUDGET)
         return None
 
     def should_postpone(self, step: Step) -> bool:

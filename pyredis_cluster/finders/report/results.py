@@ -182,6 +182,11 @@ class Results(PointCounts):
         self.left_out[reason] = max(self.points - done, 1)
 
     @property
+    def is_inconclusive(self) -> bool:
+        """Whether the search has checked too little to pass, even if it has found nothing."""
+        return bool(self.errors) or not self.tried or len(self.unrepeatable) >= self.tests
+
+    @property
     def is_interrupted(self) -> bool:
         """Whether Ctrl-C or another signal has stopped the search."""
         return _INTERRUPTED in self.left_out

@@ -24,8 +24,7 @@ _REQUEST_DEPENDENT_KINDS: Final = {fault.kind for fault in Fault if fault.need a
 
 def search_notes(results: Results, findings: SearchFindings, style: TextOptions) -> Iterator[str]:
     """Yield the notes. By default, they only explain a failed search, and count the unrepeatable tests."""
-    has_failed = results.errors or not results.tried or len(results.unrepeatable) >= results.tests
-    if has_failed or style.is_verbose:
+    if results.is_inconclusive or style.is_verbose:
         yield from _omission_notes(results, style)
     elif results.unrepeatable:
         count = counted(len(results.unrepeatable), "test")

@@ -65,11 +65,13 @@ class SearchReport:
         for finding in self._findings.failing:
             yield format_heading(finding), format_in_full(finding, self._style, self._replay)
         results = self._results
+        if not results.is_inconclusive:
+            return
         if results.errors:
             yield "the search is incomplete", "\n".join(results.errors)
         elif not results.tried:
             yield "no fault was tried", "\n".join([*self._notes(), *suggestion_lines(results, self._style)])
-        elif len(results.unrepeatable) >= results.tests:
+        else:
             yield "the search is incomplete", "\n".join(self._notes())
 
     def save(self, json_path: Path | None, baseline: Baseline) -> None:

@@ -30,7 +30,7 @@ def suggestion_lines(results: Results, style: TextOptions) -> list[str]:
         new_lines = [one_line] if len(one_line) <= _WIDTH else list(sentences)
         if len(lines) + len(new_lines) > _MAX_LINES:
             break
-        lines += map(_shorten, new_lines)
+        lines += new_lines
     return lines
 
 
@@ -40,7 +40,7 @@ def _suggestions(results: Results, style: TextOptions) -> Iterator[tuple[str, ..
         if advice := option_advice(gap, results, style):
             yield (advice,)
         else:
-            yield _gap_sentence(gap), _short_advice(gap.advice)
+            yield _shorten(_gap_sentence(gap)), gap.advice
     if not results.tried:  # The report has already listed all requirements.
         return
     for need, kinds in unmet_requirements(results.chosen, results.possible).items():
@@ -78,14 +78,6 @@ def _gap_sentence(gap: CoverageGap) -> str:
     """Return a sentence that says why faults were skipped, and in how many functions."""
     label = "Not checked for races" if gap.kinds == RACES.kinds else "Faults skipped"
     return f"{label} in {count_names(gap.names)}: {gap.reason}."
-
-
-def _short_advice(advice: str) -> str:
-    """Return the advice or, if it is too long for a line, its last sentence."""
-    if len(advice) <= _WIDTH:
-        return advice
-    _, _, last_sentence = advice.rpartition(". ")
-    return last_sentence
 
 
 def _shorten(line: str) -> str:

@@ -10,16 +10,16 @@ from typing import Final, NamedTuple
 
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME
+from pyredis_cluster.finders.points import RAISE_BUDGET, RAISE_RUN_LIMIT, RAISE_TIME_LIMIT
 from pyredis_cluster.finders.report.finding_text import TextOptions
 from pyredis_cluster.finders.report.results import Results
 
 _FUNCTION_PAIR: Final = re.compile(r"(.+::\S+) with (.+::\S+)")
 _OPTION_ADVICE: Final = {
-    "find-bugs-time": "To check more, raise the time limit with {prefix}find-bugs-time=SECONDS.",
-    "fault budget": "To try the skipped faults, pass {prefix}fault-budget={points}.",
-    "fault timeout": "To check slow tests, raise the limit for one run with {prefix}fault-timeout=SECONDS.",
+    RAISE_TIME_LIMIT: "To check more, raise the time limit with {prefix}find-bugs-time=SECONDS.",
+    RAISE_BUDGET: "To try the skipped faults, pass {prefix}fault-budget={points}.",
+    RAISE_RUN_LIMIT: "To check slow tests, raise the limit for one run with {prefix}fault-timeout=SECONDS.",
 }
-"""The report's advice for each limit, by the name that an `Obstacle`'s advice uses for that limit."""
 
 
 class FunctionCoverage(NamedTuple):
@@ -85,10 +85,8 @@ def full_listing(results: Results, style: TextOptions) -> Iterator[str]:
 
 def option_advice(gap: CoverageGap, results: Results, style: TextOptions) -> str:
     """Return a sentence with the option that lifts the limit behind a gap, or "" if it has another cause."""
-    for limit, advice in _OPTION_ADVICE.items():
-        if limit in gap.advice:
-            return advice.format(prefix=style.option_prefix, points=results.points)
-    return ""
+    template = _OPTION_ADVICE.get(gap.advice, "")
+    return template.format(prefix=style.option_prefix, points=results.points)
 
 
 def _unexplained_functions(results: Results) -> set[str]:

@@ -17,7 +17,7 @@ from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.finders.inject.injector import Injector
-from pyredis_cluster.finders.points import Obstacle
+from pyredis_cluster.finders.points import RAISE_RUN_LIMIT, Obstacle
 from pyredis_cluster.finders.private_names import Part, describe_missing_names
 from pyredis_cluster.finders.project import PROJECT, package_of
 from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, TookTooLong
@@ -41,7 +41,7 @@ _PAUSES_BEFORE_CALLS_S: Final = (0, 0, 1.2)
 The first attempt may still get a broken connection. The second may be too early for a client that looks for a
 new primary at most once a second, such as the cluster client of redis-py.
 """
-_SLOW_FIXTURE: Final = Obstacle("the test timed out during its setup", "Set a higher fault timeout.")
+_SLOW_FIXTURE: Final = Obstacle("the test timed out during its setup", RAISE_RUN_LIMIT)
 
 
 class SearchRuns:
