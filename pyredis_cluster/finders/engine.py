@@ -17,10 +17,8 @@ from pyredis_cluster.finders.points import DIFFERING, RAISE_BUDGET, NotReachedEr
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Call, Run
 from pyredis_cluster.finders.report.results import PointCounts, ReportedRun
+from pyredis_cluster.finders.unrepeatable import explain_unrepeatable
 
-UNREPEATABLE: Final = Obstacle(
-    "because the test fails when it is repeated without a fault", "Reset the test's state in a fixture."
-)
 _BEYOND_BUDGET: Final = Obstacle("beyond the budget", RAISE_BUDGET)
 
 
@@ -154,7 +152,7 @@ class Engine(ABC, Generic[_Reported]):
             obstacle = await self.find_obstacle(step, self._hang_counts[self.hang_key(step)], execute)
         # Meanwhile, a control run may have failed, or another worker may have used up the budget.
         if step.test in self.unrepeatable:
-            return UNREPEATABLE
+            return explain_unrepeatable(self.unrepeatable[step.test])
         if obstacle is None and self._runs_left <= 0:
             return _BEYOND_BUDGET
         return obstacle

@@ -84,6 +84,7 @@ PRIVATE_NAMES: Final = (
     PrivateName(Part.PAUSES, "redis.cluster", "NodesManager._refresh_due", since=(8, 2)),
     PrivateName(Part.PAUSES, "redis.asyncio.cluster", "NodesManager._refresh_due", since=(8, 2)),
     # The rest of testing/finding/ keeps runs from affecting each other, and the project's coverage.
+    PrivateName(Part.RUNS, "asyncio", "StreamWriter._loop"),
     PrivateName(Part.RUNS, "concurrent.futures.process", "_threads_wakeups"),
     PrivateName(Part.RUNS, "coverage.control", "Coverage._instances"),
     PrivateName(Part.RUNS, "coverage.control", "Coverage._collector"),

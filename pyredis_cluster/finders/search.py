@@ -10,7 +10,7 @@ from typing import Final
 
 from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.finders.command_sets import EVALSHAS
-from pyredis_cluster.finders.engine import UNREPEATABLE, Engine, Execute, RunSpec
+from pyredis_cluster.finders.engine import Engine, Execute, RunSpec
 from pyredis_cluster.finders.faults import Fault, Trait, kinds_with
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.connection_errors import has_error_reached_test
@@ -38,6 +38,7 @@ from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.survey import missing_packages, survey_tests
 from pyredis_cluster.finders.report.texts import sanitize_for_report
 from pyredis_cluster.finders.time_share import TimeShare
+from pyredis_cluster.finders.unrepeatable import explain_unrepeatable
 from pyredis_cluster.server import errors as node_errors
 
 _ALREADY_SETTLED: Final = Obstacle("because an equivalent fault was already tried")
@@ -210,7 +211,7 @@ class Search(Engine[MatchedRun]):
         if test not in self._normal_run_of:
             self._normal_run_of[test] = await self.run_control(test, execute)
         if test in self.unrepeatable:
-            self._skip_calls(test, kinds, UNREPEATABLE)
+            self._skip_calls(test, kinds, explain_unrepeatable(self.unrepeatable[test]))
             return None
         return self._normal_run_of[test]
 

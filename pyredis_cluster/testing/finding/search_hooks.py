@@ -26,6 +26,7 @@ from pyredis_cluster.finders.search import Search
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.choices import fakeredis_hint, import_allowed_errors, read_option_values
+from pyredis_cluster.testing.finding.closed_loops import reconnect_after_closed_loops
 from pyredis_cluster.testing.finding.coverage_pause import pause_coverage
 from pyredis_cluster.testing.finding.failures import FailureReports
 from pyredis_cluster.testing.finding.fault_block import install_injector
@@ -167,7 +168,13 @@ class SearchHooks:
         self._results = search.results
         if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):
             terminal.write("\nSearching for bugs ...", flush=True)
-        with _suppress_warnings(), pause_coverage(), pause_cluster_checks(), contextlib.closing(runs):
+        with (
+            _suppress_warnings(),
+            pause_coverage(),
+            pause_cluster_checks(),
+            reconnect_after_closed_loops(),
+            contextlib.closing(runs),
+        ):
             try:
                 at_once(search.complete_plan(runs.execute))
                 with Progress(self._config, len(search.plan)) as progress:

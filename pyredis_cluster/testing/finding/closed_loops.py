@@ -1,0 +1,44 @@
+"""Lets a global asyncio client work in a repeated test, which gets a new event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from pyredis_cluster.finders.record.gates import CLIENTS
+
+
+@contextlib.contextmanager
+def reconnect_after_closed_loops() -> Iterator[None]:
+    """During the block, redis-py and valkey-py reopen a connection whose event loop has been closed.
+
+    They would otherwise reuse it, and fail with "Event loop is closed".
+    """
+    with pytest.MonkeyPatch.context() as patches:
+        for library in CLIENTS:
+            module = sys.modules.get(f"{library}.asyncio.connection")
+            if module is not None:
+                base_class = getattr(module, "AbstractConnection", module.Connection)
+                patches.setattr(base_class, "is_connected", _require_open_loop(base_class.is_connected))
+        yield
+
+
+def _require_open_loop(original: Any) -> property:
+    """Wrap the property `is_connected`, so that it is false once the connection's loop is closed."""
+
+    def is_connected(connection: Any) -> bool:
+        return bool(original.fget(connection)) and not _has_closed_loop(connection._writer)
+
+    return property(is_connected)
+
+
+def _has_closed_loop(writer: object) -> bool:
+    if not isinstance(writer, asyncio.StreamWriter):  # It is a mock.
+        return False
+    loop: asyncio.AbstractEventLoop | None = getattr(writer, "_loop", None)
+    return loop is not None and loop.is_closed()
