@@ -17,6 +17,7 @@ from typing import Final, NamedTuple
 from pyredis_cluster.finders.command_sets import WAITING
 from pyredis_cluster.finders.judge.cache_fill import is_surely_cache_fill, looks_like_cache_fill
 from pyredis_cluster.finders.judge.caches import Caches
+from pyredis_cluster.finders.judge.cleanup_counts import has_only_miscounted
 from pyredis_cluster.finders.judge.comparison import (
     iter_leaves,
     iter_strings,
@@ -266,7 +267,7 @@ def _may_be_intended(paused: PausedCall, read: SentRequest, write: SentRequest) 
     """
     if looks_like_cache_fill(paused):
         return True
-    if _lost_race_harmlessly(paused) or _has_only_repeated_cleanup(paused):
+    if _lost_race_harmlessly(paused) or _has_only_repeated_cleanup(paused) or has_only_miscounted(paused):
         return True
     if not _has_visible_damage(paused):
         return True
