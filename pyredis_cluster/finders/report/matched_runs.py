@@ -69,12 +69,14 @@ class MatchedRunBuilder:
         location = match.location or SourceLocation(step.site, step.function)
         failure = match.failure or run.failure
         is_accepted = is_listed or is_ignored
+        # A run may also time out because the machine is busy, or an earlier fault has broken a fixture.
+        is_hang = level is Level.WARNING and evidence.ends_with(Verdict.NO_END) and not rule.is_routine
         explanation = match.template.format(*map(_fact_text, match.facts))
         return MatchedRun(
             group=f"{rule.name} {_grouping_cause(rule, match, location)}",
             is_ignored=is_ignored,
             is_known=is_listed and level is not Level.DISMISSED,
-            needs_confirmation=fails and step.needs_run and not is_accepted,
+            needs_confirmation=(fails or is_hang) and step.needs_run and not is_accepted,
             rule=rule.name,
             level=level.value,
             fails=fails,

@@ -338,6 +338,21 @@ def test_a_failure_that_cannot_be_reproduced_is_listed_as_flaky_and_does_not_fai
     assert (report["result"].ret, report["findings"], len(report["flaky"])) == (0, [], 1)
 
 
+@pytest.mark.parametrize(("hanging_runs", "rules", "flaky"), [((2,), [], 1), ((2, 4), ["hang"], 0)])
+def test_a_hang_is_reported_only_if_it_happens_again(search, hanging_runs, rules, flaky):
+    suite = f"""
+    from pyredis_cluster.finders.record.failures import TookTooLong
+    RUNS = itertools.count()
+
+    def test_it(retrying):
+        retrying.get("a")
+        if next(RUNS) in {hanging_runs}:
+            raise TookTooLong("too long")
+    """
+    report = search(suite, "--redis-fail-on=error")
+    assert (report["rules"], len(report["flaky"])) == (rules, flaky)
+
+
 def test_a_test_that_fails_when_rerun_without_a_fault_is_listed_but_produces_no_finding(search):
     report = search(
         "RUNS = itertools.count()\ndef test_it(retrying):\n    retrying.get('a')\n    assert not next(RUNS)"
