@@ -17,7 +17,7 @@ from pyredis_cluster.finders.plan.sampling import enumerate_in_groups, interleav
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.record.runs import Run, SentRequest
 
-_BEST_FAULTS: Final = (Fault.CONCURRENT_CALL, Fault.LOST_REPLY)
+_BEST_FAULTS: Final = (Fault.CONCURRENT_CALL, Fault.LOST_REPLY, Fault.EXPIRY)
 """With `app_crash`, which needs no run, these faults find most of the bugs in real projects."""
 _PREFERRED_TIMINGS: Final = (When.WAITING, When.BEFORE, When.AFTER)
 _MAX_RUNS_PER_QUICK_FAULT: Final = 6
@@ -133,26 +133,37 @@ def interleave_faults(steps: Sequence[Step]) -> list[Step]:
     """Reorder the steps so that the faults that find most bugs come first, and the others take turns.
 
     Steps that need no run of their test cost nothing, and lead the plan. Then each function gets its first
-    race search and its first lost reply. Among the rest, every second step is a search for a race.
+    race search, lost reply and expiry. Among the rest, every second step is a search for a race.
     """
     without_run = [step for step in steps if not step.needs_run]
-    first_tries, others = _split_off_first_tries(step for step in steps if step.needs_run)
+    first_tries, others = _split_off_first_tries([step for step in steps if step.needs_run])
     return without_run + _take_turns(first_tries) + _take_turns(others)
 
 
-def _split_off_first_tries(steps: Iterable[Step]) -> tuple[list[Step], list[Step]]:
+def _split_off_first_tries(steps: Sequence[Step]) -> tuple[list[Step], list[Step]]:
     """Return the steps that give a function its first try of one of `_BEST_FAULTS`, and all other steps."""
     first_tries = []
-    others = []
     tried: set[tuple[str, Fault]] = set()
-    for step in steps:
+    for step in sorted(steps, key=_expires_after_check, reverse=True):
         tries = {(function, step.point.fault) for function in step.functions}
         if step.point.fault in _BEST_FAULTS and not tried.issuperset(tries):
             tried.update(tries)
             first_tries.append(step)
-        else:
-            others.append(step)
-    return first_tries, others
+    chosen = set(first_tries)
+    return first_tries, [step for step in steps if step not in chosen]
+
+
+def _expires_after_check(step: Step) -> bool:
+    """Return whether a step expires a key that the same call has just read, as between EXISTS and INCR.
+
+    That finds more bugs than expiry before the check, which is an ordinary cache miss.
+    """
+    if step.point.fault is not Fault.EXPIRY:
+        return False
+    check = _previous_request(step)
+    if check is None or check.has_written or check.caller.origin != step.sent.caller.origin:
+        return False
+    return not set(check.keys).isdisjoint(step.sent.keys)
 
 
 def _take_turns(steps: Sequence[Step]) -> list[Step]:
@@ -220,7 +231,13 @@ def variant_key(step: Step) -> object:
 
 def _previous_command(step: Step) -> str:
     """Return the command just before a step's request if the same code has sent both, or else ""."""
-    if step.sent.number == 1:
+    previous = _previous_request(step)
+    if previous is None or previous.caller != step.sent.caller:
         return ""
-    previous = step.test.run.requests[step.sent.number - 2]  # The numbers begin at 1.
-    return previous.command if previous.caller == step.sent.caller else ""
+    return previous.command
+
+
+def _previous_request(step: Step) -> SentRequest | None:
+    if step.sent.number == 1:
+        return None
+    return step.test.run.requests[step.sent.number - 2]  # The numbers begin at 1.

@@ -96,6 +96,21 @@ def test_each_function_gets_a_race_and_a_lost_reply_before_any_other_fault(searc
     assert {each["kind"] for each in report["unchecked"]} == {"lost_request", "outage"}
 
 
+@pytest.mark.level(2)
+def test_the_first_try_of_expiry_in_each_function_comes_between_a_check_and_its_use(search):
+    function = """
+def read{0}(client):
+    client.set("seen{0}", 1, ex=60)
+    client.incr("seen{0}")
+    if client.exists("n{0}"):
+        return int(client.get("n{0}"))
+"""
+    test = 'def test_{0}(plain): plain.set("n{0}", 1, ex=600); app.read{0}(plain)\n'
+    options = "--redis-fault-kinds=lost_request,restart,expiry", "--redis-fault-budget=3"
+    report = search("".join(map(test.format, "abc")), *options, app="".join(map(function.format, "abc")))
+    assert [finding["function"] for finding in report["findings"]] == ["reada", "readb", "readc"]
+
+
 @pytest.mark.parametrize(("tests", "is_error"), [(45, False), (12, False), (11, True)])
 def test_unrepeatable_tests_fail_the_search_only_if_they_are_the_majority(tests, is_error):
     results = Results(tests=tests, unrepeatable=list("abcdef"))
