@@ -11,13 +11,13 @@ from collections import Counter, deque
 from collections.abc import Awaitable, Callable
 from typing import Final, Generic, NamedTuple, TypeVar
 
+from pyredis_cluster.finders.judge.unrepeatable import explain_unrepeatable
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME
 from pyredis_cluster.finders.points import DIFFERING, RAISE_BUDGET, NotReachedError, Obstacle, Point
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Call, Run
 from pyredis_cluster.finders.report.results import PointCounts, ReportedRun
-from pyredis_cluster.finders.unrepeatable import explain_unrepeatable
 
 _BEYOND_BUDGET: Final = Obstacle("beyond the budget", RAISE_BUDGET)
 

@@ -18,6 +18,7 @@ from pyredis_cluster.finders.judge.derived import derive_evidence
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules import find_follow_up, judge
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level
+from pyredis_cluster.finders.judge.unrepeatable import explain_unrepeatable
 from pyredis_cluster.finders.plan.calls import crash_steps, overwrite_steps, select_tests_to_trace
 from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.plan.order import (
@@ -38,7 +39,6 @@ from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.survey import missing_packages, survey_tests
 from pyredis_cluster.finders.report.texts import sanitize_for_report
 from pyredis_cluster.finders.time_share import TimeShare
-from pyredis_cluster.finders.unrepeatable import explain_unrepeatable
 from pyredis_cluster.server import errors as node_errors
 
 _ALREADY_SETTLED: Final = Obstacle("because an equivalent fault was already tried")
@@ -142,14 +142,20 @@ class Search(Engine[MatchedRun]):
             request.baseline, ignore_comments, fails_on_warnings=bool(request.strict_option)
         )
 
-    async def complete_plan(self, execute: Execute) -> None:
+    @property
+    def tests_to_trace_count(self) -> int:
+        """The number of tests that still need a traced run before their steps can be planned."""
+        return len(self._tests_to_trace)
+
+    async def complete_plan(self, execute: Execute, advance: Callable[[], object] = lambda: None) -> None:
         """Add the steps for races, application crashes and removed TTLs to the plan.
 
         For a replay, add only the steps for the replayed point. Finding these steps takes traced runs of the
-        tests, so the constructor cannot do it. Await this method before `work`.
+        tests, so the constructor cannot do it. Await this method before `work`. Except in a replay, it calls
+        `advance` after each test to report progress.
         """
         if self._request.only is None:
-            steps = await self._plan_call_steps(execute, lambda: self._time.has_half_left)
+            steps = await self._plan_call_steps(execute, lambda: self._time.has_half_left, advance)
         else:
             steps = await self._plan_replay_steps(self._request.only, execute)
         self.plan[:] = interleave_faults(self.plan + steps)
@@ -172,7 +178,9 @@ class Search(Engine[MatchedRun]):
         self.postponed.extend(interleave_faults(steps))
         await super().work(execute)
 
-    async def _plan_call_steps(self, execute: Execute, has_time: Callable[[], bool]) -> list[Step]:
+    async def _plan_call_steps(
+        self, execute: Execute, has_time: Callable[[], bool], advance: Callable[[], object] = lambda: None
+    ) -> list[Step]:
         """Trace tests while there is time, and return their steps for races, crashes and removed TTLs.
 
         Calls that might race, but cannot be repeated, are recorded as not checked.
@@ -182,6 +190,7 @@ class Search(Engine[MatchedRun]):
             test = self._tests_to_trace.popleft()
             if run := await self._run_traced(test, self._call_kinds, execute):
                 runs.append((test, run))
+            advance()
         if self._traces and Fault.CONCURRENT_CALL.kind in self._call_kinds:
             for test, run in runs:
                 for step, obstacle in find_unpairable_calls(test, run):

@@ -50,7 +50,7 @@ class BugSearch:
                 "\n".join([*output.lines, "The command fails without a fault, so no faults were tried."])
             )
             return exit_code
-        time_budget = self._time_budget(normal_run.duration_s)
+        time_budget = self._time_budget(normal_run.duration_s - normal_run.overhead_s)
         search = Search([Test("", normal_run)], self.request, time_budget, traces=False)
         await self._run_plan(search, suite, output.normalized_lines)
         report = SearchReport(

@@ -18,7 +18,7 @@ from pyredis_cluster.finders.inject.fault_driver import INJECTION_ERRORS, FaultD
 from pyredis_cluster.finders.inject.kinds import DECLARATIONS, possible_faults
 from pyredis_cluster.finders.inject.listeners import Listeners
 from pyredis_cluster.finders.inject.own_errors import OwnErrors
-from pyredis_cluster.finders.inject.shard import find_shard
+from pyredis_cluster.finders.inject.shard import Shard, find_shard
 from pyredis_cluster.finders.inject.traffic import Traffic
 from pyredis_cluster.finders.inject.waiters import Waiter
 from pyredis_cluster.finders.points import Point
@@ -27,6 +27,7 @@ from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.incoming import IncomingRequest
 from pyredis_cluster.finders.record.recording import Recording
 from pyredis_cluster.finders.record.runs import Run, SecondCall, SentRequest
+from pyredis_cluster.server import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.shapes.base import Deployment
@@ -79,6 +80,9 @@ class Injector:
         self._fault: FaultKind | None = None
         if point is not None:
             self._fault = DECLARATIONS[point.fault](point, self._driver)
+        self._batch: object = None
+        self._shard: Shard | None = None
+        """With `_batch`, where the latest request has arrived."""
         self._connections_used_after_test: set[object] = set()
         self._final_record: Run | None = None
 
@@ -136,6 +140,7 @@ class Injector:
         It is delayed while the fault is being injected, or while a disconnected subscriber or consumer gets
         time to reconnect.
         """
+        began_s = real_time.monotonic()
         if self._traffic.hold_if_stopped(session, argv):
             return
         incoming = IncomingRequest.from_request(session, argv, proceed)
@@ -155,13 +160,18 @@ class Injector:
             self._listeners.after_request(incoming)
         else:
             self._record_and_run(incoming)
+            self._recording.interception_s += real_time.monotonic() - began_s
 
     def _record_and_run(self, incoming: IncomingRequest) -> None:
         """Record a request, and run it. If it is the request that `point` names, inject the fault."""
-        shard = find_shard(incoming.session, self._deployments())
+        continues_batch = incoming.is_pipelined and incoming.batch == self._batch
+        if self._shard is None or not continues_batch:
+            self._batch = incoming.batch
+            self._shard = find_shard(incoming.session, self._deployments())
+        shard = self._shard
         sent = self._recording.recorder.add(incoming, possible_faults(incoming, shard))
         gets_fault = self.point is not None and sent.is_at(self.point)
-        self._recording.note_context(incoming, sent, is_faulted=gets_fault)
+        self._recording.note_context(incoming, sent, is_faulted=gets_fault, continues_batch=continues_batch)
         if self._fault is None:
             self._recording.own_faults.watch(shard.deployment)
             self._execute(incoming, sent)

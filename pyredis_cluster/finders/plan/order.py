@@ -34,7 +34,7 @@ def list_steps(test: Test, kinds: Collection[str]) -> Iterator[Step]:
     requests = test.run.requests
     application_numbers = {sent.number for sent in application_requests(test.run)}
     shapes_with_call_site = {sent.shape for sent in requests if sent.caller.source}
-    for point, sent in list_points(requests, kinds):
+    for point, sent in list_points(requests, kinds, max_alike=_MAX_SIMILAR_STEPS):
         step = Step(test, point, sent)
         subject = step.subject
         is_queued = sent.ending is None

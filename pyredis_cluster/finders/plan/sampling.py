@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import random
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from itertools import chain
+from itertools import chain, zip_longest
 from typing import NamedTuple, TypeVar
 
 from pyredis_cluster.finders.faults import KINDS, Fault, Trait, When
@@ -18,14 +19,15 @@ _T = TypeVar("_T")
 
 
 def list_points(
-    requests: Iterable[SentRequest], kinds: Collection[str] = KINDS
+    requests: Iterable[SentRequest], kinds: Collection[str] = KINDS, max_alike: float = math.inf
 ) -> Iterator[tuple[Point, SentRequest]]:
     """Yield each injection point with its request, given the requests of a run without a fault.
 
-    To save time, a slow fault is listed only at the first of several requests that run the same code.
+    To save time, a slow fault is listed only at the first of several requests that run the same code. Of the
+    commands that one line sends in pipelines, only the first `max_alike` of each sort get any points.
     """
     seen = set()
-    for point, sent, previous in _all_points(list(requests), kinds):
+    for point, sent, previous in _all_points(list(requests), kinds, max_alike):
         if point.fault.has(Trait.SLOW):
             group_key = (point.fault, point.when, _similarity_key(point, sent, previous))
             if group_key in seen:
@@ -46,22 +48,36 @@ def _similarity_key(point: Point, sent: SentRequest, previous: SentRequest | Non
 
 
 def _all_points(
-    requests: list[SentRequest], kinds: Collection[str]
+    requests: list[SentRequest], kinds: Collection[str], max_alike: float
 ) -> Iterator[tuple[Point, SentRequest, SentRequest | None]]:
     """Yield (injection point, its request, the previous request on that connection) for all points."""
     history = History(requests)
     ambiguous_commands = _commands_with_several_uses(requests)
-    for sent in requests:
+    chosen = {fault: declaration for fault, declaration in DECLARATIONS.items() if fault.kind in kinds}
+    alike_counts: Counter[object] = Counter()
+    for sent, following in zip_longest(requests, requests[1:]):
         exact = sent.exact if sent.command in ambiguous_commands else None
         previous = history.previous_on_connection(sent)
-        for fault in sent.faults:
-            declaration = DECLARATIONS[fault]
-            if fault.kind not in kinds or not declaration.applies_in_run(sent, history):
-                continue
-            since = declaration.prepared_at(sent, history)
-            for when in _fault_timings(fault, sent, is_last=sent is requests[-1]):
+        faults = [
+            fault for fault in sent.faults if fault in chosen and chosen[fault].applies_in_run(sent, history)
+        ]
+        if sent.is_pipelined:
+            likeness = (*faults, *map(_sort_of, (previous, sent, following)))
+            alike_counts[likeness] += 1
+            if alike_counts[likeness] > max_alike:
+                faults = []
+        for fault in faults:
+            since = chosen[fault].prepared_at(sent, history)
+            for when in _fault_timings(fault, sent, is_last=following is None):
                 yield Point(fault, sent.position, since=since, when=when, exact=exact), sent, previous
         history.advance(sent)
+
+
+def _sort_of(sent: SentRequest | None) -> object:
+    """Return a key that is equal for requests with the same command and effect from the same code."""
+    if sent is None:
+        return None
+    return sent.caller.source or sent.shape, sent.caller.called, sent.command, sent.has_written
 
 
 def _commands_with_several_uses(requests: Iterable[SentRequest]) -> set[str]:

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.record.runs import SentRequest
     from pyredis_cluster.finders.record.tracer import Tracer
 
-_MAX_LOCATED_REQUESTS: Final = 5000
+_MAX_LOOKUPS: Final = 5000
 """Finding a call site is slow, so later requests of a run are known only by command and key pattern."""
 
 
@@ -25,10 +25,11 @@ class CallerFinder:
     def __init__(self, locate: Locate | None, *, finds_callers: bool) -> None:
         self._locate = locate
         self._finds_callers = finds_callers
+        self._lookup_count = 0
 
-    def should_find(self, incoming: IncomingRequest, sent: SentRequest) -> bool:
+    def should_find(self, incoming: IncomingRequest) -> bool:
         """Return whether to look up the caller of a request that gets no fault."""
-        if not self._finds_callers or sent.number > _MAX_LOCATED_REQUESTS:
+        if not self._finds_callers or self._lookup_count >= _MAX_LOOKUPS:
             return False
         # A client does not wait for the reply to SUBSCRIBE, so it could be at any line by now.
         return not incoming.channels
@@ -39,12 +40,18 @@ class CallerFinder:
         sent: SentRequest,
         previous: SentRequest | None,
         tracer: Tracer | None,
+        *,
+        continues_batch: bool,
     ) -> Caller:
-        """Return the caller of a request, and tell the tracer which of its frames has sent the request."""
-        if previous is not None and _continues_transaction(incoming, previous):
+        """Return the caller of a request, and tell the tracer which of its frames has sent the request.
+
+        The caller is looked up only once for a transaction, and for requests that have arrived together.
+        """
+        if previous is not None and (continues_batch or _continues_transaction(incoming, previous)):
             if tracer is not None and previous.number in tracer.senders:
                 tracer.senders[sent.number] = tracer.senders[previous.number]
             return previous.caller
+        self._lookup_count += 1
         if self._locate is not None:
             return self._locate(incoming.session.address)
         stacks = find_sender_stacks(incoming.session.address)

@@ -60,6 +60,16 @@ class IncomingRequest:
         return self.session.server.run_id, self.session.id
 
     @property
+    def is_pipelined(self) -> bool:
+        """Whether the client has sent the request without waiting for the previous reply."""
+        return bool(self.session.out)
+
+    @property
+    def batch(self) -> object:
+        """A value that is equal for the requests that the server has received in one read."""
+        return self.connection, self.session.server.statistics.reads_processed
+
+    @property
     def requests(self) -> list[Request]:
         """A list with just this request or, for EXEC, with the whole transaction from MULTI to EXEC."""
         transaction = self.session.transaction

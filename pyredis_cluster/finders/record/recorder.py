@@ -17,6 +17,7 @@ from pyredis_cluster.finders.record.key_states import KeyState, copy_key_states
 from pyredis_cluster.finders.record.runs import Effect, SentRequest
 from pyredis_cluster.finders.values import MAX_BYTES, Digest, ErrorReply, Value
 from pyredis_cluster.protocol.request import hiredis
+from pyredis_cluster.server import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.finders.record.incoming import IncomingRequest
@@ -46,6 +47,8 @@ class Recorder:
     def __init__(self, *, is_detailed: bool) -> None:
         self.is_detailed = is_detailed
         self.requests: list[SentRequest] = []
+        self.execution_s = 0.0
+        """The time that the servers have spent on the requests, without recording them."""
         self._occurrences: Counter[str] = Counter()
         self._queued: dict[object, list[tuple[int, IncomingRequest]]] = {}
         """The numbers and requests in the open transaction of each connection."""
@@ -66,7 +69,7 @@ class Recorder:
             connection=incoming.connection,
             exact=self._next_position(f"{command}@{incoming.variant_checksum}"),
             is_claim=incoming.is_claim,
-            is_pipelined=bool(incoming.session.out),
+            is_pipelined=incoming.is_pipelined,
         )
         self.requests.append(sent)
         return sent
@@ -100,7 +103,9 @@ class Recorder:
                 number, session.call.db, is_exact=is_exact and incoming.may_write, before={}
             )
             self.note_keys(incoming.keys)
+        began_s = real_time.monotonic()
         has_written = incoming.run()
+        self.execution_s += real_time.monotonic() - began_s
         self.update(number, has_written=has_written, ending=incoming.ending)
         if self.is_detailed:
             if is_queued:

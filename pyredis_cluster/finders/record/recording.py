@@ -27,19 +27,25 @@ class Recording:
         self.own_faults = OwnFaultWatch()
         self.tracer: Tracer | None = None
         self.has_ended = False
+        self.interception_s = 0.0
+        """The time that it has taken to record and execute the requests."""
         self._callers = callers
         self._began_s = real_time.monotonic()
         self._run: Run | None = None
 
-    def note_context(self, incoming: IncomingRequest, sent: SentRequest, *, is_faulted: bool) -> None:
+    def note_context(
+        self, incoming: IncomingRequest, sent: SentRequest, *, is_faulted: bool, continues_batch: bool
+    ) -> None:
         """Record the call site and database of a new request, and the passwords of its server.
 
         `is_faulted` means that this request will get the fault. A report will then show it, so its call site
-        is always looked up.
+        is always looked up. `continues_batch` means that it has arrived together with the previous request.
         """
-        if is_faulted or self._callers.should_find(incoming, sent):
+        if is_faulted or self._callers.should_find(incoming):
             previous = self.recorder.request_before(sent)
-            caller = self._callers.find(incoming, sent, previous, self.tracer)
+            caller = self._callers.find(
+                incoming, sent, previous, self.tracer, continues_batch=continues_batch and not is_faulted
+            )
             self.recorder.update(sent.number, caller=caller)
         if is_faulted or sent.number == 1:
             self.passwords.read_config(incoming.session.server.config)
@@ -78,6 +84,7 @@ class Recording:
             calls,
             connection_failures,
             duration_s=real_time.monotonic() - self._began_s,
+            overhead_s=max(self.interception_s - self.recorder.execution_s, 0),
             passwords=frozenset(self.passwords.found),
             has_own_faults=self.own_faults.has_seen_fault,
         )

@@ -319,6 +319,8 @@ class Run:
     is_allowed: bool = False
     """Whether the user's options allow `failure`."""
     duration_s: float = 0.0
+    overhead_s: float = 0.0
+    """In a run without a fault, the part of `duration_s` that went into recording the requests."""
     passwords: frozenset[bytes] = frozenset()
     has_own_faults: bool = False
     """In a normal run, whether the test itself has injected a fault, caused a failover or moved a slot."""

@@ -11,18 +11,18 @@ from pyredis_cluster.testing.finding import pytest_internals
 
 
 class Progress:
-    """Shows how many of `total` runs are done.
+    """Shows how many of `total` injection points are done, or of the things that `noun` names.
 
     A terminal gets a counter such as `3/40`, which is erased at the end. A log gets an occasional line.
     """
 
-    def __init__(self, config: pytest.Config, total: int) -> None:
+    def __init__(self, config: pytest.Config, total: int, noun: str = "point") -> None:
         self._terminal = config.pluginmanager.get_plugin("terminalreporter")
         self._worker_id = getattr(config, "workerinput", {}).get("workerid")
         self._tty = None
         if self._terminal is not None and self._terminal.isatty:
             self._tty = pytest_internals.output_file(self._terminal)
-        self._lines = ProgressLines(total, self._write_line)
+        self._lines = ProgressLines(total, self._write_line, noun)
         self._total = total
         self._done_count = 0
         self._counter_width = 0

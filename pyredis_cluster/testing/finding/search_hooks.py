@@ -72,6 +72,8 @@ class SearchHooks:
         """The records of those tests, without the ones that have failed or were skipped."""
         self._results = Results()
         self._excluded_count = 0
+        self._overhead_s = 0.0
+        """How much longer the suite has taken because its requests were recorded."""
         self._report: SearchReport | None = None
         self._rows = FlushedRows(config)
         config.pluginmanager.register(LeakedSettings())
@@ -102,6 +104,7 @@ class SearchHooks:
         with install_injector(None, self._request.choice, finds_callers=True) as injector:
             yield
         run = injector.record()
+        self._overhead_s += run.overhead_s
         if run.requests:
             allows_pairs = item.get_closest_marker(NO_PAIRS) is None
             self._items[item.nodeid] = item
@@ -147,8 +150,7 @@ class SearchHooks:
     def _time_budget(self, suite_s: float) -> TimeBudget:
         """Return the time limits for the search, given that the suite itself took `suite_s` seconds."""
         request = self._request
-        total_s = max(_MIN_LIMIT_S, _LIMIT_FACTOR * suite_s)
-        limit_s = request.limit_s(total_s - suite_s)
+        limit_s = request.limit_s(default_limit_s(suite_s, self._overhead_s))
         return TimeBudget(request.choice, limit_s, is_hurried=not request.has_budget)
 
     def _search(self, suite_s: float) -> None:
@@ -156,6 +158,8 @@ class SearchHooks:
 
         After Ctrl-C or an internal error, the results so far are kept.
         """
+        if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):
+            terminal.write("\nSearching for bugs ...", flush=True)
         search = Search(list(self._tests.values()), self._request, self._time_budget(suite_s))
         runs = SearchRuns(
             self._runner,
@@ -166,8 +170,6 @@ class SearchHooks:
         )
         self._runner.hides_reports = True
         self._results = search.results
-        if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):
-            terminal.write("\nSearching for bugs ...", flush=True)
         with (
             _suppress_warnings(),
             pause_coverage(),
@@ -176,7 +178,8 @@ class SearchHooks:
             contextlib.closing(runs),
         ):
             try:
-                at_once(search.complete_plan(runs.execute))
+                with Progress(self._config, search.tests_to_trace_count, "planning run") as progress:
+                    at_once(search.complete_plan(runs.execute, progress.advance))
                 with Progress(self._config, len(search.plan)) as progress:
                     at_once(search.work(runs.execute, progress.advance))
             except (KeyboardInterrupt, pytest.exit.Exception):
@@ -242,6 +245,15 @@ class SearchHooks:
                     hints.append(f"Disabled {part.value}, because {reason}.")
             terminalreporter.line("\n".join([*hints, str(self._report)]))
             FailureReports(_TOOL, self._report.failures).add_to_summary(terminalreporter)
+
+
+def default_limit_s(suite_s: float, overhead_s: float) -> float:
+    """Return the default time for the search, after a suite that has spent `overhead_s` on our recording.
+
+    That overhead is taken from the search's time, but the search keeps at least half of the total.
+    """
+    total_s = max(_MIN_LIMIT_S, _LIMIT_FACTOR * (suite_s - overhead_s))
+    return max(total_s - suite_s, total_s / 2)
 
 
 @contextlib.contextmanager
