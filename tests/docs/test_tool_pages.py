@@ -47,3 +47,13 @@ def test_the_report_and_the_examples(pytester: pytest.Pytester, page: str, optio
     assert result.ret == 1
     output = result.stdout.str().replace("python -m pytest", "pytest").replace(" -p no:asyncio", "")
     assert "\n".join(steady_lines(report)) in "\n".join(steady_lines(output))
+
+
+@pytest.mark.level(3)
+@pytest.mark.parametrize(("second_player", "errors"), [("ann", "0 errors"), ("bob", "1 error")])
+def test_the_race_for_the_host_is_found_only_with_two_players(pytester, second_player, errors):
+    text = (TASKS / "race-conditions.md").read_text("utf-8")
+    for name, code in re.findall(r"```python\n# (\w*rooms.py)\n(.*?)```", text, re.DOTALL):
+        (pytester.path / name).write_text(code.replace("bob", second_player), "utf-8")
+    result = pytester.runpytest_subprocess("-q", "-p", "no:asyncio", *RACES)
+    result.stdout.fnmatch_lines([f"{errors} and 0 warnings*", "Races: * 1 of 1 function checked"])
