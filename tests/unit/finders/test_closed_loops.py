@@ -52,7 +52,7 @@ def test_a_global_client_reconnects_in_the_loop_of_a_repeated_test(
         *("--redis-find-bugs", "--redis-fault-kinds=concurrent_call,lost_request"),
     )
     result.stdout.fnmatch_lines(["error race_condition: * in earn", "1 error and 0 warnings*"])
-    result.stdout.no_fnmatch_line("*repeated*")
+    result.stdout.no_fnmatch_line("Not searched*")
 
 
 def test_the_advice_names_another_object_of_a_closed_loop_as_the_cause(search):

@@ -169,7 +169,7 @@ def test_of_many_long_reasons_the_summary_shows_the_main_one_and_verbose_shows_a
         obstacle = Obstacle(f"they use the server at 127.0.0.1:{port}", "Use ours.")
         results.skip(["a.py::g"], "concurrent_call", obstacle)
         results.not_reached[obstacle.reason] += 1
-    obstacle = Obstacle(f"they write {'/deep' * 99}/out.txt", "That is bad. " * 9 + "Mock it.")
+    obstacle = Obstacle(f"they write {'/deep' * 99}/out.txt", "Mock it.")
     results.skip(["a.py::g", "a.py::h"], "concurrent_call", obstacle)
 
     reason, advice = lines_of(results)[4:]
