@@ -1,4 +1,4 @@
-"""Lets a global asyncio client work in a repeated test, which gets a new event loop."""
+"""Deals with the connections and tasks that a closed event loop leaves to the repeated tests."""
 
 from __future__ import annotations
 
@@ -42,3 +42,17 @@ def _has_closed_loop(writer: object) -> bool:
         return False
     loop: asyncio.AbstractEventLoop | None = getattr(writer, "_loop", None)
     return loop is not None and loop.is_closed()
+
+
+def protect_abandoned_tasks() -> None:
+    """Keep Python 3.11 from crashing when it collects a task that was pending when its loop was closed.
+
+    The collector may close an inner coroutine first. If that drops the last reference to the task, as the
+    end of `asyncio.timeout` can, the task closes the same coroutine again while it runs. A task that refers
+    to itself is freed only afterwards.
+    """
+    all_tasks = getattr(asyncio.tasks, "_all_tasks", ())  # Later versions have neither this set nor the bug.
+    with contextlib.suppress(RuntimeError):  # Another thread has added a task. The next run tries again.
+        for task in list(all_tasks):
+            if not task.done() and task.get_loop().is_closed():
+                task.pyredis_cluster_cycle = task

@@ -28,6 +28,7 @@ from pyredis_cluster.finders.search import SearchRequest
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.backoff import skip_backoff
+from pyredis_cluster.testing.finding.closed_loops import protect_abandoned_tasks
 from pyredis_cluster.testing.finding.flushed_rows import FlushedRows
 from pyredis_cluster.testing.finding.item_runner import ActiveRun, ItemRunner, call_again
 from pyredis_cluster.testing.finding.pair_runs import PairRuns
@@ -137,6 +138,7 @@ class SearchRuns:
 
     def _run_once(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
         """Restore the SQL rows, run the test, and clean up. Raises any internal error of the injector."""
+        protect_abandoned_tasks()
         self._rows.restore(item)
         injector = self._runner.run(item, active).injector
         for framework in frameworks.imported_frameworks():

@@ -70,3 +70,34 @@ def test_the_advice_names_another_object_of_a_closed_loop_as_the_cause(search):
     """
     result = search(suite)["result"]
     result.stdout.fnmatch_lines(["*uses an object of an earlier event loop.", "Create that client, lock *"])
+
+
+def test_collecting_a_cancelled_task_of_a_closed_loop_does_not_crash_python(pytester, monkeypatch):
+    monkeypatch.setenv("PYTHONMALLOC", "debug")
+    program = pytester.makepyfile("""
+        import asyncio, contextlib, gc
+        from pyredis_cluster.testing.finding.closed_loops import protect_abandoned_tasks
+
+        async def inner():
+            try:
+                async with asyncio.timeout(60):
+                    await asyncio.Future()
+            finally:
+                print("closed")
+
+        async def outer(coroutine):
+            await coroutine
+
+        gc.disable()
+        loop = asyncio.new_event_loop()
+        task = loop.create_task(outer(inner()))
+        loop.run_until_complete(asyncio.sleep(0))
+        loop.close()
+        protect_abandoned_tasks()
+        with contextlib.suppress(RuntimeError):
+            task.cancel()
+        del task
+        gc.collect()
+    """)
+    result = pytester.runpython(program)
+    assert (result.ret, result.outlines) == (0, ["closed"])
