@@ -24,7 +24,7 @@ def sweep(redis):
     "wrap",
     [
         lambda count: count,
-        lambda count: {"deleted": count, "ok": True},
+        lambda count: {"deleted": count, "checked": count + 3, "ok": True},
         lambda count: f"Deleted {count} reports",
         lambda count: Response(200, b'{"deleted": %d}' % count),
     ],
@@ -35,16 +35,26 @@ def test_a_wrong_count_is_only_a_warning_wherever_the_cleanup_is_paused(wrap):
 
 
 @pytest.mark.parametrize(
-    ("amount", "convert"),
-    [(5, bool), (1, int), (5, lambda amount: amount * 100), (5, lambda amount: 1 if amount else None)],
+    ("data", "read", "removal", "convert", "expected"),
+    [
+        ("SET a 1", "GET a", "DEL a", lambda reply: int(reply or 0), ERROR),
+        ("SADD a x", "SISMEMBER a x", "SREM a x", int, ERROR),
+        ("HSET a credits 2 b c", "HGETALL a", "DEL a", lambda reply: int(reply[1]) if reply else 0, ERROR),
+        ("ZADD a 5 1", "ZRANGE a 0 0", "ZREM a 1", lambda reply: int(reply[0]) if reply else 0, ERROR),
+        ("RPUSH a 5 6", "LRANGE a 0 -1", "DEL a", lambda reply: sum(map(int, reply)), ERROR),
+        ("SADD a x y", "SCARD a", "DEL a", bool, ERROR),
+        ("SADD a x y", "SCARD a", "DEL a", int, WARNING),
+        ("ZADD a 5 1 6 2", "ZRANGE a 0 -1", "ZREM a 1 2", len, WARNING),
+        ("HSET a b c", "HGETALL a", "HDEL a b", lambda reply: len(reply) // 2, WARNING),
+    ],
 )
-def test_a_code_that_is_redeemed_twice_is_an_error(amount, convert):
-    def redeem(redis):
-        stored = int(redis("GET code") or 0)
-        redis("DEL code")
-        return convert(stored)
+def test_a_result_that_is_no_count_remains_an_error(data, read, removal, convert, expected):
+    def take(redis):
+        reply = redis(read)
+        redis(removal)
+        return convert(reply)
 
-    assert verdict(redeem, data=f"SET code {amount}") == ERROR
+    assert verdict(take, data=data) == expected
 
 
 def test_a_call_that_also_stores_data_is_no_cleanup():
