@@ -129,12 +129,21 @@ def for_release(program: Program, section: Section, resp: int = 2) -> Section:
 def started_pairs() -> Iterator[Callable[[str, bool], Pair]]:
     """Yield a function that starts a real server and ours, which emulates it, and returns both.
 
-    Its arguments are the Redis version and whether to use cluster mode.
+    Its arguments are the Redis version and whether to use cluster mode. Only the servers of the latest
+    version keep running, because the idle servers of all versions would use half a core.
     """
     pairs: dict[tuple[str, bool], Pair] = {}
 
+    def stop_all() -> None:
+        for one in pairs.values():
+            for target in one:
+                target.stop()
+        pairs.clear()
+
     def find(version: str, cluster: bool) -> Pair:
         program = real_program(version)
+        if any(running != version for running, _ in pairs):
+            stop_all()
         if (version, cluster) not in pairs:
             one = Pair(Target(program, cluster=cluster), Target(our_program(version), cluster=cluster))
             pairs[version, cluster] = one
@@ -143,6 +152,4 @@ def started_pairs() -> Iterator[Callable[[str, bool], Pair]]:
         return pairs[version, cluster]
 
     yield find
-    for one in pairs.values():
-        for target in one:
-            target.stop()
+    stop_all()
