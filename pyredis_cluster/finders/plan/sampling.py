@@ -23,8 +23,8 @@ def list_points(
 ) -> Iterator[tuple[Point, SentRequest]]:
     """Yield each injection point with its request, given the requests of a run without a fault.
 
-    To save time, a slow fault is listed only at the first of several requests that run the same code. Of the
-    commands that one line sends in pipelines, only the first `max_alike` of each sort get any points.
+    To save time, a slow fault is listed only at the first of several requests that run the same code. If
+    pipelines repeat a command between the same neighbours, only the first `max_alike` get any points.
     """
     seen = set()
     for point, sent, previous in _all_points(list(requests), kinds, max_alike):
@@ -62,7 +62,7 @@ def _all_points(
             fault for fault in sent.faults if fault in chosen and chosen[fault].applies_in_run(sent, history)
         ]
         if sent.is_pipelined:
-            likeness = (*faults, *map(_sort_of, (previous, sent, following)))
+            likeness = (*faults, *map(_likeness_key, (previous, sent, following)))
             alike_counts[likeness] += 1
             if alike_counts[likeness] > max_alike:
                 faults = []
@@ -73,7 +73,7 @@ def _all_points(
         history.advance(sent)
 
 
-def _sort_of(sent: SentRequest | None) -> object:
+def _likeness_key(sent: SentRequest | None) -> object:
     """Return a key that is equal for requests with the same command and effect from the same code."""
     if sent is None:
         return None
