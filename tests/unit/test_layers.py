@@ -166,6 +166,7 @@ def test_one_module_uses_the_private_parts_of_pytest(
         "hooks.py": {"_servers"},  # of our fakeredis adapter
         "backoff.py": {"_refresh_due"},  # of redis-py
         "child_processes.py": {"_threads_wakeups"},  # of concurrent.futures
+        "closed_loops.py": {"_all_tasks", "_loop", "_writer"},  # of asyncio and redis-py
         "coverage_pause.py": {"_collector", "_instances"},  # of coverage.py
         "flushed_rows.py": {"_blocking_manager", "_databases_names", "_fixture_setup", "_meta"},  # of Django
         "leaked_settings.py": {"_wrapped"},  # of Django
@@ -184,7 +185,8 @@ def test_the_private_names_that_the_finders_use_are_listed(trees: dict[Path, ast
     folders = (ROOT / "finders", ROOT / "testing/finding")
     paths = [path for folder in folders for path in folder.rglob("*.py")]
     used = {name for path in paths for name in private_uses_in(trees[path]) if name.startswith("_")}
-    assert used - ours - listed == set()
+    # Only Python 3.11 has and needs this one, so its absence must not turn a feature off.
+    assert used - ours - listed == {"_all_tasks"}
 
 
 def test_only_the_core_of_execution_knows_the_whole_server(imports: list[Import]) -> None:
