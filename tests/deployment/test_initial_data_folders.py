@@ -47,6 +47,18 @@ def moved_to(folder, files):
     return {name.replace("appendonlydir", folder): content for name, content in files.items()}
 
 
+def replicated_up(primary_keys, replica_keys, *, is_saved=False, replica_id="f"):
+    """The folder of `up`, in which the replica's dump has a higher offset than the primary's."""
+    record = {"replid": "f" * 40, "offset": 0, "ancestors": {}, "is_primary": True, "is_saved": is_saved}
+    return {
+        "cluster.json": UP,
+        "1/live": dump(header({"repl-id": "f" * 40, "repl-offset": 1}), *map(key, primary_keys)),
+        "1/replication.json": json.dumps(record).encode(),
+        "2/live": dump(header({"repl-id": replica_id * 40, "repl-offset": 2}), *map(key, replica_keys)),
+        "2/redis.conf": REPLICA_OF,
+    }
+
+
 LATER = dump(header({"ctime": LATER_S}), key("a"), key("b"))
 HISTORY = header({"repl-stream-db": 0, "repl-id": "f" * 40, "repl-offset": 1})
 IMPORTING = make_nodes_conf("b", slots=f"[{SLOT_OF_A}-<-{'a' * 40}]")
@@ -63,6 +75,9 @@ CLEAR = {
     "equal copies": {"1/dump.rdb": BOTH, "2/dump.rdb": dump(key("b"), key("a"))},
     "shards with and without AOF": {"1.rdb": STALE, "1.aof": aof("SET a 1"), "2.rdb": dump(key("b"))},
     "up": {"cluster.json": UP, "1/live": BOTH, "1/dump.rdb": STALE, "0.old/live": STALE},
+    "up with a killed primary": replicated_up("a", "ab"),
+    "up with a restored backup": replicated_up("ab", "a", is_saved=True),
+    "up with a replica of other data": replicated_up("ab", "a", replica_id="e"),
     "configuration beside the data folder": {"1/data/dump.rdb": BOTH, "2/data/dump.rdb": STALE}
     | {"2/conf/redis.conf": REPLICA_OF},
     "replica in a shared folder": {"1.conf": b"dbfilename x.rdb", "x.rdb": BOTH}

@@ -21,6 +21,7 @@ from pyredis_cluster.deployment.initial_data.folder_search import (
     MANIFEST_NAME,
     search_folder,
 )
+from pyredis_cluster.deployment.initial_data.newer_dumps import find_newer_dump
 from pyredis_cluster.deployment.initial_data.roles import Role, choose_servers
 from pyredis_cluster.deployment.initial_data.saved_servers import SavedServer
 from pyredis_cluster.persistence.aof.manifest import ManifestError, parse_manifest
@@ -116,18 +117,33 @@ def _find_backups_in_folder(path: str, add_note: Callable[[str], None]) -> list[
             )
         roles = choose_servers(Path(path), found.servers, found.monitors)
         skip_reasons = dict.fromkeys(found.unused, "unless you name them")
+        replicas = [server for server in found.servers if server not in roles]
+        for replica in replicas:
+            skip_reasons |= dict.fromkeys(replica.data_files, "as they are replicas or former primaries")
         backups = []
         for server in found.servers:
             if server in roles:
+                _use_newest_dump(server, replicas, skip_reasons)
                 backups.append(replace(_choose_files(server, skip_reasons), folder=path, role=roles[server]))
-            else:
-                skip_reasons |= dict.fromkeys(server.data_files, "as they are replicas or former primaries")
     except OSError as error:
         raise load_error(error.filename or path, error.strerror or str(error)) from None
     for reason in dict.fromkeys(skip_reasons.values()):
         names = ", ".join(str(skipped) for skipped in skip_reasons if skip_reasons[skipped] == reason)
         add_note(f"Not read, {reason}: {names}.")
     return backups
+
+
+def _use_newest_dump(
+    primary: SavedServer, replicas: Sequence[SavedServer], skip_reasons: dict[Path, str]
+) -> None:
+    """Set `primary.dump` to a replica's dump if a restart would use that, and update `skip_reasons`."""
+    newer_dump = find_newer_dump(primary, replicas)
+    if newer_dump is None:
+        return
+    if primary.dump is not None:
+        skip_reasons[primary.dump] = "as a replica has saved newer data"
+    skip_reasons.pop(newer_dump, None)
+    primary.dump = newer_dump
 
 
 def _choose_files(server: SavedServer, skip_reasons: dict[Path, str]) -> Backup:

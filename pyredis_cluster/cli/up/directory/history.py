@@ -3,73 +3,25 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.directory.data_files import measure_aof_bytes
+from pyredis_cluster.deployment.initial_data.history import (
+    HISTORY_FILE,
+    History,
+    read_history,
+)
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
-    from pyredis_cluster.execution.replication.state import ReplicationState
     from pyredis_cluster.server.server import Server
 
-HISTORY_FILE: Final = "replication.json"
-_MAX_ANCESTORS: Final = 32
-"""Each start and each failover adds one. Data from before that many counts as unrelated."""
 
-
-@dataclass(frozen=True, slots=True)
-class History:
-    """The replication state that a server had last. If it was killed, `offset` may be too low."""
-
-    replid: str = ""
-    offset: int = 0
-    ancestors: Mapping[str, int] = field(default_factory=dict)
-    """The earlier ids of the same data, oldest first, each with the offset at which the next took over."""
-    is_primary: bool = False
-    is_saved: bool = False
-    """Whether the files have all of the server's data: it has a complete AOF, or has saved and stopped."""
-    final_aof_bytes: int = 0
-    """The size of the AOF when the server stopped. 0 if it has none, still runs, or was killed."""
-
-    def count_shared_bytes(self, replid: str, offset: int) -> int | None:
-        """Return how much of the stream `replid`, up to `offset`, is in this history. None if unrelated."""
-        if not replid:
-            return None
-        if replid == self.replid:
-            return offset
-        if replid in self.ancestors:
-            return min(offset, self.ancestors[replid])
-        return None
-
-    def find_ancestors_of(self, state: ReplicationState) -> Mapping[str, int]:
-        """Return the `ancestors` for the next state of the same server."""
-        if state.replid == self.replid:
-            return self.ancestors
-        if state.second_offset < 0:
-            return {}
-        ids = [*self.ancestors, self.replid]
-        earlier_ids = ids[: ids.index(state.second_replid)] if state.second_replid in ids else []
-        earlier = {replid: self.ancestors[replid] for replid in earlier_ids[-_MAX_ANCESTORS:]}
-        return earlier | {state.second_replid: state.second_offset - 1}
-
-
-def read_history(config: Config) -> History | None:
-    """Return a server's record, or None if it is missing, as in older folders, or unreadable."""
-    try:
-        stored = json.loads(Path(config.locate(config.in_directory(HISTORY_FILE))).read_bytes())
-        return History(
-            str(stored["replid"]),
-            int(stored["offset"]),
-            {replid: int(offset) for replid, offset in stored["ancestors"].items()},
-            is_primary=bool(stored["is_primary"]),
-            is_saved=bool(stored["is_saved"]),
-            final_aof_bytes=int(stored.get("final_aof_bytes", 0)),
-        )
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):
-        return None
+def locate_history(config: Config) -> Path:
+    """Return the path of a server's record."""
+    return Path(config.locate(config.in_directory(HISTORY_FILE)))
 
 
 class HistoryRecorder:
@@ -77,7 +29,7 @@ class HistoryRecorder:
 
     def __init__(self, server: Server) -> None:
         self._server = server
-        self._history = read_history(server.config) or History()
+        self._history = read_history(locate_history(server.config)) or History()
 
     def begin(self) -> None:
         """Write the record now, and after each change. The server must have loaded its data."""

@@ -7,9 +7,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.directory.data_files import find_newest_files, is_aof_newest, measure_aof_bytes
-from pyredis_cluster.cli.up.directory.history import HISTORY_FILE, History, read_history
-from pyredis_cluster.persistence.rdb.header_fields import has_only_header, read_header_fields
-from pyredis_cluster.server.storage.dump_time import HEAD_BYTES
+from pyredis_cluster.cli.up.directory.history import locate_history
+from pyredis_cluster.deployment.initial_data.history import (
+    History,
+    describe_snapshot,
+    read_history,
+)
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -63,38 +66,13 @@ def read_saved_data(config: Config) -> SavedData:
     files = find_newest_files(config)
     modified_ns = max((file.stat().st_mtime_ns for file in files), default=0)
     is_aof = bool(files) and is_aof_newest(config)
-    history = read_history(config)
+    history_path = locate_history(config)
     if is_aof:
         is_primary = config.replica_of is None and not config.flag("cluster-enabled")
-        history = history or History(is_primary=is_primary, is_saved=True)
+        history = read_history(history_path) or History(is_primary=is_primary, is_saved=True)
         if history.final_aof_bytes and history.final_aof_bytes != measure_aof_bytes(config):
             history = replace(history, is_saved=False)  # The user has restored a backup, or cut the AOF.
         return SavedData(config, files, modified_ns, is_aof, False, history.replid, history.offset, history)
 
-    head = _read_head(files[0]) if files else b""
-    replid, offset = _read_position(head)
-    if history is None or _has_missed_snapshot(history, config, replid, modified_ns):
-        history = History(replid, offset)
-    is_empty = not files or has_only_header(head)
+    replid, offset, is_empty, history = describe_snapshot(files[0] if files else None, history_path)
     return SavedData(config, files, modified_ns, is_aof, is_empty, replid, offset, history)
-
-
-def _read_head(snapshot: Path) -> bytes:
-    with snapshot.open("rb") as file:
-        return file.read(HEAD_BYTES)
-
-
-def _read_position(head: bytes) -> tuple[str, int]:
-    """Return the replication id and offset in the header of a snapshot, or ("", 0)."""
-    fields = read_header_fields(head)
-    try:
-        return fields[b"repl-id"].decode(), int(fields[b"repl-offset"])
-    except (KeyError, ValueError):
-        return "", 0
-
-
-def _has_missed_snapshot(history: History, config: Config, replid: str, modified_ns: int) -> bool:
-    """Whether the user or another server has put an unrelated snapshot into the folder since the record."""
-    if history.count_shared_bytes(replid, 0) is not None:
-        return False
-    return modified_ns > Path(config.in_directory(HISTORY_FILE)).stat().st_mtime_ns
