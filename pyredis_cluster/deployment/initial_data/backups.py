@@ -21,7 +21,7 @@ from pyredis_cluster.deployment.initial_data.folder_search import (
     MANIFEST_NAME,
     search_folder,
 )
-from pyredis_cluster.deployment.initial_data.newer_dumps import find_newer_dump
+from pyredis_cluster.deployment.initial_data.replica_dumps import find_newer_dump
 from pyredis_cluster.deployment.initial_data.roles import Role, choose_servers
 from pyredis_cluster.deployment.initial_data.saved_servers import SavedServer
 from pyredis_cluster.persistence.aof.manifest import ManifestError, parse_manifest
