@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 import signal
+import sys
 import time
 from collections.abc import Callable, Iterable
 
@@ -58,5 +59,10 @@ def handle_ending_signals(
             loop.add_signal_handler(number, received, name)
         except NotImplementedError:  # on Windows
             signal.signal(number, lambda *_, name=name: loop.call_soon_threadsafe(received, name))
+    if sys.platform == "win32":
+        # If the loop's wakeup socket is busy when a signal comes, Python prints a traceback. Nothing is lost,
+        # because the loop is already being woken, and these handlers do not read that socket.
+        wakeup_fd = signal.set_wakeup_fd(-1)
+        signal.set_wakeup_fd(wakeup_fd, warn_on_full_buffer=False)
     if hasattr(signal, "SIGPIPE"):
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)
