@@ -5,16 +5,15 @@ from __future__ import annotations
 from itertools import zip_longest
 from typing import Final
 
+from pyredis_cluster.finders.command_sets import SCANS
 from pyredis_cluster.finders.judge.comparison import iter_leaves
 from pyredis_cluster.finders.judge.paused_call import PausedCall
 from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.finders.record.runs import Call, filter_reads, keys_written_by
 
 _RANGES: Final = frozenset({"lrange", "zrange", "zrangebyscore", "zrevrange", "zrevrangebyscore", "xrange"})
-_SURVEYS: Final = _RANGES | {
-    *("keys", "scan", "smembers", "sscan", "hkeys", "hscan", "zscan"),
-    *("scard", "hlen", "llen", "zcard", "zcount", "xlen"),
-}
+_SIZES: Final = frozenset({"scard", "hlen", "llen", "zcard", "zcount", "xlen"})
+_SURVEYS: Final = SCANS | _RANGES | _SIZES | {"keys", "smembers", "hkeys"}
 """The commands with which a cleanup finds out what, or how much, there is to remove."""
 
 
