@@ -5,6 +5,7 @@ import contextlib
 import pytest
 
 from pyredis_cluster import Server
+from pyredis_cluster.deployment.ports import PortReservation
 from tests.deployment.drivers import ByFault, RefusedError, ask
 from tests.deployment.sequences.probe import Probe
 from tests.support.detached import DetachedUp
@@ -66,6 +67,18 @@ def test_fault_changes_a_node_until_the_reset(hosting, tmp_path):
             fault("RESET")
             assert ask_for_version(old) == "7.2"
             assert ask(old, "CONFIG", "GET", "hz") == [b"hz", b"10"]
+
+
+@pytest.mark.level(2)
+@HOSTINGS
+def test_no_other_deployment_gets_the_port_of_an_added_or_moved_node_that_is_down(hosting, tmp_path):
+    with up_with_faults(tmp_path, "--standalone", "--replicas", "1", *hosting) as (_, ports):
+        driver = ByFault(ports)
+        new_ports = [driver.move(ports[1]), driver.add(None), driver.add(None)]
+        for port in new_ports:
+            driver.kill(port)
+            with pytest.raises(RuntimeError, match="free ports"):
+                PortReservation(1, among=range(port, port + 1)).close()
 
 
 @pytest.mark.level(3)

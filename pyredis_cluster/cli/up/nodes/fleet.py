@@ -102,7 +102,8 @@ class Fleet(NodeHost[Any]):
         """Whether all nodes are starting together. Their logs and events are withheld until all are ready."""
         self._is_loading = bool(options.load)
         """Whether a start with --load is unfinished. If the nodes stop now, their files are deleted."""
-        self._port_reservation = contextlib.ExitStack()
+        self._reservations: dict[int, PortReservation] = {}
+        """The ports of added and moved nodes. Another deployment must not take one while its node is down."""
         nodes = list(map(self._create_node, plans))
         self.node_plans = WeakKeyDictionary(zip(nodes, plans, strict=True))
         """The plan with which each node was created. The node may have another port by now."""
@@ -142,7 +143,7 @@ class Fleet(NodeHost[Any]):
         return ReplicatedDeployment(self, [node for node in nodes if node not in sentinels], sentinels)
 
     def reserve_port(self) -> int:
-        self._port_reservation.close()
+        self._release_ports(self._reservations.keys() - self._node_ports())
         shape = self.options.shape
         reservation = PortReservation(
             1,
@@ -151,7 +152,16 @@ class Fleet(NodeHost[Any]):
             in_order=True,
             bus_offset=shape.bus_offset,
         )
-        return self._port_reservation.enter_context(contextlib.closing(reservation)).ports[0]
+        (port,) = reservation.ports
+        self._reservations[port] = reservation
+        return port
+
+    def release_added_nodes(self) -> None:
+        self._release_ports(set(self._reservations))
+
+    def _release_ports(self, ports: set[int]) -> None:
+        for port in ports:
+            self._reservations.pop(port).close()
 
     def check_changes(self, node: Any, changes: NodeChanges, overrides: Overrides) -> None:
         options, plan = relocate_paths(self.options, self.node_plans[node], self.locate)
@@ -181,6 +191,12 @@ class Fleet(NodeHost[Any]):
         self.node_plans[node] = plan
         return node
 
+    def _node_ports(self) -> set[int]:
+        """Return the client ports that belong to nodes, running or not."""
+        nodes = self.deployment.nodes
+        # A node that has moved keeps the directory of its first port, and returns there at a reset.
+        return {node.port for node in nodes} | {self.node_plans[node].port for node in nodes}
+
     def _spare_ports(self) -> range:
         """Return the range of ports in which to look for a new node's port.
 
@@ -188,9 +204,7 @@ class Fleet(NodeHost[Any]):
         bus port belongs to a node. Stopped nodes count too, because they may be started again.
         """
         offset = self.options.shape.bus_offset
-        ports = {node.port for node in self.deployment.nodes}
-        # A node that has moved keeps the directory of its first port, and returns there at a reset.
-        ports |= {self.node_plans[node].port for node in self.deployment.nodes}
+        ports = self._node_ports()
         used = ports | {port + offset for port in ports}
         first = max(ports) + 1
         while first in used or first + offset in used:
@@ -317,7 +331,6 @@ class Fleet(NodeHost[Any]):
         Also wait until the nodes have written their first AOF. Raise NotReadyError if the start is stuck.
         After a restart from --dir, keep the nodes running instead, so that the user can repair them.
         """
-        self._port_reservation.close()
         nodes = self.deployment.nodes
         self._is_starting = True
         reachable = nodes if self.is_local else self.deployment.running
@@ -447,7 +460,7 @@ class Fleet(NodeHost[Any]):
         self._end_progress()
         self._directory.close()
         self.project.close()
-        self._port_reservation.close()
+        self.release_added_nodes()
         if isinstance(deployment, ClusterDeployment) and deployment.is_partly_created:
             # The new cluster was never complete. Empty each nodes.conf: the next start may use other ports.
             for plan in self._plans:
