@@ -24,6 +24,15 @@ def count_resources():
     return {"threads": len(threads), "files": len(open_files)}
 
 
+def resolve_localhost(address):
+    """Replace `localhost` as redis-py does, but before it looks the node up in its cache.
+
+    Otherwise it creates a connection pool for each slot range of the node, and closes only the last one.
+    """
+    host, port = address
+    return ("127.0.0.1" if host == "localhost" else host), port
+
+
 class WithSettings:
     """A mixin for `Operations`. `options` are the arguments that give the deployment its shape."""
 
@@ -71,7 +80,10 @@ class WithSettings:
             return  # The client may ask such a node, and then hang or be misled.
         if self.has_client:
             self.wait_ready()
-            assert self.driver.ask_client(None, "STRLEN", pick(model.keys, number)) > 0
+            assert self.ask_client("STRLEN", pick(model.keys, number)) > 0
+
+    def ask_client(self, *words):
+        return self.driver.ask_client(None, *words)
 
     def check_end(self):
         if isinstance(sys.exception(), Exception):
@@ -95,6 +107,9 @@ class DrawnClusterOperations(WithSettings, ClusterOperations):
 
     def create_deployment(self):
         return Cluster(**self.options, **self.drawn.cluster_options())
+
+    def ask_client(self, *words):
+        return self.driver.ask_client(None, *words, address_remap=resolve_localhost)
 
 
 class DrawnGroupOperations(WithSettings, GroupOperations):
