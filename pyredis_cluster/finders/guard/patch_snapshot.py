@@ -19,6 +19,7 @@ from types import FrameType, ModuleType, SimpleNamespace
 from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.finders.inject.invocations import is_client_object, is_project_module
+from pyredis_cluster.finders.syntax import parse_source
 from pyredis_cluster.finders.values import instance_dict
 
 _DEPTH: Final = 3
@@ -183,7 +184,7 @@ def _current_context(frames: Iterable[FrameType]) -> object:
 def _with_blocks(source: str) -> list[range]:
     """Return the line range of each `with` body, skipping assertions such as `pytest.raises`."""
     try:
-        tree = ast.parse(source)
+        tree = parse_source(source)
     except SyntaxError:  # The file was edited meanwhile.
         return []
     blocks = []

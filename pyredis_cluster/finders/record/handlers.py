@@ -11,6 +11,7 @@ from functools import lru_cache
 from types import CodeType, FrameType
 
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
+from pyredis_cluster.finders.syntax import parse_source
 
 
 def find_handlers(error: BaseException, role: Role) -> tuple[SourceLocation | None, SourceLocation | None]:
@@ -86,7 +87,7 @@ def _try_statements(source: str) -> list[ast.Try]:
     if "ConnectionError" not in source:
         return []
     try:
-        tree = ast.parse(source)
+        tree = parse_source(source)
     except SyntaxError:  # The file is a template, or has been edited meanwhile.
         return []
     return [node for node in ast.walk(tree) if isinstance(node, ast.Try)]

@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 from pyredis_cluster.finders.judge.rules import RULES
 from pyredis_cluster.finders.project import PROJECT
 from pyredis_cluster.finders.report.results import Results
+from pyredis_cluster.finders.syntax import parse_source
 
 COMMENT: Final = "# pyredis-cluster: ignore[{}]"
 _IGNORE_PATTERN: Final = re.compile(
@@ -158,7 +159,7 @@ def _find_definitions(source: str) -> dict[int, ast.stmt]:
     """Map the line number of each `def`, `class` and decorator to the definition that it belongs to."""
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # A project may treat an invalid escape sequence as an error.
-        tree = ast.parse(source)
+        tree = parse_source(source)
     definitions: dict[int, ast.stmt] = {}
     for node in ast.walk(tree):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
