@@ -17,6 +17,7 @@ import pytest
 from tests.support.installed import put_tools_on_path
 from tests.support.lacking import Lacking
 from tests.support.levels import Levels, add_options
+from tests.support.program import LASTING_PORTS
 from tests.support.seed import SEED
 
 if TYPE_CHECKING:
@@ -98,3 +99,10 @@ def _stop_pooled_servers(_redis_pool: Pool) -> Generator[None, None, None]:
     """
     yield
     _redis_pool.close()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _release_lasting_ports() -> Generator[None, None, None]:
+    """Each reserved port is an open socket, and `select` fails in a process with more than 1024 of them."""
+    with LASTING_PORTS:
+        yield

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import atexit
 import contextlib
 import os
 import re
@@ -25,6 +24,9 @@ LIMIT_S = 90.0 if sys.platform == "win32" else 30.0
 """Under Wine on a busy machine, a cluster of three processes takes over 30 s to start."""
 END = signal.SIGINT if sys.platform == "win32" else signal.SIGTERM
 """The signal that asks a program to end."""
+
+LASTING_PORTS = contextlib.ExitStack()
+"""The reservations of `with_lasting_ports`. They end after each test file."""
 
 _LINE = re.compile(r"(\d+):([CMSX]) (\d\d \w{3} \d{4} \d\d:\d\d:\d\d\.\d{3}) ([.*#-]) (.*)")
 
@@ -92,7 +94,7 @@ def with_lasting_ports(arguments: tuple[str, ...], directory: Path) -> list[str]
     kept = directory / words[words.index("--dir") + 1] if "--dir" in words[:-1] else None
     if "auto" in words and kept is not None and not kept.exists():
         reservation = reserve_free_ports(Shape(3, 2, 0, 0), at_random=True)
-        atexit.register(reservation.close)
+        LASTING_PORTS.callback(reservation.close)
         words[words.index("auto")] = str(min(reservation.ports))
     return words
 
