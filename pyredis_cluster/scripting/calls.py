@@ -279,7 +279,7 @@ class ScriptSession(Session):
         if not entry.is_write or run.has_written or run.caller.obeys:
             return None
         if server.gate & GATE_STOP_WRITES:
-            stopped = server.write_stops.refusal(is_write=True, is_ping=False)
+            stopped = server.write_stops.refusal_in_script()
             if stopped is not None:
                 return stopped
         return OUT_OF_MEMORY if self._lacks_memory(run, entry) else None

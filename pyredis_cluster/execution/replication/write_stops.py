@@ -32,6 +32,8 @@ class WriteStops:
         self._append_only_error: CommandError | None = None
         self._lacks_replicas = False
         self._is_read_only = False
+        self.ignores_disk_errors = False
+        """Whether a disk error stops only the writes of scripts, as on a replica of Redis 6.2."""
 
     def set_snapshot_error(self, error: CommandError | None) -> None:
         """Refuse writes and PING with this error, as the last snapshot failed. None allows them again."""
@@ -56,7 +58,11 @@ class WriteStops:
     @property
     def has_disk_error(self) -> bool:
         """Whether the last snapshot or the last write to the AOF has failed."""
-        return self._snapshot_error is not None or self._append_only_error is not None
+        return self._disk_error is not None
+
+    @property
+    def _disk_error(self) -> CommandError | None:
+        return self._snapshot_error or self._append_only_error
 
     def refusal_of_import(self) -> CommandError | None:
         """The error for the writes of an atomic slot migration if replicas are missing, else None."""
@@ -77,15 +83,17 @@ class WriteStops:
             return CommandError(_AOF_FAILED_FOR_SCRIPTS + reason)
         return _NO_REPLICAS if self._lacks_replicas else None
 
+    def refusal_in_script(self) -> CommandError | None:
+        """The error for the first write of a running script if writes are refused now; else None."""
+        return self.refusal(is_write=True, is_ping=False) or self._disk_error
+
     def refusal(self, *, is_write: bool, is_ping: bool) -> CommandError | None:
         """The error if a request must not run now; None if it may.
 
         Only requests that write (`is_write`) and PING (`is_ping`) can be refused.
         """
-        if is_write or is_ping:
-            disk_error = self._snapshot_error or self._append_only_error
-            if disk_error is not None:
-                return disk_error
+        if (is_write or is_ping) and self.has_disk_error and not self.ignores_disk_errors:
+            return self._disk_error
         if not is_write:
             return None
         if self._lacks_replicas:

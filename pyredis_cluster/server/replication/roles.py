@@ -205,6 +205,7 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         state.keyspace.expires_on_access = not is_replica and not state.is_importing
         is_read_only = self._config.flag("replica-read-only")
         state.write_stops.set_read_only(is_replica and is_read_only)
+        state.write_stops.ignores_disk_errors = is_replica and state.version < (7, 0)
         state.set_gate(GATE_WRITABLE_REPLICA, is_replica and not is_read_only)
         if not is_replica:
             state.local_expiry.forget_all()

@@ -23,6 +23,8 @@ class DiskErrorPolicy:
     def allows(self, requests: list[Request]) -> bool:
         """Whether requests may run after a disk error. If not, the server panics."""
         state = self._server.state
+        if state.write_stops.ignores_disk_errors:
+            return True
         entries = map(state.table.find_declared, requests)
         if not any(entry is not None and WRITE in entry.command.flags for entry in entries):
             return True

@@ -3,7 +3,7 @@
 import pytest
 import redis
 
-from pyredis_cluster import Server
+from pyredis_cluster import SentinelGroup, Server
 from tests.support.program import wait_until
 from tests.support.wire import ConnectionClosedError, RawClient
 
@@ -55,6 +55,44 @@ def test_the_disk_is_full_until_its_last_fault_is_healed(redis_server):
     assert save_in_background(redis_server.client()) == "err"
     redis_server.reset()
     assert redis_server.client().info()["rdb_last_bgsave_status"] == "ok"
+
+
+@pytest.mark.parametrize("config", [SAVES, AOF], ids=["rdb", "aof"])
+def test_a_6_2_replica_keeps_serving_until_it_is_promoted(config):
+    with SentinelGroup(replicas=1, sentinels=0, redis_version="6.2", config=config) as group:
+        primary, replica = group.servers
+        client = replica.client()
+        wait_until(lambda: not client.info()["aof_rewrite_in_progress"])
+        replica.faults.disk_full()
+        primary.run("SET", "a", 1)
+        if config is SAVES:
+            assert save_in_background(client) == "err"
+        else:
+            wait_until(lambda: client.info()["aof_last_write_status"] == "err")
+        primary.run("SET", "a", 2)
+        wait_until(lambda: client.get("a") == b"2")
+        assert client.ping()
+        with pytest.raises(redis.ReadOnlyError):
+            client.set("b", 1)
+        client.config_set("replica-read-only", "no")
+        assert client.set("b", 1)
+        with pytest.raises(redis.ResponseError, match="MISCONF"):
+            client.eval("redis.call('del', 'b')", 0)
+        client.replicaof("NO", "ONE")
+        with pytest.raises(redis.ResponseError, match="MISCONF"):
+            client.ping()
+
+
+@pytest.mark.parametrize("version", [{"redis_version": "7.0"}, {"valkey_version": "9.1"}], ids=str)
+def test_a_later_replica_exits_at_the_next_write_of_its_primary(version):
+    with SentinelGroup(replicas=1, sentinels=0, config=SAVES, **version) as group:
+        primary, replica = group.servers
+        replica.faults.disk_full()
+        assert save_in_background(replica.client()) == "err"
+        with pytest.raises(redis.ResponseError, match="MISCONF"):
+            replica.client().ping()
+        primary.run("SET", "a", 1)
+        wait_until(lambda: not replica.is_up)
 
 
 def test_a_cluster_node_exits_if_it_cannot_write_nodes_conf(redis_cluster):
