@@ -34,6 +34,10 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
         "loses {key_count} key(s) in a full sync[, such as {keys}]",
         "The copy lacks keys that the replica had. Above 100,000 keys, only their numbers are compared.",
     ),
+    "replicated_command_refused": (
+        "refuses a command of its primary: {command}: {message}",
+        "The replica's data now differs. Also has `code`: `EXECABORT` if it has lost a whole transaction.",
+    ),
     "met": ("meets {peer}", "A cluster node learns of another."),
     "forgot": ("forgets {peer}", "It removes another from its table."),
     "suspected": ("PFAIL of {peer}", "It has had no reply within the node timeout."),

@@ -567,7 +567,7 @@ class ServerState:
         statistics.total_error_replies += 1
         if self.on_error is not None:
             self.on_error(entry, error)
-        if self.observer is not None:
+        elif self.observer is not None:
             self.observer.error_replied(entry, error)
         code, errors = error.code, statistics.errors
         # Valkey limits the number of codes only for the errors of scripts, Redis from 7.4 on for all.

@@ -11,6 +11,7 @@ from pyredis_cluster.deployment.events.request_texts import (
     command_text,
     format_keys_with_slots,
     pick_one_key_per_slot,
+    word_text,
 )
 from pyredis_cluster.diagnosis.event_kinds import Fields, text_of
 
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 
 _EVENTS_KEPT: Final = 1000
 _MOST_CHARACTERS: Final = 300
+_MERGED_KINDS: Final = frozenset({"error_reply", "replicated_command_refused"})
 _HANDSHAKE_ERROR: Final = re.compile(r"'(?:MAINT_NOTIFICATIONS|SETINFO)'\. Try CLIENT HELP", re.IGNORECASE)
 """Matches the errors for CLIENT SETINFO and CLIENT MAINT_NOTIFICATIONS in versions that lack them.
 
@@ -79,11 +81,12 @@ class Timeline:
     def add(self, node: str, kind: str, /, **fields: str | float) -> None:
         """Add an event of the server at the address `node`. `diagnosis/event_kinds.py` lists the kinds.
 
-        Repeated error replies (same server, command and error code) are merged into one event with a count.
-        Any event other than an error reply ends the merging.
+        Repeated errors (same server, kind, command and error code) are merged into one event with a count.
+        Any event other than an error reply or a refused command of the primary ends the merging.
         """
-        if kind == "error_reply":
-            self._add_error(node, f"{fields['command']} {fields['code']}", kind, fields)
+        if kind in _MERGED_KINDS:
+            key = f"{kind} {fields['command']} {fields['code']}"
+            self._add_error(node, key, kind, fields, is_reply=kind == "error_reply")
         else:
             self._recent_errors.clear()
             self._append(node, kind, fields)
@@ -97,13 +100,13 @@ class Timeline:
 
         Errors with the same `kind` are merged and counted.
         """
-        self._add_error(node, kind, "note", {"text": what})
+        self._add_error(node, kind, "note", {"text": what}, is_reply=True)
 
-    def _add_error(self, node: str, key: str, kind: str, fields: Fields) -> None:
+    def _add_error(self, node: str, key: str, kind: str, fields: Fields, *, is_reply: bool) -> None:
         """Add an error event, or count a repetition if the node's recent errors include one with this key."""
         event = self._recent_errors.get((node, key))
         if event is None:
-            self._recent_errors[node, key] = self._append(node, kind, fields, is_error=True)
+            self._recent_errors[node, key] = self._append(node, kind, fields, is_error=is_reply)
         else:
             event.count += 1
 
@@ -150,6 +153,15 @@ class NodeObserver:
         cross_slot_fields, self._cross_slot_fields = self._cross_slot_fields, {}
         code = error.code.decode("utf-8", "replace")
         self.happened("error_reply", command=name, code=code, message=str(error), **cross_slot_fields)
+
+    def replicated_command_failed(self, name: str, request: list[bytes], error: CommandError) -> None:
+        """Record that this replica has not applied a command of its primary."""
+        self.happened(
+            "replicated_command_refused",
+            command=command_text(name or word_text(request[0])),
+            code=error.code.decode("utf-8", "replace"),
+            message=str(error),
+        )
 
     def slots_crossed(self, keys: list[bytes]) -> None:
         """Remember the keys and their slots for the event of the CROSSSLOT error that follows."""

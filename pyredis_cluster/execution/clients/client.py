@@ -34,6 +34,8 @@ class Client:
 
     obeys = False
     """Whether the requests come from a primary or the AOF, and so run even for slots not served here."""
+    is_primary_link = False
+    """Whether the requests come from this replica's primary."""
     link_flags = b"M"
     """The flags that CLIENT LIST shows if this session applies a replication stream (see `obeys`)."""
     is_script = False

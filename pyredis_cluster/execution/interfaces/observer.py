@@ -18,6 +18,12 @@ class Observer(Protocol):
     def error_replied(self, entry: Entry | None, error: CommandError) -> None:
         """Called when a client gets an error. `entry` is None for an unknown command."""
 
+    def replicated_command_failed(self, name: str, request: list[bytes], error: CommandError) -> None:
+        """Called when a command of the primary fails on this replica. `name` is empty if it is unknown.
+
+        For a command that fails while a transaction runs, `request` is EXEC.
+        """
+
     def slots_crossed(self, keys: list[bytes]) -> None:
         """Called with the keys of a request, just before `error_replied` with its CROSSSLOT error."""
 

@@ -99,12 +99,29 @@ class ReplaySession(Session):
         server = self.server
         entry = self.last_entry = server.table.find_declared(argv)
         if entry is None or entry.subcommands:
-            server.count_rejection(entry, unknown_command(argv))
+            self._reject(entry, unknown_command(argv))
         elif not entry.takes(len(argv)):
-            server.count_rejection(entry, wrong_arity(entry.command.name))
+            self._reject(entry, wrong_arity(entry.command.name))
         elif self.transaction is not None and entry.command.name not in gate.RUN_IN_MULTI:
             self.transaction.queue(entry, argv)
         else:
             gate.call(self, entry, argv)
             if server.keyspace.unsettled:
                 server.settle(self.call.db.index, argv)
+
+    def _reject(self, entry: Entry | None, error: CommandError) -> None:
+        self.server.count_rejection(entry, error)
+
+
+class PrimarySession(ReplaySession):
+    """The session that runs the replication stream on a replica."""
+
+    __slots__ = ()
+
+    is_primary_link = True
+
+    def _reject(self, entry: Entry | None, error: CommandError) -> None:
+        """As for a client, an unknown command or a wrong number of arguments makes EXEC fail."""
+        if self.transaction is not None:
+            self.transaction.is_doomed = True
+        super()._reject(entry, error)

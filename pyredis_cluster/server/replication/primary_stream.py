@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from pyredis_cluster.execution import gate
 from pyredis_cluster.execution.clients.gate_bits import GATE_METERED, GATE_MONITOR
 from pyredis_cluster.execution.interfaces.connection import Connection
-from pyredis_cluster.execution.replication.replay import ReplaySession
+from pyredis_cluster.execution.replication.replay import PrimarySession
 from pyredis_cluster.protocol.command_stream import encode_requests
 from pyredis_cluster.replication.handshake import NO_OFFSET
 from pyredis_cluster.replication.stream import StreamParser
@@ -69,7 +69,7 @@ class PrimaryStream(Connection):
         self._acknowledgements_due = False
         self._disk_errors = DiskErrorPolicy(server)
         self.position = position
-        session = self.session = ReplaySession(state, self, session_id, self._failed)
+        session = self.session = PrimarySession(state, self, session_id, self._failed)
         session.call.db = state.keyspace.databases[position.database]
         session.address = format_address(connection.address("peername"))
         session.local_address = format_address(connection.address("sockname"))
@@ -182,7 +182,7 @@ class PrimaryStream(Connection):
             self._owner.asked_how_far(end_offset)
 
     def _failed(self, request: Request, error: CommandError) -> None:
-        """Log that a command of the primary has failed here, so the data may differ from the primary's.
+        """Report that a command of the primary has failed here, so the data may differ from the primary's.
 
         Panic if `propagation-error-behavior` demands that.
         """
@@ -195,6 +195,8 @@ class PrimaryStream(Connection):
             f"command '{name}'"
         )
         self._show_backlog()
+        if state.observer is not None:
+            state.observer.replicated_command_failed(self.session.failed_command, request, error)
         state.statistics.unexpected_error_replies += 1
         behaviour = state.config.text("propagation-error-behavior")
         if behaviour.startswith("panic") and state.config.flag("replica-read-only"):
