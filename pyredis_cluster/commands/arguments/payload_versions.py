@@ -6,7 +6,12 @@ from collections.abc import Container
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.persistence.rdb import opcodes
-from pyredis_cluster.persistence.rdb.dump import accepted_versions, payload_version, with_version
+from pyredis_cluster.persistence.rdb.dump import (
+    accepted_versions,
+    has_newer_stream_form,
+    payload_version,
+    with_version,
+)
 from pyredis_cluster.persistence.rdb.real_versions import WOULD_REFUSE, readable_versions, written_version
 from pyredis_cluster.version import title_of
 
@@ -25,13 +30,14 @@ def as_sent(server: ServerState, payload: bytes) -> bytes:
     return with_version(payload, written_version(server.version))
 
 
-def restorable_versions(call: Call) -> Container[int]:
-    """The RDB versions of the payloads that this request may restore."""
-    server = call.server
+def restorable_versions(call: Call, payload: bytes) -> Container[int]:
+    """The RDB versions with which this request may restore `payload`."""
+    server, session = call.server, call.session
     if not server.checks_rdb_version:
-        return accepted_versions(server.config, is_replayed=call.session.obeys)
-    if call.session.obeys and server.version < (7, 2):
-        # Our own copies of streams may have the form of 7.2, whichever version made them.
+        return accepted_versions(server.config, is_replayed=session.obeys)
+    is_from_file = session.obeys and not session.is_primary_link
+    if is_from_file and server.version < (7, 2) and has_newer_stream_form(payload):
+        # This server may have written the payload itself, before any node had changed its version.
         return range(opcodes.RDB_VERSION + 1)
     return readable_versions(server.config)
 

@@ -145,7 +145,7 @@ def _restore(call: Call, argv: list[bytes], *, is_import: bool) -> Reply:
     value = restore_payload(
         argv[3],
         keyspace.limits,
-        versions=restorable_versions(call),
+        versions=restorable_versions(call, argv[3]),
         now_ms=keyspace.drops_fields_before_ms,
         check_crc=call.server.debug.checks_checksums and not is_unchecked,
         log=call.server.host.log.verbose,

@@ -230,7 +230,7 @@ def function_restore(call: Call, argv: list[bytes]) -> Reply:
     policy = argv[3].lower() if len(argv) == 4 else b"append"
     if policy not in (b"append", b"replace", b"flush"):
         raise _BAD_POLICY
-    codes = restore_functions(argv[2], restorable_versions(call))
+    codes = restore_functions(argv[2], restorable_versions(call, argv[2]))
     warn_if_too_new(call.server, argv[2])
     scripting_of(call.server).functions.restore(codes, policy=policy)
     call.keyspace.dirty += 1

@@ -55,6 +55,8 @@ def propagate_last_id(call: Call, key: bytes, name: bytes, group: StreamGroup) -
 
     `propagate_claim` also tells them the last id, but not the number of entries read.
     """
-    entries_read = -1 if group.entries_read is None else group.entries_read
-    last_id = id_text(group.last_id)
-    call.propagate(b"XGROUP", b"SETID", key, name, last_id, b"ENTRIESREAD", b"%d" % entries_read)
+    request = [b"XGROUP", b"SETID", key, name, id_text(group.last_id)]
+    if call.server.version >= (7, 0):
+        entries_read = -1 if group.entries_read is None else group.entries_read
+        request += [b"ENTRIESREAD", b"%d" % entries_read]
+    call.propagate(*request)

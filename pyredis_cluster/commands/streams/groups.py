@@ -154,11 +154,21 @@ def xgroup_setid(call: Call, argv: list[bytes]) -> Reply:
     return OK
 
 
-# A primary or an AOF may still use ENTRIESREAD, since all versions propagate as 7.2 does.
+def _tolerates_entries_read(call: Call) -> bool:
+    """Whether ENTRIESREAD is accepted as Redis 6.2, which lacks it.
+
+    An AOF may have it, because earlier releases wrote it as every version. A newer primary may send it,
+    unless a node has changed its version.
+    """
+    if call.session.is_primary_link:
+        return not call.server.checks_rdb_version
+    return call.session.obeys
+
+
 @streams.before("7.0.0", "XGROUP CREATE")
 def xgroup_create_of_6_2(call: Call, argv: list[bytes]) -> Reply:
     """Like `xgroup_create`, but raises an error for more than one word after the id."""
-    if len(argv) > 6 and not call.session.obeys:
+    if len(argv) > 6 and not _tolerates_entries_read(call):
         _stream(call, argv[2])
         raise subcommand_syntax(argv)
     return xgroup_create(call, argv)
@@ -167,7 +177,7 @@ def xgroup_create_of_6_2(call: Call, argv: list[bytes]) -> Reply:
 @streams.before("7.0.0", "XGROUP SETID")
 def xgroup_setid_of_6_2(call: Call, argv: list[bytes]) -> Reply:
     """Like `xgroup_setid`, but raises an error for any word after the id."""
-    if len(argv) > 5 and not call.session.obeys:
+    if len(argv) > 5 and not _tolerates_entries_read(call):
         _group(call, argv)
         raise subcommand_syntax(argv)
     return xgroup_setid(call, argv)

@@ -13,6 +13,7 @@ from pyredis_cluster.protocol.node_lines import find_node_lines
 from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
+    from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash
     from pyredis_cluster.keyspace.types.value import Value
     from pyredis_cluster.protocol.errors import CommandError
@@ -123,7 +124,7 @@ def restore_snapshot(server: Server, data: Data) -> None:
     server.state.update_time()
     now_ms = server.state.keyspace.now_ms
     requests = server.state.modules.clearing_requests()
-    requests += _make_restore_requests(data, now_ms, has_functions=bool(server.state.function_libraries))
+    requests += _make_restore_requests(data, now_ms, server.state)
     apply_unchecked(server, requests)
 
 
@@ -153,10 +154,12 @@ def apply_unchecked(server: Server, requests: list[list[bytes]]) -> None:
         raise StateError(failures[0])
 
 
-def _make_restore_requests(data: Data, now_ms: int, *, has_functions: bool) -> Iterator[list[bytes]]:
+def _make_restore_requests(data: Data, now_ms: int, state: ServerState) -> Iterator[list[bytes]]:
     """Yield the requests that replace all data of a server with `data`."""
+    from pyredis_cluster.persistence.rdb.dump import for_every_version
+
     yield [b"FLUSHALL", b"SYNC"]
-    if has_functions:
+    if state.function_libraries:
         yield [b"FUNCTION", b"FLUSH"]
     for code in data.functions:
         yield [b"FUNCTION", b"LOAD", code]
@@ -166,6 +169,8 @@ def _make_restore_requests(data: Data, now_ms: int, *, has_functions: bool) -> I
         for key, payload, ttl_ms in entries:
             if timed_hash := data.timed_hashes.get((number, key)):
                 payload = _dump_value(timed_hash.shifted(now_ms))
+            if state.checks_rdb_version:
+                payload = for_every_version(payload)  # Replicas would refuse it otherwise.
             yield [b"RESTORE", key, b"%d" % ttl_ms, payload]
 
 

@@ -89,6 +89,16 @@ def with_version(payload: bytes, version: int) -> bytes:
     return _with_footer(payload[:-_FOOTER_BYTES], version)
 
 
+def has_newer_stream_form(payload: bytes) -> bool:
+    """Whether a payload is a stream in the form of Redis 7.0 or 7.2, which this server uses as 6.2, too."""
+    return bool(payload) and payload[0] in (opcodes.TYPE_STREAM_LISTPACKS_2, opcodes.TYPE_STREAM_LISTPACKS_3)
+
+
+def for_every_version(payload: bytes) -> bytes:
+    """Make a stream's payload acceptable to this server as 6.2 and 7.0. Others are unchanged. O(n)."""
+    return with_version(payload, _OLDEST_VERSION) if has_newer_stream_form(payload) else payload
+
+
 def accepted_versions(config: Config, *, is_replayed: bool) -> Container[int]:
     """The RDB versions of the payloads that a server with this configuration accepts.
 
