@@ -21,6 +21,7 @@ from pyredis_cluster.server.aof.delayed_replies import DelayedReplies
 from pyredis_cluster.server.aof.directory import AofDirectory, reason
 from pyredis_cluster.server.aof.files import AofFiles
 from pyredis_cluster.server.aof.rewrite import BaseFile, Rewriter
+from pyredis_cluster.server.aof.rollback import avoid_newer_aof, claim_aof
 from pyredis_cluster.server.aof.stream import AofStream
 from pyredis_cluster.server.aof.write_timer import WriteTimer
 from pyredis_cluster.server.aof.writer import ALWAYS, AofWriter
@@ -238,6 +239,7 @@ class AppendOnlyFile(AppendOnly):
         the reason is in the log.
         """
         self.directory.load_manifest()
+        avoid_newer_aof(self._server, self.directory)
 
     async def load(self) -> None:
         """Load the AOF files, then start writing. Clients get a LOADING error meanwhile.
@@ -255,6 +257,7 @@ class AppendOnlyFile(AppendOnly):
             self._files.open(
                 is_rdb=self._config.flag("aof-use-rdb-preamble"), write_base=self._rewriter.write_at_once
             )
+            claim_aof(self._server, self.directory)
             self._enter(_Mode.ON)
             self._state.set_gate(GATE_LOADING, False)
 

@@ -9,7 +9,7 @@ Source: aofLoadManifestFromDisk, persistAofManifest, aofUpgradePrepare, aofDelHi
 from __future__ import annotations
 
 import errno
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.config.config import join_paths
 from pyredis_cluster.persistence.aof.manifest import BASE, AofFile, Manifest, ManifestError, parse_manifest
@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.server.log import Log
     from pyredis_cluster.system import Disk
+
+_REDIS_6_MARK: Final = b"# written as Redis 6.2\n"
 
 
 def reason(error: OSError) -> str:
@@ -35,18 +37,27 @@ class AofDirectory:
         self._disk = disk
         self._log = log
         self.manifest = Manifest()
+        self.is_of_redis_6 = False
+        """Whether the manifest was last written as Redis 6.2. `rollback.py` says why that matters."""
+        self.suffix = ""
+        """Is appended to `appenddirname`."""
         self._orphans: list[AofFile] = []
         """The AOF files that were found without a manifest, if any of them holds data."""
 
     @property
     def name(self) -> str:
-        """The value of `appenddirname`."""
-        return self._config.text("appenddirname")
+        """The name of the directory, which normally is the value of `appenddirname`."""
+        return self._config.text("appenddirname") + self.suffix
 
     @property
     def file_name(self) -> str:
         """The value of `appendfilename`, with which all file names begin."""
         return self._config.text("appendfilename")
+
+    @property
+    def manifest_name(self) -> str:
+        """The name of the manifest file."""
+        return f"{self.file_name}.manifest"
 
     @property
     def temporary_increment(self) -> str:
@@ -77,8 +88,9 @@ class AofDirectory:
         `refuse_orphans` reports the existing ones.
         """
         self.manifest = Manifest()
+        self.is_of_redis_6 = False
         self._orphans = []
-        name = f"{self.file_name}.manifest"
+        name = self.manifest_name
         path = self.path(name)
         if not self._disk.exists(path):
             self._log.debug(f"The AOF manifest file {name} doesn't exist")
@@ -92,6 +104,7 @@ class AofDirectory:
                 f"Fatal error: can't open the AOF manifest file {path} for reading: {reason(error)}"
             )
             raise StartError from None
+        self.is_of_redis_6 = content.startswith(_REDIS_6_MARK)
         try:
             self.manifest = parse_manifest(content)
         except ManifestError as error:
@@ -119,7 +132,7 @@ class AofDirectory:
         """Raise StartError if the AOF has files with data but no manifest. The log says what to do."""
         if not self._orphans:
             return
-        log, path = self._log, self.path(f"{self.file_name}.manifest")
+        log, path = self._log, self.path(self.manifest_name)
         log.warning(f"Found AOF files without a manifest: {', '.join(file.name for file in self._orphans)}")
         if [file.kind for file in self._orphans].count(BASE) <= 1:
             log.warning("If no file is missing, the manifest needs these lines:")
@@ -139,14 +152,16 @@ class AofDirectory:
         both must be kept.
         """
         log, disk = self._log, self._disk
-        name = f"{self.file_name}.manifest"
+        name = self.manifest_name
+        is_redis_6 = self._config.version < (7, 0)
+        content = _REDIS_6_MARK + manifest.encode() if is_redis_6 else manifest.encode()
         temporary = f"temp-{name}"
         step = f"Can't open the AOF manifest file {temporary}"
         try:
             file = disk.create(self.path(temporary))
             try:
                 step = f"Error trying to write the temporary AOF manifest file {temporary}"
-                file.write(manifest.encode())
+                file.write(content)
                 step = f"Fail to fsync the temp AOF file {temporary}"
                 file.sync()
             finally:
@@ -154,6 +169,7 @@ class AofDirectory:
             step = f"Error trying to rename the temporary AOF manifest file {temporary} into {name}"
             disk.replace(self.path(temporary), self.path(name))
             self.manifest = manifest
+            self.is_of_redis_6 = is_redis_6
             # This also syncs the names of the new files that the manifest refers to.
             step = f"Fail to fsync AOF directory {self.path(name)}"
             self.sync()
