@@ -90,6 +90,10 @@ class NodeState:
     """The cluster nodes that this one is meeting. Until they answer, CLUSTER NODES has an extra line."""
     suspected_ids: set[str] = field(default_factory=set)
     """The ids of the cluster nodes that this one has flagged as PFAIL or FAIL."""
+    has_refused_sync: bool = False
+    """Whether this replica could not read the RDB version of its primary's last full sync."""
+    unserved_ports: frozenset[int] = frozenset()
+    """The announced ports of the replicas whose version cannot hold this primary's data."""
     is_tilted: bool = False
     is_failing_over: bool = False
     """Whether this sentinel leads a failover, or is trying to."""
@@ -148,6 +152,8 @@ def read_state(node: LocalNode) -> NodeState:
         send_delays=read_send_delays(server),
         watched=_read_watched(server),
         view=_read_view(server),
+        has_refused_sync=server.loading.version_refusal is not None,
+        unserved_ports=frozenset(server.replicas.full_sync.unserved_ports),
     )
     if server.cluster is not None:
         _add_cluster_fields(state, server.cluster.core.state)

@@ -166,6 +166,17 @@ def pair_with_primaries(states: Sequence[NodeState]) -> list[tuple[NodeState, No
     return [(node, peer) for node, peer in permutations(states, 2) if node.follows(peer)]
 
 
+def find_incompatible_replicas(states: Sequence[NodeState]) -> list[NodeState]:
+    """Return the replicas that cannot sync with their primary, because its version is too new for them."""
+    return [
+        replica
+        for replica, primary in pair_with_primaries(states)
+        if primary.is_primary
+        and not replica.is_link_up
+        and (replica.has_refused_sync or replica.announced_port in primary.unserved_ports)
+    ]
+
+
 def exclude_removed_nodes(states: Sequence[NodeState]) -> Sequence[NodeState]:
     """Return the states without those of nodes that have left their cluster, as after `del-node`.
 

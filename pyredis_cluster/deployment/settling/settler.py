@@ -10,7 +10,7 @@ from typing import Final, Generic, TypeVar
 
 from pyredis_cluster.deployment.node import Member
 from pyredis_cluster.deployment.node_state import NodeState, PeerName, read_state
-from pyredis_cluster.deployment.readiness import Kind, Obstacle, find_obstacles
+from pyredis_cluster.deployment.readiness import Kind, Obstacle, find_incompatible_replicas, find_obstacles
 from pyredis_cluster.deployment.settling.conditions import Condition
 from pyredis_cluster.deployment.settling.hurrying import forget_peers, hurry
 from pyredis_cluster.deployment.settling.reachability import select_reachable
@@ -122,4 +122,20 @@ async def _hurry_obstacles(obstacles: Sequence[Obstacle], reachable: dict[_Membe
     for node, state in reachable.items():
         if hurries_all or state.port in late_ports:
             peers = {peer.name for peer in states if not peer.is_separated_from(state)}
+            peers -= _find_hopeless_replicas(state, list(states))
             await node.query(partial(hurry, peers=peers, has_agreed_primary=has_agreed_primary))
+
+
+def _find_hopeless_replicas(sentinel: NodeState, states: Sequence[NodeState]) -> set[PeerName]:
+    """Return the replicas that follow the primary that `sentinel` names, but cannot sync with it.
+
+    During a failover, the sentinel would wait for them until `failover-timeout`. Empty for other nodes.
+    """
+    named_ports = {primary.port for primary in sentinel.watched or ()}
+    if not named_ports:
+        return set()
+    return {
+        replica.name
+        for replica in find_incompatible_replicas(states)
+        if replica.primary is not None and replica.primary[1] in named_ports
+    }

@@ -11,8 +11,13 @@ from pyredis_cluster.deployment.fault_effects import Delay
 from pyredis_cluster.deployment.node import LocalNode, is_replica, run_internal
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.node_state import NodeState, collect_states, read_state
-from pyredis_cluster.deployment.readiness import Obstacle, are_serving, find_obstacles
-from pyredis_cluster.deployment.settling.conditions import find_first_sync
+from pyredis_cluster.deployment.readiness import (
+    Obstacle,
+    are_serving,
+    find_incompatible_replicas,
+    find_obstacles,
+)
+from pyredis_cluster.deployment.settling.conditions import Condition, find_first_sync
 from pyredis_cluster.deployment.shapes.base import Deployment
 from pyredis_cluster.deployment.shapes.managed_failover import ManagedFailover, OutdatedServers, set_replicaof
 from pyredis_cluster.deployment.shapes.sentinel_failover import fail_over_with_sentinel
@@ -148,7 +153,7 @@ class ReplicatedDeployment(Deployment[MemberT]):
 
         This uses SENTINEL FAILOVER, or FAILOVER if there are no sentinels. `replica` and `force` are only for
         clusters, and raise UnsupportedError. Raises MissingError if a needed node is not running, and
-        `hiredis.ReplyError` if a node refuses.
+        `hiredis.ReplyError` if a node refuses. A replica that is too old to sync only has to follow.
         """
         if replica is not None or force:
             raise UnsupportedError(
@@ -157,14 +162,15 @@ class ReplicatedDeployment(Deployment[MemberT]):
         deadline = Deadline(limit_s)
         async with self._explaining_timeouts():
             if await self.primary() in await self._settler.find_reachable():
-                await self._settler.wait_briefly(find_obstacles, limit_s)
+                await self._settler.wait_briefly(_ignoring_incompatible_replicas(find_obstacles), limit_s)
                 await self._settler.wait_for(find_first_sync, deadline, "a replica is in sync")
             old_primary = await self.primary()
             if self.sentinels:
                 await fail_over_with_sentinel(self._settler, old_primary.port, deadline)
             else:
                 await self._fail_over_without_sentinels(old_primary, deadline)
-            await self._settler.wait_for(self._find_obstacles, deadline, "all nodes follow the new primary")
+            find_remaining = _ignoring_incompatible_replicas(self._find_obstacles)
+            await self._settler.wait_for(find_remaining, deadline, "all nodes follow the new primary")
         await self.move_endpoint()
 
     async def _fail_over_without_sentinels(self, old_primary: MemberT, deadline: Deadline) -> None:
@@ -189,6 +195,16 @@ class ReplicatedDeployment(Deployment[MemberT]):
         await new_primary.call(set_replicaof, "NO", "ONE")
         self._outdated_servers.note_promotion(new_primary, self.servers)
         await self._outdated_servers.reconfigure(new_primary)
+
+
+def _ignoring_incompatible_replicas(condition: Condition) -> Condition:
+    """Return `condition` without the replicas that cannot sync until they are upgraded."""
+
+    def find(states: Sequence[NodeState]) -> Iterator[Obstacle]:
+        ignored_ports = {replica.port for replica in find_incompatible_replicas(states)}
+        return condition([state for state in states if state.port not in ignored_ports])
+
+    return find
 
 
 def _rank_for_promotion(replica: NodeState) -> tuple[bool, Delay, int]:

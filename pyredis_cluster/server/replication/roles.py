@@ -202,6 +202,7 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         if self._config.replica_of != primary:
             self._config.put("replicaof", primary)
         self._server.oom_score.apply()
+        self._server.loading.version_refusal = None  # It was about the former primary.
         state.keyspace.expires_on_access = not is_replica and not state.is_importing
         is_read_only = self._config.flag("replica-read-only")
         state.write_stops.set_read_only(is_replica and is_read_only)
