@@ -57,6 +57,7 @@ RELEASES = {
     "548cbe35": {*REPORTS},
     "58c4feae": {*REPORTS},
     "bdf9b7ee": {*REPORTS},
+    "62539027": {*REPORTS},
 }
 """The stored runs of each release. The baselines of the first name kinds of faults, later ones rules."""
 

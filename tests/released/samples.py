@@ -104,6 +104,18 @@ MSET {b}changed old {b}deleted old | SAVE | FAULT MIGRATE KEY b
 1> FAULT NODE $PORT KILL | 1> FAULT NODE $PORT START
 ? 1> MGET {b}changed {b}deleted | ? DBSIZE | ? SAVE
 """
+# The primary is killed with an older snapshot than its replica's. Their history files tell which is newer.
+_NEWER_ON_REPLICA = """
+SAVE | SET {b}later 1 | WAIT 1 0 | 1> SAVE | ? GET {b}later
+"""
+# Both servers end as primaries.
+_PROMOTED = """
+SAVE | WAIT 1 0 | 1> REPLICAOF NO ONE | 1> SET {b}later 1 | 1> SAVE | ? 1> MGET {b}text {b}later | ? 1> DBSIZE
+"""
+# The AOF of a deployment of Redis 6.2 was last opened as 7.2.
+_UPGRADED = """
+1> FAULT NODE $PORT REBOOT REDIS-VERSION 7.2 | 1> FAULT WAIT
+"""
 _SENTINEL = """
 2> SENTINEL SET mymaster parallel-syncs 7
 ? 2> SENTINEL MYID | ? 2> SENTINEL GET-MASTER-ADDR-BY-NAME mymaster | ? 1> CONFIG GET replicaof
@@ -129,7 +141,8 @@ _TWO = "--primaries 2 --replicas 0"
 _WATCHED = "--sentinels 1 --replicas 1"
 _AOF = "--appendonly yes --appendfsync always"
 _FAULT = "--enable-fault-command yes"
-_REDIS_6_2 = _CLASSIC.replace("| ? PEXPIRETIME {b}text", "") + _STREAMS
+_CLASSIC_OF_6_2 = _CLASSIC.replace("| ? PEXPIRETIME {b}text", "")
+_REDIS_6_2 = _CLASSIC_OF_6_2 + _STREAMS
 _NEWER = _CLASSIC + _STREAMS + _FUNCTIONS + _FIELD_TIMES
 _NEWEST = _NEWER + _VECTORS + _MODULES + _ARRAYS + _REDIS_8_10
 
@@ -218,6 +231,13 @@ RELEASES = {
             f"--standalone --replicas 1 --endpoint keep {_AOF} --redis-version 6.2", _REDIS_6_2
         ),
         "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + "SAVE"),
+    },
+    "62539027": {
+        "newer-replica": Sample("--primaries 1 --replicas 1", _CLASSIC + _NEWER_ON_REPLICA),
+        "promoted": Sample("--standalone --replicas 1", _CLASSIC.replace("? ", "? 1> ") + _PROMOTED),
+        "upgraded-aof": Sample(f"{_TWO} {_AOF} {_FAULT} --redis-version 6.2", _CLASSIC_OF_6_2 + _UPGRADED),
+        "rewritten": Sample("--standalone --maxmemory 9mb", _REWRITTEN),
+        "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + _NEWER_ON_REPLICA),
     },
 }
 

@@ -14,30 +14,35 @@ from pyredis_cluster.cli.up.background.mailbox import Mailbox
 from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE, StateDirectory
 from tests.released.samples import HERE
 
-STORED = HERE / "bdf9b7ee"
 UP = "up --detach --name kept --port 17000 --dir data --load seed.redis"
 
 
+@pytest.fixture(params=["bdf9b7ee", "62539027"])
+def stored(request):
+    """The folder with the files of one release."""
+    return HERE / request.param
+
+
 @pytest.fixture
-def home(tmp_path, monkeypatch):
+def home(stored, tmp_path, monkeypatch):
     """The state directory. The fixture plays the process, which knows only the requests of the release."""
     replies = {
-        ("describe",): json.loads((STORED / "describe.json").read_bytes()),
+        ("describe",): json.loads((stored / "describe.json").read_bytes()),
         ("start-ended",): [],
         ("node", "kill", 17003): "Killed 127.0.0.1:17003.",
     }
     monkeypatch.setattr(Mailbox, "ask", lambda self, request, is_alive: replies[tuple(request)])
     monkeypatch.setenv(HOME_VARIABLE, str(tmp_path))
     monkeypatch.chdir(tmp_path)
-    state_dir = StateDirectory(shutil.copytree(STORED / "detached", tmp_path / "named-kept"))
+    state_dir = StateDirectory(shutil.copytree(stored / "detached", tmp_path / "named-kept"))
     with state_dir.mark_running():
         yield state_dir.path
 
 
-def test_ps_prints_every_field_of_the_release(home, capsys):
+def test_ps_prints_every_field_of_the_release(stored, home, capsys):
     assert run_subcommand(["ps", "--json"]) == 0
     [listed] = json.loads(capsys.readouterr().out)
-    [released] = json.loads((STORED / "ps.json").read_bytes())
+    [released] = json.loads((stored / "ps.json").read_bytes())
     for node, released_node in zip(listed.pop("nodes"), released.pop("nodes"), strict=True):
         assert node.items() >= released_node.items()
     assert listed.items() >= released.items()

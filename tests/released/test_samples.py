@@ -59,6 +59,13 @@ def test_a_sample_has_a_migrated_key_in_no_snapshot(name: str, key: bytes, patte
     assert file.match(pattern)
 
 
+@pytest.mark.parametrize("name", ["newer-replica", "promoted", "sentinel"])
+def test_a_sample_has_a_key_that_its_first_node_has_not_saved(name: str) -> None:
+    first, second = sorted((HERE / "62539027" / name).glob("*/dump.rdb"))
+    assert b"{b}later" not in first.read_bytes()
+    assert b"{b}later" in second.read_bytes()
+
+
 def test_a_sample_has_rdb_format_9() -> None:
     (file,) = (HERE / "bdf9b7ee" / "rdb-9").glob("*/dump.rdb")
     assert file.read_bytes().startswith(b"REDIS0009")

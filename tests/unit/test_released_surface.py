@@ -87,7 +87,9 @@ def test_every_call_is_still_possible():
     assert broken == []
 
 
-@pytest.mark.parametrize("release", ["22644c7f", "a760c98e", "39c15b2b", "548cbe35", "58c4feae", "bdf9b7ee"])
+@pytest.mark.parametrize(
+    "release", ["22644c7f", "a760c98e", "39c15b2b", "548cbe35", "58c4feae", "bdf9b7ee", "62539027"]
+)
 def test_every_option_is_still_declared(release):
     here = Path(__file__).parent
     now = options(here.parent.parent)
