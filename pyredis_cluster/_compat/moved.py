@@ -31,7 +31,7 @@ MOVED: dict[str, str] = {
     "cli.up.arguments": "cli.up.request.arguments",
     "cli.up.config.files": "deployment.configuration.files",
     "cli.up.config.login": "deployment.configuration.login",
-    "cli.up.data": "cli.up.nodes.up_server cli.up.directory.data_files",
+    "cli.up.data": "cli.up.nodes.up_server deployment.saved_data.files",
     "cli.up.detaching": "cli.up.background.detaching cli.up.background.stopping",
     "cli.up.files": "deployment.configuration.files",
     "cli.up.free_ports": "cli.up.request.free_ports",
@@ -46,7 +46,7 @@ MOVED: dict[str, str] = {
     "cli.up.processes": "cli.up.nodes.processes",
     "cli.up.resetting": "deployment.shapes.base",
     "cli.up.sentinels": "cli.up.config.sentinels",
-    "cli.up_data": "cli.up.nodes.up_server cli.up.directory.data_files",
+    "cli.up_data": "cli.up.nodes.up_server deployment.saved_data.files",
     "cli.up_group": "cli.up.config.sentinels found_group=write_group_files",
     "cli.up_launch": "cli.up.nodes.launch deployment.processes.node",
     "cli.up_local": "cli.up.nodes.local cli.up.nodes.logs cli.up.nodes.up_node Lines=LogBuffer "

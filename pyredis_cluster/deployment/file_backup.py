@@ -1,4 +1,4 @@
-"""Keeps a failed start from changing a node's files on the real disk."""
+"""Copies files on the real disk, and keeps a failed start from changing them."""
 
 from __future__ import annotations
 
@@ -7,6 +7,24 @@ import shutil
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+
+from pyredis_cluster.server.storage.files import force_to_disk, rename, replace_file, sync_directory
+
+
+def copy_file(source: Path, target: Path) -> None:
+    """Create or replace `target` atomically, so that it survives a power failure. Raises OSError."""
+    temporary = target.with_name(f"temp-{target.name}")
+    try:
+        with source.open("rb") as original, temporary.open("wb") as copy:
+            shutil.copymode(source, temporary)
+            shutil.copyfileobj(original, copy)
+            copy.flush()
+            force_to_disk(copy.fileno())
+        rename(str(temporary), str(target))
+    finally:
+        temporary.unlink(missing_ok=True)
+    with contextlib.suppress(OSError):  # Some file systems cannot sync a directory.
+        sync_directory(str(target.parent))
 
 
 @contextlib.contextmanager
@@ -18,9 +36,7 @@ def restoring_on_error(path: str) -> Iterator[None]:
         yield
     except Exception:
         if content is not None and file.read_bytes() != content:
-            copy = Path(f"{path}.restored")
-            copy.write_bytes(content)
-            copy.replace(file)
+            replace_file(path, content)
         raise
 
 

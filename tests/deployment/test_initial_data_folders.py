@@ -55,7 +55,7 @@ def replicated_up(primary_keys, replica_keys, *, is_saved=False, replica_id="f")
         "1/live": dump(header({"repl-id": "f" * 40, "repl-offset": 1}), *map(key, primary_keys)),
         "1/replication.json": json.dumps(record).encode(),
         "2/live": dump(header({"repl-id": replica_id * 40, "repl-offset": 2}), *map(key, replica_keys)),
-        "2/redis.conf": REPLICA_OF,
+        "2/redis.conf": b"replicaof 127.0.0.1 1\n",
     }
 
 

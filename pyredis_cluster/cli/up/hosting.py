@@ -13,7 +13,6 @@ from pyredis_cluster.cli.redis_server import run_loop
 from pyredis_cluster.cli.up.config.directives import has_secrets
 from pyredis_cluster.cli.up.config.layers import foreign_address_notes, node_config
 from pyredis_cluster.cli.up.config.sentinels import rename_master, write_group_files
-from pyredis_cluster.cli.up.directory.data_files import mark_old_aof
 from pyredis_cluster.cli.up.directory.initial_data import finish_load
 from pyredis_cluster.cli.up.directory.last_start import LastStart, read_last_start, save_last_start
 from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
@@ -25,6 +24,7 @@ from pyredis_cluster.cli.up.report import NodeReport, complain, format_json, for
 from pyredis_cluster.cli.up.request.notes import option_notes
 from pyredis_cluster.cli.up.request.settling import FinalOptions, settle_options
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.deployment.saved_data.files import mark_old_aof
 from pyredis_cluster.deployment.shared_ports import SharedPorts
 from pyredis_cluster.printable import printable
 from pyredis_cluster.server.errors import InitialDataError, StartError

@@ -21,11 +21,10 @@ from pyredis_cluster.deployment.initial_data.folder_search import (
     MANIFEST_NAME,
     search_folder,
 )
-from pyredis_cluster.deployment.initial_data.replica_dumps import find_newer_dump
 from pyredis_cluster.deployment.initial_data.roles import Role, choose_servers
-from pyredis_cluster.deployment.initial_data.saved_servers import SavedServer
+from pyredis_cluster.deployment.initial_data.saved_servers import may_aof_be_a_copy
+from pyredis_cluster.deployment.saved_data.server import SavedServer
 from pyredis_cluster.persistence.aof.manifest import ManifestError, parse_manifest
-from pyredis_cluster.server.storage.aof_mark import AOF_MARK, is_newer_than_aof
 from pyredis_cluster.server.storage.import_log import get_log_time_ns
 
 _COPY_TIME_NS: Final = 1_000_000_000
@@ -115,16 +114,14 @@ def _find_backups_in_folder(path: str, add_note: Callable[[str], None]) -> list[
             raise load_error(
                 path, "the folder has no .rdb file and no AOF. To load other files, pass their paths."
             )
-        roles = choose_servers(Path(path), found.servers, found.monitors)
         skip_reasons = dict.fromkeys(found.unused, "unless you name them")
-        replicas = [server for server in found.servers if server not in roles]
-        for replica in replicas:
-            skip_reasons |= dict.fromkeys(replica.data_files, "as they are replicas or former primaries")
+        roles = choose_servers(Path(path), found.servers, found.monitors, skip_reasons)
         backups = []
         for server in found.servers:
             if server in roles:
-                _use_newest_dump(server, replicas, skip_reasons)
                 backups.append(replace(_choose_files(server, skip_reasons), folder=path, role=roles[server]))
+            else:
+                skip_reasons |= dict.fromkeys(server.data_files, "as they are replicas or former primaries")
     except OSError as error:
         raise load_error(error.filename or path, error.strerror or str(error)) from None
     for reason in dict.fromkeys(skip_reasons.values()):
@@ -133,32 +130,19 @@ def _find_backups_in_folder(path: str, add_note: Callable[[str], None]) -> list[
     return backups
 
 
-def _use_newest_dump(
-    primary: SavedServer, replicas: Sequence[SavedServer], skip_reasons: dict[Path, str]
-) -> None:
-    """Set `primary.dump` to a replica's dump if a restart would use that, and update `skip_reasons`."""
-    newer_dump = find_newer_dump(primary, replicas)
-    if newer_dump is None:
-        return
-    if primary.dump is not None:
-        skip_reasons[primary.dump] = "as a replica has saved newer data"
-    skip_reasons.pop(newer_dump, None)
-    primary.dump = newer_dump
-
-
 def _choose_files(server: SavedServer, skip_reasons: dict[Path, str]) -> Backup:
     """Return the files that the server would load, and add its other files to `skip_reasons`."""
     aof, dump = server.aof, server.dump
-    if aof is None:
+    if aof is None or not server.is_aof_newest():
+        if aof is not None:
+            skip_reasons[aof] = "as the dump is newer"
         return _make_dump_backup(server, skip_reasons)
-    if dump is None:
+    if dump is None or server.up_record is not None:
         return _make_aof_backup(aof, server, skip_reasons)
-    if is_newer_than_aof(dump, server.folder / AOF_MARK):
-        skip_reasons[aof] = "as the dump is newer"
-        return _make_dump_backup(server, skip_reasons)
 
-    appendonly = "yes" if server.is_of_up else server.directives.get("appendonly", "").lower()
-    aof_ns = _read_last_write_ns(aof)
+    # Other servers do not record when their AOF was turned off.
+    appendonly = server.directives.get("appendonly", "").lower()
+    aof_ns = max(path.stat().st_mtime_ns for path in server.list_aof_files())
     if appendonly == "no":
         skip_reasons[aof] = "as `appendonly` is off"
         backup = _make_dump_backup(server, skip_reasons)
@@ -166,7 +150,7 @@ def _choose_files(server: SavedServer, skip_reasons: dict[Path, str]) -> Backup:
             return replace(backup, alternative=_read_aof(aof))
         return backup
     backup = _make_aof_backup(aof, server, skip_reasons)
-    if server.may_aof_be_a_copy:
+    if may_aof_be_a_copy(server):
         is_certain = aof_ns > dump.stat().st_mtime_ns + _COPY_TIME_NS
     else:
         is_certain = appendonly == "yes" or read_snapshot_time_ns(dump) <= aof_ns
@@ -203,9 +187,3 @@ def _read_aof(aof: Path) -> Backup:
         )
         raise load_error(str(aof.parent), cause)
     return _read_manifest(str(aof))
-
-
-def _read_last_write_ns(aof: Path) -> int:
-    """Return the latest modification time of the files of an AOF. Raises OSError."""
-    prefix = aof.name.removesuffix(".gz").removesuffix("manifest")
-    return max(path.stat().st_mtime_ns for path in aof.parent.iterdir() if path.name.startswith(prefix))

@@ -9,15 +9,16 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from pyredis_cluster.deployment.initial_data.conf_files import (
+from pyredis_cluster.deployment.initial_data.files import ambiguity_error
+from pyredis_cluster.deployment.initial_data.saved_servers import DataFiles
+from pyredis_cluster.deployment.saved_data.conf_files import (
     DEFAULT_NAMES,
     ConfFiles,
     Monitor,
     read_conf_files,
-    read_file_names_of_up,
+    read_up_record,
 )
-from pyredis_cluster.deployment.initial_data.files import ambiguity_error
-from pyredis_cluster.deployment.initial_data.saved_servers import DataFiles, SavedServer
+from pyredis_cluster.deployment.saved_data.server import SavedServer
 from pyredis_cluster.server.storage.import_log import IMPORT_LOG_NAME
 
 MANIFEST_NAME: Final = re.compile(r".+\.manifest(\.gz)?")
@@ -64,7 +65,7 @@ def search_folder(folder: Path, depth: int = _MAX_DEPTH, outer_confs: Sequence[P
     `outer_confs` are configuration files elsewhere that apply to it. Raises OSError and InitialDataError.
     """
     files, subfolders = _list_folder(folder)
-    if read_file_names_of_up(folder) is not None:
+    if read_up_record(folder) is not None:
         return _search_directory_of_up(files, subfolders)
     conf_paths = [*outer_confs, *_find_conf_files(folder)]
     aof_folders = [subfolder for subfolder in subfolders if _is_aof_folder(subfolder, files)]
@@ -113,22 +114,22 @@ def _read_folder(
 ) -> FolderContent:
     """Find the servers whose `dir` was this folder."""
     absolute = Path(os.path.abspath(folder))
-    names_of_up = read_file_names_of_up(absolute.parent) if absolute.name.isdecimal() else None
-    if names_of_up is None:
+    up_record = read_up_record(absolute.parent) if absolute.name.isdecimal() else None
+    if up_record is None:
         confs = read_conf_files(conf_paths)
     else:
-        used_names = ("redis.conf", "sentinel.conf", names_of_up["cluster-config-file"])
+        used_names = ("redis.conf", "sentinel.conf", up_record.file_names["cluster-config-file"])
         confs = read_conf_files(file for file in files if file.name in used_names)
         own_directives = confs.servers[0] if confs.servers else {}
-        confs.servers = [{**names_of_up, **own_directives}]
+        confs.servers = [{**up_record.file_names, **own_directives}]
     data = _find_data_files(folder, files, aof_folders, confs)
-    if names_of_up is None:
+    if up_record is None:
         servers = data.find_servers()
     elif confs.monitors:
         servers = []
     else:
         servers = [data.select_by_name(confs.servers[0])]
-        servers[0].is_of_up = True
+        servers[0].up_record = up_record
     if len(servers) == 1:
         servers[0].import_log = [file for file in files if IMPORT_LOG_NAME.fullmatch(file.name)]
 

@@ -1,16 +1,22 @@
-"""Uses the nodes' configuration files to choose the servers that hold the current data of a deployment."""
+"""Chooses the servers whose files `--load` reads, also if some are missing, and the slots that count."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations
 from pathlib import Path
 
-from pyredis_cluster.deployment.initial_data.conf_files import Monitor, NodeLine, NodesConf
 from pyredis_cluster.deployment.initial_data.files import ambiguity_error
-from pyredis_cluster.deployment.initial_data.saved_servers import SavedServer
+from pyredis_cluster.deployment.saved_data.cluster_roles import SavedCluster
+from pyredis_cluster.deployment.saved_data.conf_files import Monitor, NodeLine, NodesConf
+from pyredis_cluster.deployment.saved_data.progress import find_newer_snapshot
+from pyredis_cluster.deployment.saved_data.replication_roles import (
+    find_newest_monitors,
+    find_primaries,
+    find_shards_of_up,
+)
+from pyredis_cluster.deployment.saved_data.server import SavedServer, Shards
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,56 +33,62 @@ class Role:
 
 
 def choose_servers(
-    root: Path, servers: Sequence[SavedServer], monitors: Sequence[Monitor]
+    root: Path, servers: Sequence[SavedServer], monitors: Sequence[Monitor], skip_reasons: dict[Path, str]
 ) -> dict[SavedServer, Role]:
     """Choose the primaries among the servers in `root`, or replicas if a primary's data is missing.
 
-    Raises InitialDataError if the files contradict each other, or if only a former primary has data.
+    A primary of `up` gets a replica's newer dump, as at a restart; its own is added to `skip_reasons`.
+    Raises OSError, and InitialDataError if the files contradict each other or only a former primary has data.
     """
-    nodes = {server: server.nodes_conf for server in servers if server.nodes_conf is not None}
-    others = [server for server in servers if server not in nodes]
-    if any(server.data_files for server in nodes):
-        return _choose_in_cluster(root, nodes) | {server: Role() for server in others if server.data_files}
-    return _choose_outside_cluster(root, others, monitors)
+    cluster = SavedCluster(servers)
+    others = [server for server in servers if server not in cluster.nodes]
+    if any(server.data_files for server in cluster.nodes):
+        _use_newest_dumps(cluster.find_shards(), skip_reasons)
+        return _choose_in_cluster(root, cluster) | {server: Role() for server in others if server.data_files}
+    record = others[0].up_record
+    if record is None or len({server.folder.parent for server in others}) > 1:
+        return _choose_outside_cluster(root, others, find_primaries(root, others, monitors), Role())
+    shards = find_shards_of_up(others, find_newest_monitors(monitors).get(record.master_name), record)
+    _use_newest_dumps(shards, skip_reasons)
+    # The servers of `up` are one shard. If two are primaries, they must have the same data.
+    return _choose_outside_cluster(root, others, shards, Role(record.master_name))
 
 
-def _choose_in_cluster(root: Path, nodes: Mapping[SavedServer, NodesConf]) -> dict[SavedServer, Role]:
-    with_data = {server: conf.myself for server, conf in nodes.items() if server.data_files}
-    _require_one_cluster(root, {server: nodes[server] for server in with_data})
-    # A node knows best about itself. About a missing node, the view with the highest epoch is the newest.
-    hearsay = sorted((line for conf in nodes.values() for line in conf.others), key=lambda line: line.epoch)
-    own_lines = [conf.myself for conf in nodes.values()]
-    lines = {line.node_id: line for line in (*hearsay, *own_lines, *with_data.values())}
-    owners: dict[int, NodeLine] = {}
-    for line in sorted(lines.values(), key=lambda line: line.epoch):
-        owners.update(dict.fromkeys(line.slots, line))
+def _use_newest_dumps(shards: Shards, skip_reasons: dict[Path, str]) -> None:
+    for primary, replicas in shards.items():
+        if primary.up_record is not None and (newer := find_newer_snapshot(primary, replicas)):
+            for path in filter(None, (primary.aof, primary.dump)):
+                skip_reasons[path] = "as a replica has saved newer data"
+            primary.aof = None
+            primary.dump = newer.server.dump
+            newer.server.dump = None
 
-    ids_with_data = {line.node_id for line in with_data.values()}
-    shards_with_data = {line.shard for line in with_data.values()}
+
+def _choose_in_cluster(root: Path, cluster: SavedCluster) -> dict[SavedServer, Role]:
+    with_data = {server: conf for server, conf in cluster.nodes.items() if server.data_files}
+    _require_one_cluster(root, with_data)
+    ids_with_data = {conf.myself.node_id for conf in with_data.values()}
+    shards_with_data = {conf.myself.shard for conf in with_data.values()}
     chosen = {}
-    for server, myself in with_data.items():
-        is_replica = myself.shard != myself.node_id
-        if is_replica and myself.shard in ids_with_data:
+    for server, conf in with_data.items():
+        myself = conf.myself
+        if myself.shard != myself.node_id and myself.shard in ids_with_data:
             continue
-        primary = lines.get(myself.shard, myself)
-        if primary.shard != myself.shard:  # Its primary has become a replica, too.
-            continue
-        # A primary that was down during a failover still claims its slots, but with an older epoch.
-        successors = {owners[slot].node_id for slot in primary.slots}
-        if successors and primary.node_id not in successors:
-            if successors.isdisjoint(shards_with_data):
-                raise _former_primary_error(root, [server])
-            continue
-        chosen[server] = _make_cluster_role(primary, nodes[server], owners, own_lines)
+        primary = cluster.lines.get(myself.shard, myself)
+        successors = cluster.find_successors(primary)
+        if successors and successors.isdisjoint(shards_with_data):
+            raise _former_primary_error(root, [server])
+        if cluster.find_primary_id(myself) == myself.shard:
+            chosen[server] = _make_cluster_role(primary, conf, cluster)
     if not chosen:
         raise ambiguity_error(root, "none of the nodes is a primary", _list_files(with_data))
     return chosen
 
 
-def _make_cluster_role(
-    primary: NodeLine, conf: NodesConf, owners: Mapping[int, NodeLine], own_lines: Sequence[NodeLine]
-) -> Role:
+def _make_cluster_role(primary: NodeLine, conf: NodesConf, cluster: SavedCluster) -> Role:
     """Return the role of the node with `conf`, which has the data of `primary`."""
+    owners = cluster.owners
+    own_lines = [each.myself for each in cluster.nodes.values()]
     foreign = {slot for slot, owner in owners.items() if owner.node_id != primary.shard}
     # The node may have given a slot away before the new owner has claimed it.
     foreign.update(slot for line in conf.others for slot in line.slots if slot not in owners)
@@ -110,51 +122,14 @@ def _get_ids(conf: NodesConf) -> set[str]:
 
 
 def _choose_outside_cluster(
-    root: Path, servers: Sequence[SavedServer], monitors: Sequence[Monitor]
+    root: Path, servers: Sequence[SavedServer], primaries: Iterable[SavedServer], role: Role
 ) -> dict[SavedServer, Role]:
-    """Trust the sentinels first, and then the servers' own configuration files."""
-    primaries = _find_monitored(root, servers, monitors)
-    if not primaries:
-        primaries = [server for server in servers if not _get_primary_address(server)]
-    if len({server.folder.parent for server in servers}) == 1 and servers[0].is_of_up:
-        primaries = primaries[:1]  # `up` makes the others its replicas.
-    if any(server.data_files for server in primaries):
-        return {server: Role() for server in primaries if server.data_files}
-    replicas = [server for server in servers if server.data_files and _get_primary_address(server)]
+    if chosen := {server: role for server in primaries if server.data_files}:
+        return chosen
+    replicas = [server for server in servers if server.data_files and server.primary_address]
     if not replicas:
         raise _former_primary_error(root, servers)
-    return {server: Role(_get_primary_address(server)) for server in replicas}
-
-
-def _find_monitored(
-    root: Path, servers: Sequence[SavedServer], monitors: Sequence[Monitor]
-) -> list[SavedServer]:
-    """Return the primaries that the sentinels chose last, or none if their ports do not identify them."""
-    newest = {monitor.name: monitor for monitor in sorted(monitors)}
-    primaries = []
-    for monitor in newest.values():
-        matches = [server for server in servers if _has_port(root, server, monitor.port)]
-        if len(matches) != 1:
-            return []
-        primary = matches[0]
-        # Such a sentinel.conf may be the template that the sentinels were started from.
-        if monitor.epoch == 0 and _get_primary_address(primary) and not primary.is_of_up:
-            return []
-        primaries.append(primary)
-    return primaries
-
-
-def _has_port(root: Path, server: SavedServer, port: str) -> bool:
-    """Return whether the server's configuration has this port, or else the path of its files."""
-    if "port" in server.directives:
-        return server.directives["port"] == port
-    path = server.dump or server.aof or server.folder
-    return port in re.findall(r"\d+", str(path.relative_to(root)))
-
-
-def _get_primary_address(server: SavedServer) -> str:
-    address = server.directives.get("replicaof", "")
-    return "" if address.lower() == "no one" else address
+    return {server: Role(server.primary_address) for server in replicas}
 
 
 def _former_primary_error(root: Path, servers: Iterable[SavedServer]) -> Exception:

@@ -9,43 +9,26 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from pyredis_cluster.deployment.initial_data.conf_files import DEFAULT_NAMES, ConfFiles, Directives, NodesConf
 from pyredis_cluster.deployment.initial_data.files import ambiguity_error
+from pyredis_cluster.deployment.saved_data.conf_files import DEFAULT_NAMES, ConfFiles, Directives
+from pyredis_cluster.deployment.saved_data.server import SavedServer
 
 _USUAL_WORDS: Final = re.compile(r"appendonly(dir)?|dump|nodes?|redis|valkey|\.(rdb|aof|manifest|conf|gz)\b")
 
 
-@dataclass(slots=True, eq=False)
-class SavedServer:
-    """The files that a server has left in `folder`. `aof` is a manifest, or the single file of Redis 6."""
-
-    folder: Path
-    dump: Path | None = None
-    aof: Path | None = None
-    nodes_conf: NodesConf | None = None
-    directives: Directives = field(default_factory=dict)
-    import_log: Sequence[Path] = ()
-    is_of_up: bool = False
-
-    @property
-    def data_files(self) -> list[Path]:
-        """Empty if only the server's configuration is there."""
-        return [path for path in (self.aof, self.dump, *self.import_log) if path is not None]
-
-    @property
-    def may_aof_be_a_copy(self) -> bool:
-        """Whether the dump has the name that the server looks for, but the AOF has another."""
-        if self.aof is None or self.dump is None:
-            return False
-        if _plain_name(self.dump) != _get_name(self.directives, "dbfilename"):
-            return False
-        if self.aof.parent == self.folder:
-            return _plain_name(self.aof) != _get_name(self.directives, "appendfilename")
-        return self.aof.parent.name != _get_name(self.directives, "appenddirname")
+def may_aof_be_a_copy(server: SavedServer) -> bool:
+    """Whether the dump has the name that the server looks for, but the AOF has another."""
+    if server.aof is None or server.dump is None:
+        return False
+    if _plain_name(server.dump) != _get_name(server.directives, "dbfilename"):
+        return False
+    if server.aof.parent == server.folder:
+        return _plain_name(server.aof) != _get_name(server.directives, "appendfilename")
+    return server.aof.parent.name != _get_name(server.directives, "appenddirname")
 
 
 @dataclass(frozen=True, slots=True)

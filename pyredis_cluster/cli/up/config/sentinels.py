@@ -10,6 +10,7 @@ import ipaddress
 import random
 import re
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.config.directives import RefusedLineError, reporting_login_errors
@@ -23,6 +24,9 @@ from pyredis_cluster.config.plain_text import as_utf8
 from pyredis_cluster.deployment.announced_names import is_name_of
 from pyredis_cluster.deployment.configuration.loading import load_config
 from pyredis_cluster.deployment.configuration.login import SENTINELS, Login, choose_login_after_rewrite
+from pyredis_cluster.deployment.saved_data.conf_files import Monitor, read_conf_files
+from pyredis_cluster.deployment.saved_data.replication_roles import find_newest_monitors, find_primary_port
+from pyredis_cluster.deployment.saved_data.server import SavedServer
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
 from pyredis_cluster.sentinel.initial_config import known_lines
 from pyredis_cluster.server.storage.files import exists
@@ -44,11 +48,11 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     """
     servers = [node for node in plans if not node.is_sentinel]
     sentinels = [node for node in plans if node.is_sentinel]
-    sentinels_know_primary = bool(_read_agreed_primary_port(sentinels, options.monitoring.master_name))
-    primary_port = read_primary_port(options, plans)
+    saved_servers, monitor = read_roles(options, plans)
+    primary_port = int(find_primary_port(saved_servers, monitor))
     # Correct the role in each file: if a failover happened just before the nodes stopped, the file of
     # the old primary may still lack its `replicaof` line.
-    outdated = [node for node in servers if sentinels_know_primary or not exists(node.conf_file)]
+    outdated = [node for node in servers if monitor is not None or not exists(node.conf_file)]
     write_roles(options, outdated, primary_port)
     if not sentinels:
         return
@@ -142,39 +146,16 @@ def rename_master(plans: Sequence[NodePlan], old: str, new: str) -> None:
             write_privately(node.conf_file, old_name_pattern.sub(lambda match: match[1] + new, text))
 
 
-def read_primary_port(options: UpOptions, plans: Sequence[NodePlan]) -> int:
-    """Return the port of the primary, according to the configuration files of the last start.
-
-    The sentinels' files take precedence over the `replicaof` lines of the servers. Without any files, return
-    the port of the first server.
-    """
-    sentinels = [node for node in plans if node.is_sentinel]
-    if port := _read_agreed_primary_port(sentinels, options.monitoring.master_name):
-        return port
-    servers_with_file = [node for node in plans if not node.is_sentinel and exists(node.conf_file)]
-    replicaof_by_port = {
-        node.port: _read_values(node.conf_file, ("replicaof",)) for node in servers_with_file
-    }
-    # Prefer a server that has no `replicaof` line. Otherwise take the port that a replica's line names.
-    ports = [port for port, address in replicaof_by_port.items() if not address]
-    ports += [
-        int(address[-1]) for address in replicaof_by_port.values() if address and address[-1].isdecimal()
-    ]
-    return ports[0] if ports else options.shape.server_ports[0]
-
-
-def _read_agreed_primary_port(sentinels: Sequence[NodePlan], name: str) -> int:
-    """Return the port of the primary that the sentinels chose last, or 0 if their files name none.
-
-    `name` is the master name. If the files disagree, the one with the highest epoch is the newest, and wins.
-    """
-    highest_epoch, port = -1, 0
-    for node in sentinels:
-        monitored = _read_values(node.conf_file, (*_MONITOR, name))
-        epoch, *_ = _read_values(node.conf_file, ("sentinel", "config-epoch", name)) or ["0"]
-        if monitored and int(epoch) > highest_epoch:
-            highest_epoch, port = int(epoch), int(monitored[1])
-    return port
+def read_roles(options: UpOptions, plans: Sequence[NodePlan]) -> tuple[list[SavedServer], Monitor | None]:
+    """Return the servers with their own directives, and the sentinels' primary. Raises OSError."""
+    servers = []
+    monitors = []
+    for node in plans:
+        confs = read_conf_files([Path(node.conf_file)] if exists(node.conf_file) else [])
+        monitors += confs.monitors
+        if not node.is_sentinel:
+            servers.append(SavedServer(Path(node.directory), directives=next(iter(confs.servers), {})))
+    return servers, find_newest_monitors(monitors).get(options.monitoring.master_name)
 
 
 def sentinel_config(options: UpOptions, node: NodePlan, own_lines: bytes = b"") -> Config:

@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.up.directory.data_files import measure_aof_bytes
-from pyredis_cluster.deployment.initial_data.history import (
+from pyredis_cluster.deployment.saved_data.files import find_files, measure_aof_bytes
+from pyredis_cluster.deployment.saved_data.history import (
     HISTORY_FILE,
     History,
     read_history,
 )
 
 if TYPE_CHECKING:
-    from pyredis_cluster.config.config import Config
     from pyredis_cluster.server.server import Server
-
-
-def locate_history(config: Config) -> Path:
-    """Return the path of a server's record."""
-    return Path(config.locate(config.in_directory(HISTORY_FILE)))
 
 
 class HistoryRecorder:
@@ -29,7 +24,8 @@ class HistoryRecorder:
 
     def __init__(self, server: Server) -> None:
         self._server = server
-        self._history = read_history(locate_history(server.config)) or History()
+        path = Path(server.config.locate(server.config.in_directory(HISTORY_FILE)))
+        self._history = read_history(path) or History()
 
     def begin(self) -> None:
         """Write the record now, and after each change. The server must have loaded its data."""
@@ -45,10 +41,11 @@ class HistoryRecorder:
             self._record()
 
     def _record_stop(self) -> None:
-        self._record(
-            has_final_snapshot=not self._server.persistence.changes_since_save,
-            final_aof_bytes=measure_aof_bytes(self._server.config),
-        )
+        aof_bytes = 0
+        with contextlib.suppress(OSError):
+            aof_bytes = measure_aof_bytes(find_files(self._server.config))
+        is_unchanged = not self._server.persistence.changes_since_save
+        self._record(has_final_snapshot=is_unchanged, final_aof_bytes=aof_bytes)
 
     def _record(self, *, has_final_snapshot: bool = False, final_aof_bytes: int = 0) -> None:
         server = self._server

@@ -11,18 +11,24 @@ Files are copied before anything replaces them, and each step can be repeated af
 
 from __future__ import annotations
 
-import contextlib
-import shutil
 from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cli.up.config.layers import node_config
-from pyredis_cluster.cli.up.config.sentinels import write_roles
-from pyredis_cluster.cli.up.directory.saved_data import SavedData, read_saved_data
-from pyredis_cluster.cli.up.directory.saved_roles import find_shards, find_unrecorded_primary
+from pyredis_cluster.cli.up.config.sentinels import read_roles, write_roles
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
-from pyredis_cluster.server.storage.files import force_to_disk, rename, sync_directory
+from pyredis_cluster.deployment.file_backup import copy_file
+from pyredis_cluster.deployment.saved_data.cluster_roles import SavedCluster
+from pyredis_cluster.deployment.saved_data.conf_files import UpRecord, read_conf_files
+from pyredis_cluster.deployment.saved_data.files import find_files
+from pyredis_cluster.deployment.saved_data.progress import SavedData, find_newer_snapshot, read_saved_data
+from pyredis_cluster.deployment.saved_data.replication_roles import find_shards_of_up
+from pyredis_cluster.deployment.saved_data.server import SavedServer, Shards
+from pyredis_cluster.server.storage.files import exists
+
+if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
 
 _COPIES_FOLDER: Final = "replaced"
 
@@ -37,71 +43,89 @@ def keep_newest_data(
     server_plans = [plan for plan in plans if not plan.is_sentinel]
     if len(server_plans) < 2:
         return []
-    ended_plans = [plan for plan in server_plans if plan.port not in running_ports]
-    servers = [read_saved_data(node_config(options, plan)) for plan in ended_plans]
-    shards = find_shards(options, servers)
-    new_primary = find_unrecorded_primary(options, shards) if ended_plans == server_plans else None
-    if new_primary is not None:
-        shards = {new_primary: [server for server in servers if server is not new_primary]}
+    ended_plans = [plan for plan in plans if plan.is_sentinel or plan.port not in running_ports]
+    servers, monitor = read_roles(options, ended_plans)
+    if not servers:
+        return []
+    dump_paths = {}
+    for server, plan in zip(servers, [plan for plan in ended_plans if not plan.is_sentinel], strict=True):
+        config = node_config(options, plan)
+        _add_files(server, config)
+        dump_paths[server] = Path(config.path("dbfilename"))
+
+    if options.shape.is_cluster:
+        shards = _find_cluster_shards(servers)
+    else:
+        record = UpRecord(options.host, options.monitoring.master_name, bool(options.shape.endpoint))
+        shards = find_shards_of_up(servers, monitor, record, are_all=len(servers) == len(server_plans))
     notes: list[str] = []
     for primary, replicas in shards.items():
-        notes += _protect_shard(options.host, primary, replicas)
-    if new_primary is not None:
-        write_roles(options, server_plans, new_primary.port)
+        notes += _use_newest_snapshot(options.host, primary, replicas, dump_paths[primary])
+        notes += _keep_diverged_replicas(options.host, primary, replicas)
+        has_missed_promotion = not all(replica.primary_address for replica in replicas)
+        if has_missed_promotion and monitor is None and not options.shape.is_cluster:
+            write_roles(options, server_plans, int(primary.port))
     return notes
 
 
-def _protect_shard(host: str, primary: SavedData, replicas: Sequence[SavedData]) -> Iterator[str]:
-    """Apply rules 2 and 3 to one shard, and yield a note for each change."""
-    if newer := _find_newer_snapshot(primary, replicas):
-        note = f"Node {host}:{primary.port} starts with the newer data that {host}:{newer.port} has saved."
-        if not primary.is_empty:
-            note += f" Its own older data is in {_keep_copy(primary)}."
-        _copy_file(newer.files[0], Path(primary.config.path("dbfilename")))
-        yield note
-        primary = read_saved_data(primary.config)
+def _add_files(server: SavedServer, config: Config) -> None:
+    """Add the data files and the nodes.conf that the server will start with."""
+    files = find_files(config)
+    server.dump = files.dump
+    server.aof = files.aof
+    if config.flag("cluster-enabled") and exists(path := config.path("cluster-config-file")):
+        server.nodes_conf = next(iter(read_conf_files([Path(path)]).nodes), None)
+
+
+def _find_cluster_shards(servers: Sequence[SavedServer]) -> Shards:
+    """Return the shards, also those whose primary has lost its id. Its replicas copy it nevertheless."""
+    cluster = SavedCluster(servers)
+    shards = cluster.find_shards()
+    by_port = {server.port: server for server in servers}
+    grouped = {*shards, *[replica for replicas in shards.values() for replica in replicas]}
+    for server, conf in cluster.nodes.items():
+        line = cluster.lines.get(conf.myself.shard)
+        if server not in grouped and line is not None and line.port in by_port:
+            shards.setdefault(by_port[line.port], []).append(server)
+    return shards
+
+
+def _use_newest_snapshot(
+    host: str, primary: SavedServer, replicas: Sequence[SavedServer], dump: Path
+) -> Iterator[str]:
+    """Apply rule 2 to one shard, and yield a note if its primary gets a new `dump`."""
+    newer = find_newer_snapshot(primary, replicas)
+    own = read_saved_data(primary)
+    if newer is None or (newer.is_empty and own.is_empty):
+        return
+    note = f"Node {host}:{primary.port} starts with the newer data that {host}:{newer.server.port} has saved."
+    if not own.is_empty:
+        note += f" Its own older data is in {_keep_copy(own)}."
+    copy_file(newer.files[0], dump)
+    primary.dump = dump
+    yield note
+
+
+def _keep_diverged_replicas(
+    host: str, primary: SavedServer, replicas: Sequence[SavedServer]
+) -> Iterator[str]:
+    """Apply rule 3 to one shard, and yield a note for each copy."""
+    own = read_saved_data(primary)
     for replica in replicas:
-        if not replica.is_empty and not primary.includes(replica):
+        data = read_saved_data(replica)
+        if not data.is_empty and not own.includes(data):
             yield (
                 f"Node {host}:{replica.port} gets the data of its primary {host}:{primary.port}, and may lose"
                 f" writes that only it has saved. To recover them, use `up --load` with the copy in"
-                f" {_keep_copy(replica)}."
+                f" {_keep_copy(data)}."
             )
-
-
-def _find_newer_snapshot(primary: SavedData, replicas: Sequence[SavedData]) -> SavedData | None:
-    """Return the snapshot with the most writes that the primary has not saved, if there is one."""
-    # If the primary has saved everything, older files in its folder are a backup that the user has restored.
-    if primary.history.is_saved or primary.is_aof:
-        return None
-    snapshots = [replica for replica in replicas if not replica.is_aof]
-    newest = max([primary, *snapshots], key=primary.measure_progress)
-    if newest is primary or (newest.is_empty and primary.is_empty):
-        return None
-    return newest
 
 
 def _keep_copy(data: SavedData) -> Path:
     """Copy a server's data files to a folder that is named after its port and their time. Return that."""
-    node_folder = Path(data.config.text("dir"))
-    folder = node_folder.parent / _COPIES_FOLDER / f"{data.port}-{data.modified_ns // 1_000_000}"
+    server = data.server
+    folder = server.folder.parent / _COPIES_FOLDER / f"{server.port}-{data.modified_ns // 1_000_000}"
     folder.mkdir(parents=True, exist_ok=True)
     for file in data.files:
-        _copy_file(file, folder / (file.name if data.is_aof else "dump.rdb"))
+        copy_file(file, folder / (file.name if data.is_aof else "dump.rdb"))
     return folder
-
-
-def _copy_file(source: Path, target: Path) -> None:
-    """Create or replace `target` atomically, so that it survives a power failure."""
-    temporary = target.with_name(f"temp-{target.name}")
-    try:
-        with source.open("rb") as original, temporary.open("wb") as copy:
-            shutil.copymode(source, temporary)
-            shutil.copyfileobj(original, copy)
-            copy.flush()
-            force_to_disk(copy.fileno())
-        rename(str(temporary), str(target))
-    finally:
-        temporary.unlink(missing_ok=True)
-    with contextlib.suppress(OSError):  # Some file systems cannot sync a directory.
-        sync_directory(str(target.parent))

@@ -8,8 +8,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from pyredis_cluster.cli.up.config.sentinels import read_primary_port
+from pyredis_cluster.cli.up.config.sentinels import read_roles
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions
+from pyredis_cluster.deployment.saved_data.replication_roles import find_primary_port
 from pyredis_cluster.protocol.node_lines import find_node_lines
 from pyredis_cluster.server.storage.files import exists
 
@@ -110,4 +111,4 @@ def _saved_primary_port(options: UpOptions, directory: str) -> int:
         NodePlan(port, os.path.join(directory, str(port)), "", is_sentinel=port in shape.sentinel_ports)
         for port in shape.ports
     ]
-    return read_primary_port(options, plans)
+    return int(find_primary_port(*read_roles(options, plans)))

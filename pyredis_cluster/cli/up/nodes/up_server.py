@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.cli.up.config.own_file import keep_only_changes
-from pyredis_cluster.cli.up.directory.data_files import AOF_MARK_TEXT, has_aof, is_aof_newest
 from pyredis_cluster.config.config import ApplyError
+from pyredis_cluster.deployment.saved_data.files import AOF_MARK_TEXT, has_aof, is_aof_newest
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server
 from pyredis_cluster.server.storage.aof_mark import AOF_MARK

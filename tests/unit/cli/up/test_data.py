@@ -7,8 +7,8 @@ import os
 
 import pytest
 
-from pyredis_cluster.cli.up.directory.data_files import is_aof_newest, mark_old_aof
 from pyredis_cluster.cli.up.nodes.up_server import UpServer
+from pyredis_cluster.deployment.saved_data.files import is_aof_newest, mark_old_aof
 from tests.support.inloop import make_config, peer, serving, until
 from tests.support.ports import free_port, release_port
 

@@ -1,10 +1,11 @@
-"""Reads what the redis.conf, nodes.conf and sentinel.conf files in a backup say about their servers.
+"""Reads what the redis.conf, nodes.conf and sentinel.conf files in a folder say about their servers.
 
 These files may come from any version, so lines that are not understood are ignored.
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
 from collections.abc import Iterable, Mapping
@@ -12,6 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from pyredis_cluster.config.plain_text import as_utf8
 from pyredis_cluster.protocol.node_lines import find_node_lines
 
 DEFAULT_NAMES: Final = {
@@ -58,6 +60,15 @@ class Monitor(NamedTuple):
     port: str
 
 
+class UpRecord(NamedTuple):
+    """The options of `up --dir` that decide which files a node uses, and which node it follows."""
+
+    host: str
+    master_name: str
+    has_endpoint: bool
+    file_names: Directives = DEFAULT_NAMES
+
+
 @dataclass(slots=True)
 class ConfFiles:
     """The content of some `.conf` files, by their kind."""
@@ -71,7 +82,10 @@ def read_conf_files(paths: Iterable[Path]) -> ConfFiles:
     """Read files of any of the three kinds. Raises OSError."""
     confs = ConfFiles()
     for path in paths:
-        text = path.read_text("utf-8", "surrogateescape")
+        content = path.read_bytes()
+        with contextlib.suppress(ValueError):
+            content = as_utf8(content)
+        text = content.decode("utf-8", "surrogateescape")
         if nodes_conf := _parse_nodes_conf(path, text):
             confs.nodes.append(nodes_conf)
         elif monitors := _parse_monitors(text):
@@ -81,8 +95,8 @@ def read_conf_files(paths: Iterable[Path]) -> ConfFiles:
     return confs
 
 
-def read_file_names_of_up(folder: Path) -> Directives | None:
-    """Return the names of the nodes' files if `up --dir` has used `folder`, or else None. Raises OSError."""
+def read_up_record(folder: Path) -> UpRecord | None:
+    """Return the options of the last start if `up --dir` has used `folder`, or else None. Raises OSError."""
     path = folder / _UP_FILE
     if not path.is_file():
         return None
@@ -90,8 +104,14 @@ def read_file_names_of_up(folder: Path) -> Directives | None:
         stored = json.loads(path.read_bytes())
         if "primaries" not in stored:
             return None
-        names = stored.get("options", {}).get("data_files", {})
-        return {directive: str(names.get(directive, name)) for directive, name in DEFAULT_NAMES.items()}
+        options = stored.get("options", {})
+        names = options.get("data_files", {})
+        return UpRecord(
+            options.get("host", ""),
+            options.get("monitoring", {}).get("master_name", "mymaster"),
+            has_endpoint=bool(stored.get("endpoint")),
+            file_names={each: str(names.get(each, name)) for each, name in DEFAULT_NAMES.items()},
+        )
     except (ValueError, TypeError, AttributeError):  # Another program has written the file.
         return None
 
