@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from pyredis_cluster.deployment.events.timeline import Timeline
+    from pyredis_cluster.deployment.safety_copy import UserFolder
     from pyredis_cluster.deployment.time.clock import Clock
     from pyredis_cluster.deployment.time.movable_loop import MovableLoop
 
@@ -62,6 +63,13 @@ class NodeHost(ABC, Generic[MemberT]):
 
     def release_added_nodes(self) -> None:
         """Release the ports from `new_node` and `reserve_port`, which no node has after a reset."""
+
+    def describe_user_folder(self, nodes: Sequence[MemberT]) -> UserFolder | None:
+        """Return what `nodes` have in a folder of the user, or None without one. Raises OSError."""
+        return None
+
+    def record_changes(self, node: MemberT, changes: NodeChanges) -> None:
+        """Remember for the next run that a node has started with `changes`."""
 
     def record_primary(self, primary: MemberT) -> None:
         """Remember a failover without sentinels for the next start, also for the servers that are down."""

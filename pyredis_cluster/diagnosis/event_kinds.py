@@ -17,6 +17,10 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
     "paused": ("pauses[ for {seconds:g} s]", "The server is suspended."),
     "resumed": ("resumes", "The server is told to end its pause."),
     "reset": ("are reset", "FAULT RESET begins. The node is `all nodes`."),
+    "safety_copy": (
+        "keeps a safety copy in {path}; to go back, stop all nodes and replace their files with it",
+        "The data of `dir` or `--dir` is copied before the first changed start.",
+    ),
     "error_reply": (
         "error to a client: {command}: {message}[: {keys}]",
         "Also has `code`, such as `MOVED`. Only CROSSSLOT has `keys`.",

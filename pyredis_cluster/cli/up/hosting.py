@@ -13,6 +13,7 @@ from pyredis_cluster.cli.redis_server import run_loop
 from pyredis_cluster.cli.up.config.directives import has_secrets
 from pyredis_cluster.cli.up.config.layers import foreign_address_notes, node_config
 from pyredis_cluster.cli.up.config.sentinels import rename_master, write_group_files
+from pyredis_cluster.cli.up.directory.changed_version import advising_versions, forget_version
 from pyredis_cluster.cli.up.directory.initial_data import finish_load
 from pyredis_cluster.cli.up.directory.last_start import LastStart, read_last_start, save_last_start
 from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
@@ -116,6 +117,8 @@ class PreparedNodes:
             save_last_start(self.options.directory, self.options_to_save)
             discard_sentinel_backup(self.directory)
             end_first_start(self.directory)
+            for plan in self.fleet.node_plans.values():
+                forget_version(plan.directory)
 
     def stop(self) -> None:
         """Ask all nodes to stop, even those that cannot save their data."""
@@ -189,7 +192,7 @@ def _prepare_files(final: FinalOptions) -> Iterator[tuple[list[NodePlan], list[s
         return
     ports, left_out_notes = find_saved_nodes(options, directory, final.config)
     plans = create_node_directories(options, directory, ports)
-    with contextlib.ExitStack() as stack:
+    with advising_versions(plans), contextlib.ExitStack() as stack:
         if final.options_to_save != last:
             # The new options are written to the sentinels' files. Undo that if the start fails.
             stack.enter_context(back_up_sentinels(directory, plans))

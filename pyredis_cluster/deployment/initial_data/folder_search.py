@@ -18,6 +18,7 @@ from pyredis_cluster.deployment.saved_data.conf_files import (
     read_conf_files,
     read_up_record,
 )
+from pyredis_cluster.deployment.saved_data.copy_folder import COPIES_FOLDER
 from pyredis_cluster.deployment.saved_data.server import SavedServer
 from pyredis_cluster.server.storage.import_log import IMPORT_LOG_NAME
 
@@ -204,8 +205,8 @@ def _find_conf_files(folder: Path) -> list[Path]:
 
 
 def _list_folder(folder: Path) -> tuple[list[Path], list[Path]]:
-    """Return the files and the subfolders, except hidden and temporary ones."""
-    ignored = (".", "temp-", "lost+found")
+    """Return the files and the subfolders, except hidden and temporary ones, and safety copies."""
+    ignored = (".", "temp-", "lost+found", COPIES_FOLDER)
     entries = sorted(entry for entry in folder.iterdir() if not entry.name.startswith(ignored))
     files = [entry for entry in entries if not entry.is_dir()]
     subfolders = [entry for entry in entries if entry.is_dir()]

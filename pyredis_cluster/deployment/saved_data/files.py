@@ -14,6 +14,7 @@ from pyredis_cluster.server.storage.files import exists
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
+    from pyredis_cluster.server.server import Server
 
 AOF_MARK_TEXT: Final = "The append-only file ends at the time of this file. Snapshots from later are newer.\n"
 
@@ -50,6 +51,11 @@ def _find_aof(folder: Path, names: Directives) -> Path | None:
 def has_aof(config: Config) -> bool:
     """Whether the server's directory has an AOF whose first rewrite was finished. Raises OSError."""
     return find_files(config).aof is not None
+
+
+def is_aof_unfinished(server: Server) -> bool:
+    """Whether a running server is still writing its first AOF. Any AOF on its disk is an outdated one."""
+    return server.append_only.is_enabled and not server.append_only.has_all_data
 
 
 def is_aof_newest(config: Config) -> bool:

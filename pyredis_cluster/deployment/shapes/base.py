@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Iterator, Sequence
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Generic
 
 from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
@@ -49,6 +50,7 @@ from pyredis_cluster.server.errors import StartError, StateError, UnsupportedErr
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.data_distribution import DataDistributor
+    from pyredis_cluster.deployment.safety_copy import SafetyCopy
     from pyredis_cluster.execution.maintenance.replacement import Schedule
 
 STEP_LIMIT_S: Final = 60.0
@@ -93,6 +95,13 @@ class Deployment(ABC, Generic[MemberT]):
             self.endpoint.stop_following()
         for callback in self.on_end:
             callback()
+
+    @cached_property
+    def safety_copy(self) -> SafetyCopy:
+        """The copy of the data in a user's folder from before the first changed start."""
+        from pyredis_cluster.deployment.safety_copy import SafetyCopy
+
+        return SafetyCopy(lambda: self.node_host.describe_user_folder(self.nodes), self.node_host.timeline)
 
     @property
     def running(self) -> list[MemberT]:
@@ -149,14 +158,17 @@ class Deployment(ABC, Generic[MemberT]):
     ) -> None:
         """Start one node with `changes`. If it runs, `stop_first` stops it once they have been checked.
 
-        Raises ValueError for changes that are refused, and StartError.
+        Raises ValueError for changes that are refused, StateError if the safety copy fails, and StartError.
         """
         if node.is_up and stop_first is None:
             raise StateError(f"the server on {node.host}:{node.port} is already running")
         changes = self._check_changes(node, changes)
+        if changes.directives:
+            await self.safety_copy.keep_before(node, changes)
         if node.is_up and stop_first is not None:
             await stop_first()
         await self._changer.start(node, changes)
+        self.node_host.record_changes(node, changes)
         self._settler.removed.discard(node.port)
         await self.move_endpoint()
 

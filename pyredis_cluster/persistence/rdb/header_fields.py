@@ -21,6 +21,12 @@ def has_only_header(content: bytes) -> bool:
     return end > 0 and content[end : end + 1] == bytes([opcodes.OPCODE_EOF])
 
 
+def measure_header(content: bytes) -> int:
+    """Return the position after the auxiliary fields, or 0 if `content` is not RDB data."""
+    _, end = _read_header(content)
+    return end
+
+
 def _read_header(content: bytes) -> tuple[dict[bytes, bytes], int]:
     """Return the auxiliary fields, and the position after them."""
     if not content.startswith((b"REDIS", b"VALKEY")):

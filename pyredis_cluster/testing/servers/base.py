@@ -39,6 +39,7 @@ from pyredis_cluster.testing.settings import refuse_file_as_seed
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.configuration.file_directives import FileDirectives
     from pyredis_cluster.deployment.profiles.profile import Profile
+    from pyredis_cluster.deployment.safety_copy import UserFolder
     from pyredis_cluster.deployment.shapes.base import Deployment
     from pyredis_cluster.server.tls.certificates import Certificates
 
@@ -76,6 +77,11 @@ class _TestProcessHost(NodeHost[_NodeT]):
 
     def check_changes(self, node: _NodeT, changes: NodeChanges, overrides: Overrides) -> None:
         check_changes(node, changes)
+
+    def describe_user_folder(self, nodes: Sequence[_NodeT]) -> UserFolder | None:
+        from pyredis_cluster.testing.servers.user_folder import describe_user_folder
+
+        return describe_user_folder(nodes)
 
     def release_added_nodes(self) -> None:
         self._added_ports.close()

@@ -13,12 +13,14 @@ from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
 from pyredis_cluster.cli.up.config.layers import load_chosen_profile, node_config, shared_config
 from pyredis_cluster.cli.up.config.overrides import build_node_config
 from pyredis_cluster.cli.up.config.sentinels import write_group_files, write_roles
+from pyredis_cluster.cli.up.directory.changed_version import record_version
 from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
 from pyredis_cluster.cli.up.nodes.progress import StartProgress, StopProgress
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
@@ -45,6 +47,7 @@ from pyredis_cluster.server.storage.moving_directory import MovingDirectory, loc
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
+    from pyredis_cluster.deployment.safety_copy import UserFolder
     from pyredis_cluster.deployment.shared_ports import SharedPorts, SocketName
     from pyredis_cluster.execution.faults.wire import WireTrouble
     from pyredis_cluster.execution.interfaces.control import Operation
@@ -214,6 +217,19 @@ class Fleet(NodeHost[Any]):
     def write_files(self) -> None:
         if not self.options.shape.is_cluster:
             write_group_files(self.options, self._plans)
+
+    def describe_user_folder(self, nodes: Sequence[Any]) -> UserFolder | None:
+        from pyredis_cluster.cli.up.directory.user_folder import describe_directory
+
+        if not self.is_kept:
+            return None
+        directory = Path(self.locate(self._plans[0].directory)).parent
+        folder_names = {node: str(self.node_plans[node].port) for node in nodes}
+        return describe_directory(directory, folder_names, has_tls=self.options.tls)
+
+    def record_changes(self, node: Any, changes: NodeChanges) -> None:
+        if self.is_kept:
+            record_version(self.locate(self.node_plans[node].directory), changes)
 
     def record_primary(self, primary: Any) -> None:
         if not self.is_kept:

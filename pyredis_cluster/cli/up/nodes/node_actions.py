@@ -47,14 +47,20 @@ async def act_on_node(fleet: Fleet, action: str, port: int, changes: NodeChanges
     try:
         await _perform(fleet, action, node, changes)
     except StartError as error:  # Its text names the node.
-        raise UpError(str(error)) from None
+        raise UpError(f"{error}{_describe_copy(fleet, changes)}") from None
     except (MissingError, StateError, UnsupportedError, OSError) as error:
         raise UpError(f"Cannot {action} {address}: {error}") from None
     finally:
         if node.is_up:
             fleet.awaited_nodes.discard(node)
     warning = await _warn_of_resync(node, replicas)
-    return f"{_PAST_TENSES[action]} {address}.{warning}"
+    return f"{_PAST_TENSES[action]} {address}.{warning}{_describe_copy(fleet, changes)}"
+
+
+def _describe_copy(fleet: Fleet, changes: NodeChanges) -> str:
+    """Return a further line about the safety copy, if a start with `changes` has one."""
+    sentence = fleet.deployment.safety_copy.describe() if changes.directives else ""
+    return f"\n{sentence}" if sentence else ""
 
 
 async def _find_replicas(fleet: Fleet, port: int) -> list[NodeState]:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from pyredis_cluster.cli.up.config.layers import inherited_config, load_chosen_profile
 from pyredis_cluster.cli.up.config.overrides import apply_overrides, build_node_config
+from pyredis_cluster.cli.up.directory.changed_version import advise_version, read_version_option
 from pyredis_cluster.cli.up.directory.history import HistoryRecorder
 from pyredis_cluster.cli.up.nodes.logs import LogBuffer, RecentWarnings, start_log
 from pyredis_cluster.cli.up.nodes.obstacles import StartStatus, find_obstacle
@@ -125,7 +126,8 @@ class UpNode(LocalNode):
         os.makedirs(self._plan.directory, exist_ok=True)
 
     def _explain_start(self) -> str:
-        return start_failure_message(self.host, self.port, self._warnings.take())
+        option = read_version_option(self.locate(self._plan.directory))
+        return start_failure_message(self.host, self.port, self._warnings.take(), option)
 
     def hold_output(self) -> None:
         """Buffer the node's log lines and report no events, until `release_output` is called."""
@@ -269,10 +271,15 @@ def _protect_saved_keys(server: UpServer) -> None:
         protect_moved_keys(server)
 
 
-def start_failure_message(host: str, port: int, warnings: list[str]) -> str:
-    """Return the message for a node that did not start, with the last warnings from its log."""
+def start_failure_message(host: str, port: int, warnings: list[str], version_option: str = "") -> str:
+    """Return the message for a node that did not start, with the last warnings from its log.
+
+    `version_option` selects the version that a changed start has given the node last, if any.
+    """
     lines = [f"Node {host}:{port} cannot be started.", *warnings]
-    if any("Can't handle RDB format version" in warning for warning in warnings):
+    if version_option:
+        lines.append(advise_version(version_option))
+    elif any("Can't handle RDB format version" in warning for warning in warnings):
         lines.append(
             "The data was saved in a format that this version cannot read. Use the --redis-version or"
             " --valkey-version that saved it, or another --dir."
