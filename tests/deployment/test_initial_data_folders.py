@@ -50,13 +50,15 @@ def moved_to(folder, files):
 def replicated_up(primary_keys, replica_keys, *, is_saved=False, replica_id="f"):
     """The folder of `up`, in which the replica's dump has a higher offset than the primary's."""
     record = {"replid": "f" * 40, "offset": 0, "ancestors": {}, "is_primary": True, "is_saved": is_saved}
-    return {
+    files = {
         "cluster.json": UP,
-        "1/live": dump(header({"repl-id": "f" * 40, "repl-offset": 1}), *map(key, primary_keys)),
         "1/replication.json": json.dumps(record).encode(),
         "2/live": dump(header({"repl-id": replica_id * 40, "repl-offset": 2}), *map(key, replica_keys)),
         "2/redis.conf": b"replicaof 127.0.0.1 1\n",
     }
+    if primary_keys is not None:
+        files["1/live"] = dump(header({"repl-id": "f" * 40, "repl-offset": 1}), *map(key, primary_keys))
+    return files
 
 
 LATER = dump(header({"ctime": LATER_S}), key("a"), key("b"))
@@ -78,6 +80,9 @@ CLEAR = {
     "up with a killed primary": replicated_up("a", "ab"),
     "up with a restored backup": replicated_up("ab", "a", is_saved=True),
     "up with a replica of other data": replicated_up("ab", "a", replica_id="e"),
+    "up with a killed primary without a dump": replicated_up(None, "ab")
+    | {"3/redis.conf": b"replicaof localhost 1"}
+    | {"3/live": dump(header({"repl-id": "f" * 40, "repl-offset": 1}), key("a"))},
     "configuration beside the data folder": {"1/data/dump.rdb": BOTH, "2/data/dump.rdb": STALE}
     | {"2/conf/redis.conf": REPLICA_OF},
     "replica in a shared folder": {"1.conf": b"dbfilename x.rdb", "x.rdb": BOTH}
@@ -109,6 +114,11 @@ UNCLEAR = {
     "AOF despite redis.conf": (AOF | {"dump.rdb": STALE, "redis.conf": b"appendonly no"}, "two versions"),
     "only replicas": (
         {"1/dump.rdb": BOTH, "1/r.conf": REPLICA_OF, "2/dump.rdb": dump(), "2/r.conf": REPLICA_OF},
+        "two versions",
+    ),
+    "two primaries of up": (
+        {"cluster.json": b'{"primaries": 1}', "1/redis.conf": b"", "2/redis.conf": b""}
+        | {"1/dump.rdb": dump(key("a")), "2/dump.rdb": dump(key("b"))},
         "two versions",
     ),
     "copy of a node": (

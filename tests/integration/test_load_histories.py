@@ -1,7 +1,8 @@
-"""`up --load` of a real server's dump or AOF gives what that server has after a restart with the same files.
+"""`up --load` of a folder gives what its servers have after a restart: real ones, or those of `up --dir`.
 
 `PYREDIS_TEST_BACKUPS=200` runs that many histories on Redis 7.2, and a quarter as many on 8.8.
 Every third history ends during an AOF rewrite, and so has several incr files.
+The histories of `up` have failovers, promotions and kills. Each shape gets a quarter as many.
 """
 
 import contextlib
@@ -12,12 +13,14 @@ import shutil
 
 import pytest
 
+from tests.support.detached import DetachedUp
 from tests.support.program import started, wait_until
+from tests.support.role_history import SHAPES, RoleHistory
 from tests.support.servers import our_program, real_program, start_server
 from tests.support.wire import RawClient
 from tests.support.write_history import WriteHistory, outlast_short_ttls
 
-pytestmark = [pytest.mark.level(2), pytest.mark.real_server]
+pytestmark = pytest.mark.level(2)
 
 COUNT = int(os.environ.get("PYREDIS_TEST_BACKUPS", "2"))
 HISTORIES = [("7.2", seed) for seed in range(COUNT)] + [("8.8", seed + 1) for seed in range(-(-COUNT // 4))]
@@ -77,6 +80,7 @@ def loaded(path, directory, *options):
         yield [node["port"] for node in json.loads(process.text().splitlines()[-1])["nodes"]]
 
 
+@pytest.mark.real_server
 @pytest.mark.parametrize(("version", "seed"), HISTORIES)
 def test_load_gives_what_a_restart_gives(version, seed, tmp_path):
     real, is_for_cluster = real_program(version), seed % 2 == 1
@@ -112,3 +116,25 @@ def test_load_gives_what_a_restart_gives(version, seed, tmp_path):
             expected |= {(backup, place): content for place, content in of_real.items()}
             ours |= {(backup, place): content for place, content in of_ours.items()}
     assert ours == expected
+
+
+def list_histories_of_up():
+    """One history represents the others at level 2. It begins with a promotion by hand."""
+    histories = [(shape, seed) for shape in SHAPES for seed in range(-(-COUNT // 4))]
+    return [histories[0], *[pytest.param(*each, marks=pytest.mark.level(3)) for each in histories[1:]]]
+
+
+@pytest.mark.parametrize(("shape", "seed"), list_histories_of_up())
+def test_load_gives_what_up_serves_from_the_same_folder(shape, seed, tmp_path):
+    nodes = DetachedUp(tmp_path)
+    history = RoleHistory(nodes, shape, seed)
+    try:
+        history.play()
+        nodes.run("down")
+        folder = shutil.copytree(nodes.directory, tmp_path / "folder")
+        nodes.up()
+        served = content_of(history.wait_for_primaries(), "dump.rdb")
+    finally:
+        nodes.attempt("down")
+    with loaded(folder, tmp_path, "--standalone") as ports:
+        assert content_of(ports, "dump.rdb") == served, history.steps

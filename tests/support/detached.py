@@ -21,10 +21,14 @@ class DetachedUp:
 
     def run(self, *words: object, code: int = 0) -> str:
         """Run a subcommand, which must exit with `code`, and return its output."""
-        home = {"PYREDIS_CLUSTER_HOME": str(self._project / "home")}
-        exit_code, text = run(our_program(), *map(str, words), directory=self._project, environment=home)
+        exit_code, text = self.attempt(*words)
         assert exit_code == code, text
         return text
+
+    def attempt(self, *words: object) -> tuple[int, str]:
+        """Run a subcommand, and return its exit code and its output."""
+        home = {"PYREDIS_CLUSTER_HOME": str(self._project / "home")}
+        return run(our_program(), *map(str, words), directory=self._project, environment=home)
 
     def up(self, *options: str) -> str:
         """Start the nodes, and return the notes about their data."""
