@@ -67,7 +67,7 @@ def find_shards_of_up(
         host, port = _split_address(server)
         if monitor is not None or not _has_conf_file(server):
             followed_ports[server.port] = primary_port
-        elif host in (record.host, "localhost", "127.0.0.1", "::1"):
+        elif port and host in (record.host, "localhost", "127.0.0.1", "::1"):
             followed_ports[server.port] = port
         else:
             followed_ports[server.port] = server.port
