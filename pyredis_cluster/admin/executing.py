@@ -54,7 +54,7 @@ class Executor:
             case AwaitEpoch(node, owner):
                 wait_for_epoch(self._environment, self._cluster, node, owner)
             case GatherKeys(source, target, slot):
-                self._mover.gather_keys(source, target, slot)
+                self._mover.move_keys(source, target, slot, are_hidden=True)
             case MoveSlot(source, target, slot, keys_only=True):
                 self._mover.move_keys(source, target, slot)
             case MoveSlot(source, target, slot):

@@ -68,17 +68,15 @@ class SlotMover:
         target.close(slot)
         return count
 
-    def move_keys(self, source: Node, target: Node, slot: int) -> int:
-        """Move the keys of a slot without changing its owner. Returns the number of keys."""
-        self._require_databases(source, target)
-        self._announce(source, target, slot, False)
-        return self._move_keys(source, target, slot, self._migrate, quiet=False)
+    def move_keys(self, source: Node, target: Node, slot: int, *, are_hidden: bool = False) -> int:
+        """Move the keys of a slot without changing its owner. Returns the number of keys.
 
-    def gather_keys(self, source: Node, target: Node, slot: int) -> int:
-        """Like `move_keys`, for keys that clients cannot see: they never replace the keys of `target`."""
+        With `are_hidden`, clients cannot see these keys, so they never replace the keys of `target`.
+        """
         self._require_databases(source, target)
-        self._announce(source, target, slot, False)
-        return self._move_keys(source, target, slot, self._migrate_hidden, quiet=False)
+        self._announce(source, target, slot, quiet=False)
+        migrate = self._migrate_hidden if are_hidden else self._migrate
+        return self._move_keys(source, target, slot, migrate, quiet=False)
 
     def _require_databases(self, source: Node, target: Node) -> None:
         """Raises AdminError if the target lacks a database in which the source has keys.
