@@ -1,8 +1,8 @@
 """Finds all keys of a slot, including those that a node does not report.
 
 Redis 8.4 and later report no keys in a slot that the node neither owns nor imports. Such a node imports the
-slot for the length of one transaction, which no client can notice. Only if the slot is open there anyway, the
-mark stays until the repair.
+slot for the length of one transaction, which no client can notice, or of one write if it refuses
+transactions. Only if the slot is open there anyway, the mark stays until the repair.
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from pyredis_cluster.admin.errors import ReplyError
 from pyredis_cluster.admin.holdings import Holding
 from pyredis_cluster.admin.link import Reply, Word
 from pyredis_cluster.admin.live import LiveCluster, info_field, keys_by_database, text_of
 from pyredis_cluster.admin.topology import Node
+from pyredis_cluster.admin.transactions import Requests, Transactions
 
 _HIDES_KEYS_SINCE = [8, 4]
 _MANY_SLOTS = 1000
@@ -31,6 +31,7 @@ class Census:
     def __init__(self, cluster: LiveCluster, *, only_reads: bool = False) -> None:
         self._only_reads = only_reads
         self._cluster = cluster
+        self._transactions = Transactions(cluster)
         self._versions: dict[Node, list[int]] = {}
 
     def holdings(self, slots: Sequence[int]) -> dict[int, list[Holding]]:
@@ -77,31 +78,22 @@ class Census:
 
     def _reports_all_keys(self, node: Node) -> bool:
         """Whether the keys in the node's own slots add up to the total in INFO, which hides none."""
+        if not self._transactions.are_allowed(node):
+            # Keys that clients add during the count could make up for the hidden ones.
+            return False
         counting = [("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in node.slots]
-        *_, replies = self._cluster.call_all_in(
-            node, 0, [("MULTI",), ("INFO", "keyspace"), *counting, ("EXEC",)]
-        )
-        info, *counts = replies if isinstance(replies, list) else [None]
+        info, *counts = self._transactions.run(node, [[("INFO", "keyspace"), *counting]])[0]
         total = sum(keys_by_database(text_of(info)).values())
         return sum(count for count in counts if isinstance(count, int)) == total
 
     def _ask_while_importing(self, node: Node, requests: Mapping[int, Sequence[Word]]) -> dict[int, Reply]:
         """Run one request for each slot while `node` imports that slot, and return the replies by slot."""
-        pipeline: list[Sequence[Word]] = []
-        exec_indexes = {}
+        groups: list[Requests] = []
         for slot, request in requests.items():
-            pipeline += [("MULTI",), ("CLUSTER", "SETSLOT", slot, "IMPORTING", node.node_id), request]
+            group = [("CLUSTER", "SETSLOT", slot, "IMPORTING", node.node_id), request]
             # STABLE would also remove a migrating mark, which must stay until the slot is repaired.
             if slot not in node.migrating:
-                pipeline.append(("CLUSTER", "SETSLOT", slot, "STABLE"))
-            exec_indexes[slot] = len(pipeline)
-            pipeline.append(("EXEC",))
-        replies = self._cluster.call_all_in(node, 0, pipeline)
-        found = {}
-        for slot, index in exec_indexes.items():
-            match replies[index]:
-                case [ReplyError() as refusal, *_]:
-                    raise refusal
-                case [_, reply, *_]:
-                    found[slot] = reply
-        return found
+                group.append(("CLUSTER", "SETSLOT", slot, "STABLE"))
+            groups.append(group)
+        results = self._transactions.run(node, groups)
+        return {slot: replies[1] for slot, replies in zip(requests, results, strict=True)}

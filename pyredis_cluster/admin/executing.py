@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import ReplyError
 from pyredis_cluster.admin.joining import wait_for_epoch
-from pyredis_cluster.admin.link import Reply, Word
+from pyredis_cluster.admin.link import Reply
 from pyredis_cluster.admin.live import LiveCluster
 from pyredis_cluster.admin.moving import MoveOptions, SlotMover
 from pyredis_cluster.admin.steps import (
@@ -26,6 +26,7 @@ from pyredis_cluster.admin.steps import (
     Together,
     Tone,
 )
+from pyredis_cluster.admin.transactions import Requests, Transactions
 
 _NOBODY_HAS_IT = "already unassigned"
 
@@ -41,6 +42,7 @@ class Executor:
         self._console = environment.console
         self._cluster = cluster
         self._mover = SlotMover(environment, cluster, options)
+        self._transactions = Transactions(cluster)
 
     def run(self, steps: Iterable[Step]) -> None:
         """Execute the steps in order. If one fails, its error is raised, and the others are not executed."""
@@ -74,36 +76,34 @@ class Executor:
                 self._console.write(f"{text}\n")
 
     def _apply(self, changes: Sequence[Change]) -> None:
-        requests = [request for change in changes for request in _requests_for(change)]
+        requests = [request for change in changes for request in self._requests_for(change)]
         _raise_errors(self._cluster.call_all(changes[0].node, requests))
         for change in changes:
             _update_node(change)
 
-
-def _requests_for(change: Change) -> list[tuple[Word, ...]]:
-    match change:
-        case TakeSlot(node, slot, closes):
-            # One transaction, so that the slot always has an owner.
-            requests: list[tuple[Word, ...]] = [
-                ("MULTI",),
-                ("CLUSTER", "DELSLOTS", slot),
-                ("CLUSTER", "ADDSLOTS", slot),
-                ("CLUSTER", "BUMPEPOCH"),
-                ("EXEC",),
-            ]
-            if closes:
-                requests += _requests_for(CloseSlot(node, slot))
-            return requests
-        case AssignSlot(_, slot, owner):
-            return [("CLUSTER", "SETSLOT", slot, "NODE", owner.node_id)]
-        case ImportSlot(_, slot, source):
-            return [("CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id)]
-        case MigrateSlot(_, slot, target):
-            return [("CLUSTER", "SETSLOT", slot, "MIGRATING", target.node_id)]
-        case CloseSlot(_, slot):
-            return [("CLUSTER", "SETSLOT", slot, "STABLE")]
-        case ForgetSlot(_, slot):
-            return [("CLUSTER", "DELSLOTS", slot)]
+    def _requests_for(self, change: Change) -> Requests:
+        match change:
+            case TakeSlot(node, slot, closes):
+                claim: Requests = [
+                    ("CLUSTER", "DELSLOTS", slot),
+                    ("CLUSTER", "ADDSLOTS", slot),
+                    ("CLUSTER", "BUMPEPOCH"),
+                ]
+                # One transaction, so that the slot always has an owner.
+                requests = self._transactions.enclose(node, claim)
+                if closes:
+                    return [*requests, *self._requests_for(CloseSlot(node, slot))]
+                return requests
+            case AssignSlot(_, slot, owner):
+                return [("CLUSTER", "SETSLOT", slot, "NODE", owner.node_id)]
+            case ImportSlot(_, slot, source):
+                return [("CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id)]
+            case MigrateSlot(_, slot, target):
+                return [("CLUSTER", "SETSLOT", slot, "MIGRATING", target.node_id)]
+            case CloseSlot(_, slot):
+                return [("CLUSTER", "SETSLOT", slot, "STABLE")]
+            case ForgetSlot(_, slot):
+                return [("CLUSTER", "DELSLOTS", slot)]
 
 
 def _raise_errors(replies: Sequence[Reply]) -> None:

@@ -71,7 +71,7 @@ def _has_database(cluster: LiveCluster, database: int) -> bool:
     """Whether all primaries have this database. In a cluster, only Valkey 9 has databases other than 0."""
     try:
         for node in cluster.primaries:
-            cluster.call_in(node, database, "PING")
+            cluster.require_database(node, database)
     except ReplyError:
         return False
     return True

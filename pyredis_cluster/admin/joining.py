@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import AdminError
 from pyredis_cluster.admin.link import Word, resolve
-from pyredis_cluster.admin.live import LiveCluster, info_field, text_of
+from pyredis_cluster.admin.live import LiveCluster, ask_nodes, info_field, text_of
 from pyredis_cluster.admin.topology import Node, signature
 
 _POLL_S = 0.1
@@ -84,16 +84,21 @@ def wait_until_agreed(environment: Environment, cluster: LiveCluster) -> bool:
 def wait_for_epoch(environment: Environment, cluster: LiveCluster, node: Node, owner: Node) -> None:
     """Wait until `node` has heard of the config epoch of `owner`, and does not have the same one.
 
-    Raises AdminError after about 30 seconds.
+    Raises AdminError after about 30 seconds. Reads CLUSTER NODES, because a user with the permissions for
+    redis-cli's `fix` may lack that for CLUSTER INFO.
     """
     for _ in range(_MOST_POLLS_FOR_EPOCH):
-        owner_epoch = int(info_field(text_of(cluster.call(owner, "CLUSTER", "INFO")), "cluster_my_epoch"))
-        info = text_of(cluster.call(node, "CLUSTER", "INFO"))
-        has_heard = int(info_field(info, "cluster_current_epoch")) >= owner_epoch
-        if has_heard and int(info_field(info, "cluster_my_epoch")) != owner_epoch:
+        owner_epoch = _own_epoch(ask_nodes(cluster.links[owner]))
+        view = ask_nodes(cluster.links[node])
+        has_heard = any(seen.config_epoch >= owner_epoch for seen in view)
+        if has_heard and _own_epoch(view) != owner_epoch:
             return
         environment.sleep(_POLL_S)
     raise AdminError(f"[ERR] Node {node} does not hear from {owner}. Check the cluster bus, and try again.")
+
+
+def _own_epoch(view: Sequence[Node]) -> int:
+    return max((seen.config_epoch for seen in view if seen.is_myself), default=0)
 
 
 def is_consistent(views: Sequence[Sequence[Node]]) -> bool:

@@ -87,6 +87,10 @@ class LiveCluster(Topology):
             return [0]
         return list(keys_by_database(text_of(self.call(node, "INFO", "keyspace"))))
 
+    def require_database(self, node: Node, database: int) -> None:
+        """Raises ReplyError if a node does not have this database, and UnreachableError."""
+        self.call_all_in(node, database, [])
+
     def call_in(self, node: Node, database: int, *words: Word) -> Reply:
         """Send a request to one database of a node and return the reply.
 

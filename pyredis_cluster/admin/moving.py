@@ -86,7 +86,7 @@ class SlotMover:
         for database in self._cluster.databases(source):
             try:
                 if database:
-                    self._cluster.call_in(target, database, "PING")
+                    self._cluster.require_database(target, database)
             except ReplyError as error:
                 raise AdminError(
                     f"[ERR] Node {source} has keys in database {database}, which {target} cannot take: "

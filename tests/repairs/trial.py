@@ -36,10 +36,14 @@ def is_change(requests):
 
 
 class Trial:
-    """A new slot in `state`, with `key_count` keys in each group, and a client that has read them."""
+    """A new slot in `state`, with `key_count` keys in each group, and a client that has read them.
 
-    def __init__(self, trio, state, key_count):
+    The tool logs in as `user`, if that is given.
+    """
+
+    def __init__(self, trio, state, key_count, user=None):
         self._trio = trio
+        self._user = user
         self._pipeline = key_count // 2 + 1
         self._slot, tag = trio.new_slot()
         self.own_keys = {node: [f"{tag}{node}:{n}" for n in range(key_count)] for node in state.holders}
@@ -102,6 +106,9 @@ class Trial:
 
     def _environment(self, before_send):
         def dial(address, credentials):
-            return WatchedLink(self._trio.dial(address), before_send)
+            link = self._trio.dial(address)
+            if self._user is not None:
+                link.call("AUTH", self._user, "any password")
+            return WatchedLink(link, before_send)
 
         return Environment(self.console, dial, self._trio.sleep, Random(self._slot))

@@ -195,9 +195,9 @@ def test_what_migrate_fails_for_else_ends_the_move() -> None:
 def test_an_owner_is_made_in_one_transaction() -> None:
     moving = Moving()
     executor = Executor(moving.fake.environment, moving.fake.live, MoveOptions())
-    moving.source.replies["EXEC"] = [[ReplyError("", "ERR Slot 9 is already unassigned"), b"OK", b"OK"]]
+    moving.source.replies["EXEC"] = [[0], [ReplyError("", "ERR Slot 9 is already unassigned"), b"OK", b"OK"]]
     executor.run([Say(Tone.INFO, "hello"), TakeSlot(moving.one, 9, closes=True)])
-    assert [text.partition(" ")[2] for text in moving.fake.sent] == [
+    assert [text.partition(" ")[2] for text in moving.fake.sent[3:]] == [
         "MULTI",
         "CLUSTER DELSLOTS 9",
         "CLUSTER ADDSLOTS 9",
@@ -207,6 +207,26 @@ def test_an_owner_is_made_in_one_transaction() -> None:
     ]
     assert 9 in moving.one.slots
     assert moving.fake.console.text == "hello\n"
+
+
+@pytest.mark.parametrize(
+    ("command", "refusal"),
+    [
+        ("MULTI", "NOPERM User operator has no permissions to run the 'multi' command"),
+        ("EXEC", "EXECABORT Transaction discarded because of: NOPERM"),
+        ("CLUSTER COUNTKEYSINSLOT", "OOM command not allowed when used memory > 'maxmemory'."),
+    ],
+)
+def test_a_node_that_refuses_transactions_takes_a_slot_without_one(command: str, refusal: str) -> None:
+    moving = Moving()
+    executor = Executor(moving.fake.environment, moving.fake.live, MoveOptions())
+    moving.source.replies[command] = [ReplyError("", refusal)]
+    executor.run([TakeSlot(moving.one, 9)])
+    assert moving.fake.sent[3:] == [
+        "7001 CLUSTER DELSLOTS 9",
+        "7001 CLUSTER ADDSLOTS 9",
+        "7001 CLUSTER BUMPEPOCH",
+    ]
 
 
 def test_an_owner_that_refuses_is_none() -> None:
