@@ -33,19 +33,29 @@ class Census:
         self._cluster = cluster
         self._transactions = Transactions(cluster)
         self._versions: dict[Node, list[int]] = {}
+        self._counted_ahead: dict[Node, dict[int, int]] = {}
+
+    def count_ahead(self, slots: Sequence[int]) -> None:
+        """Count the unreported keys of many slots at once, for the next `holdings` of each slot.
+
+        A node saves its configuration after each write with SETSLOT, so this is faster than slot by slot.
+        The counts stay valid, because no client can add a key to a slot that is closed on a non-owner.
+        """
+        for node in self._cluster.primaries:
+            closed = [slot for slot in slots if slot not in node.migrating and self._must_import(node, slot)]
+            self._counted_ahead[node] = self._count_unreported(node, closed)
 
     def holdings(self, slots: Sequence[int]) -> dict[int, list[Holding]]:
         """Return the state and key count of each slot on every primary."""
         found = self._cluster.holdings(slots)
         for index, node in enumerate(self._cluster.primaries):
-            requests = {
-                slot: ("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in slots if self._must_import(node, slot)
-            }
-            if len(requests) > _MANY_SLOTS and self._reports_all_keys(node):
-                continue
-            for slot, count in self._ask_while_importing(node, requests).items():
-                if isinstance(count, int):
-                    found[slot][index] = replace(found[slot][index], key_count=count)
+            unreported = [slot for slot in slots if self._must_import(node, slot)]
+            counts = self._counted_ahead.get(node, {})
+            counts |= self._count_unreported(node, [slot for slot in unreported if slot not in counts])
+            for slot in unreported:
+                found[slot][index] = replace(found[slot][index], key_count=counts[slot])
+            for slot in slots:
+                counts.pop(slot, None)
         return found
 
     def count_duplicates(self, holdings: Sequence[Holding]) -> int:
@@ -59,6 +69,13 @@ class Census:
             for database in self._cluster.databases(held.node):
                 copies.update((database, key) for key in self._list_keys(held.node, held.slot, database))
         return sum(count > 1 for count in copies.values())
+
+    def _count_unreported(self, node: Node, slots: Sequence[int]) -> dict[int, int]:
+        if len(slots) > _MANY_SLOTS and self._reports_all_keys(node):
+            return dict.fromkeys(slots, 0)
+        requests = {slot: ("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in slots}
+        replies = self._ask_while_importing(node, requests)
+        return {slot: count if isinstance(count, int) else 0 for slot, count in replies.items()}
 
     def _list_keys(self, node: Node, slot: int, database: int) -> list[bytes]:
         request = ("CLUSTER", "GETKEYSINSLOT", slot, _ALL_KEYS)

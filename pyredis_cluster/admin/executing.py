@@ -59,8 +59,8 @@ class Executor:
                 self._mover.move_keys(source, target, slot, are_hidden=True)
             case MoveSlot(source, target, slot, keys_only=True):
                 self._mover.move_keys(source, target, slot)
-            case MoveSlot(source, target, slot):
-                self._mover.move(source, target, slot)
+            case MoveSlot(source, target, slot, is_open=is_open):
+                self._mover.move(source, target, slot, is_open=is_open)
             case Together(changes):
                 self._apply(changes)
             case _:

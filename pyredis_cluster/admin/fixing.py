@@ -65,20 +65,24 @@ class Fixer:
 
     def _fix_open_slots(self, slots: list[int]) -> None:
         self._require_all_primaries("open slots")
-        for slot in slots:
-            try:
-                self._execute(plan_open_slot(slot, self._examine(slot)))
-            except ReplyError as error:
-                if not error.text.startswith(_CLUSTER_DOWN):
-                    self._fail(error)
-                    return
-                # Nodes move no keys while any slot lacks an owner. So repair this slot later, when all slots
-                # have one.
-                self._console.warning(f"*** The cluster is down. Slot {slot} is repaired when it is up.")
-                self._postponed.append(slot)
-            except AdminError as error:
-                self._fail(error)
-                return
+        try:
+            self._census.count_ahead(slots)
+            for slot in slots:
+                self._fix_or_postpone(slot)
+            self._cluster.refresh()
+        except AdminError as error:
+            self._fail(error)
+
+    def _fix_or_postpone(self, slot: int) -> None:
+        try:
+            self._execute(plan_open_slot(slot, self._examine(slot)))
+        except ReplyError as error:
+            if not error.text.startswith(_CLUSTER_DOWN):
+                raise
+            # Nodes move no keys while any slot lacks an owner. So repair this slot later, when all slots have
+            # one.
+            self._console.warning(f"*** The cluster is down. Slot {slot} is repaired when it is up.")
+            self._postponed.append(slot)
 
     def _finish_open_slots(self) -> None:
         wait_until_up(self._environment, self._cluster)
@@ -88,7 +92,7 @@ class Fixer:
 
     def _examine(self, slot: int) -> list[Holding]:
         """Return the present state of a slot, which gossip may have changed, and warn of its risks."""
-        self._cluster.refresh()
+        self._cluster.refresh_slot(slot)
         holdings = self._census.holdings([slot])[slot]
         self._checker.warn_of_risks(slot, holdings)
         return holdings

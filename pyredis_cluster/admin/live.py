@@ -11,6 +11,7 @@ from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import AdminError, NotANodeError, ReplyError, UnreachableError
 from pyredis_cluster.admin.holdings import Holding
 from pyredis_cluster.admin.link import Link, Reply, Word
+from pyredis_cluster.admin.slot_view import SlotView
 from pyredis_cluster.admin.topology import Node, Topology, parse_nodes
 
 _BATCH = 1024
@@ -119,6 +120,26 @@ class LiveCluster(Topology):
         """Read the role, epoch, slots and open slots of each node again. Raises AdminError."""
         for node, view in zip(self.nodes, self.views(), strict=True):
             node.update(_itself(view, node.address))
+
+    def refresh_slot(self, slot: int) -> None:
+        """Read the epoch and the state of one slot on each primary again. Raises AdminError.
+
+        If any of them reports a failover, read everything from all nodes.
+        """
+        primaries = self.primaries
+        replica_ids = {node.node_id for node in self.nodes if node.is_replica}
+        replies = self.call_each(primaries, "CLUSTER", "NODES")
+        for node, reply in zip(primaries, replies, strict=True):
+            if isinstance(reply, AdminError):
+                raise reply
+            view = SlotView(text_of(reply), slot)
+            newer = _itself(view.myself(), node.address)
+            if newer.is_replica or view.primary_ids() & replica_ids:
+                self.refresh()
+                return
+            node.update_slot(newer, slot)
+            if slot in node.importing and view.is_owner(node.importing[slot]):
+                node.confirmed_imports.add(slot)
 
     def holdings(self, slots: Sequence[int]) -> dict[int, list[Holding]]:
         """The state and key count of each slot on every primary. Raises ReplyError, UnreachableError."""

@@ -49,16 +49,20 @@ class SlotMover:
         self._cluster = cluster
         self._options = options
 
-    def move(self, source: Node, target: Node, slot: int, *, quiet: bool = False) -> int:
+    def move(
+        self, source: Node, target: Node, slot: int, *, quiet: bool = False, is_open: bool = False
+    ) -> int:
         """Move a slot with the keys of all databases, and tell all primaries who owns it now.
 
         Returns the number of keys. No key is lost if a step fails: the target is set to importing before the
-        source is set to migrating, and the target is the first node to know that it owns the slot.
+        source is set to migrating, and the target is the first node to know that it owns the slot. With
+        `is_open`, the caller has just seen both marks, so they are not set again.
         """
         self._require_databases(source, target)
         self._announce(source, target, slot, quiet)
-        self._call(target, "CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id)
-        self._call(source, "CLUSTER", "SETSLOT", slot, "MIGRATING", target.node_id)
+        if not is_open:
+            self._call(target, "CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id)
+            self._call(source, "CLUSTER", "SETSLOT", slot, "MIGRATING", target.node_id)
         count = self._move_keys(source, target, slot, self._migrate, quiet)
         self._call(target, "CLUSTER", "SETSLOT", slot, "NODE", target.node_id)
         self._tell_others(target, slot)

@@ -96,6 +96,8 @@ def serving_steps(slot: int, roles: Roles) -> list[Step]:
     # Other owners give the slot up at once, before gossip makes them delete their keys.
     steps: list[Step] = [_start_import(held.node, owner, slot) for held in roles.others if held.owns]
     claim = TakeSlot(owner, slot, closes=True)
+    if _is_plain_move(slot, roles):
+        return []
     if roles.target is None:
         return steps if roles.owner.owns else [claim]
     start_import = _start_import(roles.target.node, owner, slot)
@@ -110,6 +112,8 @@ def merging_steps(slot: int, roles: Roles) -> list[Step]:
     """Return the steps that follow `serving_steps`: they move all keys to one node, and close the slot."""
     owner = roles.owner.node
     final_owner = (roles.target or roles.owner).node
+    if _is_plain_move(slot, roles) and final_owner.config_epoch > owner.config_epoch:
+        return [MoveSlot(owner, final_owner, slot, is_open=True)]
     strays = [held.node for held in roles.others if held.may_have_keys]
     steps: list[Step] = []
     if strays and roles.target is not None:
@@ -129,6 +133,15 @@ def gather_steps(node: Node, owner: Node, slot: int, *, target: Node | None = No
     with a redirection.
     """
     return [_start_import(node, owner, slot), GatherKeys(node, target or owner, slot), CloseSlot(node, slot)]
+
+
+def _is_plain_move(slot: int, roles: Roles) -> bool:
+    """Whether only the owner and the target take part, and both are set up for the move already."""
+    if roles.target is None or roles.others or not roles.owner.owns:
+        return False
+    owner, target = roles.owner.node, roles.target.node
+    has_marks = owner.migrating.get(slot) == target.node_id and target.importing.get(slot) == owner.node_id
+    return has_marks and slot in target.confirmed_imports
 
 
 def _start_import(node: Node, owner: Node, slot: int) -> Together:

@@ -124,13 +124,14 @@ class MoveSlot:
     """A step that moves the keys of a slot from `source` to `target`.
 
     If both have a key, that of `source` wins. Unless `keys_only` is set, `target` also becomes the owner
-    of the slot.
+    of the slot. With `is_open`, the slot is known to be migrating on `source` and importing on `target`.
     """
 
     source: Node
     target: Node
     slot: int
     keys_only: bool = False
+    is_open: bool = False
 
 
 Step: TypeAlias = Say | Change | Together | AwaitEpoch | GatherKeys | MoveSlot

@@ -18,6 +18,7 @@ class Node:
 
     `migrating` has each slot that this node is sending to another one, with the id of the receiving node.
     `importing` has each slot that this node is receiving, with the id of the sending node.
+    `confirmed_imports` has the imported slots whose sender is known to own them in this node's slot table.
     """
 
     address: Address
@@ -31,6 +32,7 @@ class Node:
     importing: dict[int, str] = field(default_factory=dict)
     replica_count: int = 0
     ping_sent_ms: int = 0
+    confirmed_imports: set[int] = field(default_factory=set)
 
     def __str__(self) -> str:
         return str(self.address)
@@ -58,11 +60,22 @@ class Node:
         self.slots = newer.slots
         self.migrating = newer.migrating
         self.importing = newer.importing
+        self.confirmed_imports = newer.confirmed_imports
+
+    def update_slot(self, newer: Node, slot: int) -> None:
+        """Copy the epoch and the state of a slot from a newer description, which has no other slots."""
+        self.config_epoch = newer.config_epoch
+        self.slots.discard(slot)
+        self.close(slot)
+        self.slots |= newer.slots
+        self.migrating |= newer.migrating
+        self.importing |= newer.importing
 
     def close(self, slot: int) -> None:
         """Note that the slot is neither migrating nor importing any more."""
         self.migrating.pop(slot, None)
         self.importing.pop(slot, None)
+        self.confirmed_imports.discard(slot)
 
     @property
     def is_known(self) -> bool:
