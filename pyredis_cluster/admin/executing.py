@@ -21,6 +21,7 @@ from pyredis_cluster.admin.steps import (
     MigrateSlot,
     MoveSlot,
     Say,
+    Sleep,
     Step,
     TakeSlot,
     Together,
@@ -55,6 +56,8 @@ class Executor:
                 self._say(tone, text)
             case AwaitEpoch(node, owner):
                 wait_for_epoch(self._environment, self._cluster, node, owner)
+            case Sleep(duration_s):
+                self._environment.sleep(duration_s)
             case GatherKeys(source, target, slot):
                 self._mover.move_keys(source, target, slot, are_hidden=True)
             case MoveSlot(source, target, slot, keys_only=True):
@@ -121,6 +124,9 @@ def _update_node(change: Change) -> None:
             node.slots.add(slot)
             if closes:
                 node.close(slot)
+        case AssignSlot(node, slot, owner) if owner is node:
+            node.slots.add(slot)
+            node.importing.pop(slot, None)
         case AssignSlot(node, slot) | ForgetSlot(node, slot):
             node.slots.discard(slot)
         case ImportSlot(node, slot, source):

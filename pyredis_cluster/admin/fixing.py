@@ -12,12 +12,14 @@ from pyredis_cluster.admin.describe import describe_slots
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import AdminError, ReplyError
 from pyredis_cluster.admin.executing import Executor
-from pyredis_cluster.admin.holdings import Holding
+from pyredis_cluster.admin.holdings import Holding, choose_roles
 from pyredis_cluster.admin.joining import wait_until_agreed, wait_until_up
-from pyredis_cluster.admin.live import LiveCluster
-from pyredis_cluster.admin.moving import MoveOptions
-from pyredis_cluster.admin.open_slots import FixPlan, plan_multiple_owners, plan_open_slot
+from pyredis_cluster.admin.live import LiveCluster, info_field, text_of
+from pyredis_cluster.admin.moving import MoveOptions, TargetFullError
+from pyredis_cluster.admin.moving_back import can_serve, plan_move_back
+from pyredis_cluster.admin.open_slots import FixPlan, plan_multiple_owners, plan_open_slot, serving_steps
 from pyredis_cluster.admin.steps import CloseSlot, Step
+from pyredis_cluster.admin.topology import Node
 
 _CLUSTER_DOWN = "CLUSTERDOWN"
 
@@ -199,10 +201,46 @@ class Fixer:
         return True
 
     def _execute(self, plan: FixPlan) -> None:
-        self._executor.run(plan.steps)
+        try:
+            self._executor.run(plan.steps)
+        except TargetFullError as error:
+            self._move_back(error)
         if plan.failure:
             raise AdminError(plan.failure)
         self._is_mended = True
+
+    def _move_back(self, refusal: TargetFullError) -> None:
+        """Repair a slot whose move cannot be finished. Raises AdminError if its owner is full, too."""
+        slot, target = refusal.slot, refusal.target
+        self._cluster.refresh()
+        holdings = self._census.holdings([slot])[slot]
+        roles = choose_roles(holdings)
+        if roles.target is None or roles.target.node is not target:
+            raise _no_room(refusal)
+        target_serves = can_serve(
+            roles.owner.node,
+            target,
+            has_duplicates=self._census.count_duplicates([roles.owner, roles.target]) > 0,
+            delays_setslot=self._delays_setslot(target),
+        )
+        uninvolved = [node for node in self._cluster.primaries if node not in (roles.owner.node, target)]
+        plan = plan_move_back(
+            slot, roles, target, third=next(iter(uninvolved), None), target_serves=target_serves
+        )
+        try:
+            self._executor.run(plan.steps)
+        except AdminError as error:
+            if not roles.owner.owns and not roles.target.owns:
+                # Let clients use the half-moved slot again.
+                self._executor.run(serving_steps(slot, roles))
+            if isinstance(error, TargetFullError):
+                raise _no_room(error) from None
+            raise
+
+    def _delays_setslot(self, node: Node) -> bool:
+        """Whether CLUSTER SETSLOT waits for the node's replicas."""
+        info = text_of(self._cluster.call(node, "INFO"))
+        return bool(info_field(info, "valkey_version")) and info_field(info, "connected_slaves") != "0"
 
     def _fail(self, error: AdminError) -> None:
         self._console.error(str(error))
@@ -217,3 +255,10 @@ class Fixer:
                 "them to the reachable nodes. This can cause data loss and is rarely what you want to do. If "
                 "you really want to proceed use the --cluster-fix-with-unreachable-masters option."
             )
+
+
+def _no_room(refusal: TargetFullError) -> AdminError:
+    return AdminError(
+        f"{refusal}\n[ERR] {refusal.target} has no memory for the keys of slot {refusal.slot}. No key was "
+        "lost. Raise its maxmemory or delete keys, and run fix again."
+    )

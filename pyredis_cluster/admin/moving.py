@@ -14,6 +14,7 @@ from pyredis_cluster.admin.topology import Node
 
 _POLL_S = 0.1
 _MOST_POLLS = 30
+_TARGET_IS_FULL = "Target instance replied with error: OOM "
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +29,15 @@ class MoveOptions:
     pipeline: int = 10
     replaces: bool = False
     fixes: bool = False
+
+
+class TargetFullError(ReplyError):
+    """`target` has reached `maxmemory`, and refuses the keys of `slot`."""
+
+    def __init__(self, source: Node, target: Node, slot: int, text: str) -> None:
+        super().__init__(str(source), text)
+        self.target = target
+        self.slot = slot
 
 
 class _DifferentValuesError(AdminError):
@@ -122,6 +132,10 @@ class SlotMover:
         except _DifferentValuesError:
             is_line_open = False
             raise
+        except ReplyError as error:
+            if _TARGET_IS_FULL in error.text:
+                raise TargetFullError(source, target, slot, error.text) from None
+            raise
         finally:
             if is_line_open:
                 self._console.write("\n")
@@ -145,6 +159,8 @@ class SlotMover:
         try:
             migrate(replaces=False)
         except ReplyError as error:
+            if _TARGET_IS_FULL in error.text:
+                raise
             if "BUSYKEY" in error.text:
                 self._check_duplicates(source, target, keys, database)
                 self._console.warning("*** Replacing target keys...")

@@ -111,6 +111,13 @@ class AwaitEpoch:
 
 
 @dataclass(frozen=True, slots=True)
+class Sleep:
+    """A step that lets time pass."""
+
+    duration_s: float
+
+
+@dataclass(frozen=True, slots=True)
 class GatherKeys:
     """A step that moves hidden keys from `source` to `target`. If both have a key, that of `target` wins."""
 
@@ -134,4 +141,4 @@ class MoveSlot:
     is_open: bool = False
 
 
-Step: TypeAlias = Say | Change | Together | AwaitEpoch | GatherKeys | MoveSlot
+Step: TypeAlias = Say | Change | Together | AwaitEpoch | Sleep | GatherKeys | MoveSlot

@@ -22,6 +22,9 @@ class CheckingClient:
         self.deleted = set()
         self.resurrected = set()
         """The keys that were readable again after their deletion."""
+        self.accepts_outages = False
+        self.outage_turns = set()
+        """The turns in which a known key was unavailable. That is an error without `accepts_outages`."""
 
     def take_turn(self):
         """Create a key. In each group, read and write the first key, and delete another."""
@@ -54,7 +57,9 @@ class CheckingClient:
                 self.deleted.add(key)
 
     def _check_value(self, key, value):
-        if key in self.values:
+        if key in self.values and value == "unavailable" and self.accepts_outages:
+            self.outage_turns.add(self._turn)
+        elif key in self.values:
             assert value == self.values[key], f"{key} was {self.values[key]}, and is now {value}"
         elif isinstance(value, bytes) and key in self.deleted:
             self.resurrected.add(key)
@@ -62,7 +67,7 @@ class CheckingClient:
             self.values[key] = value
 
     def _route(self, node, requests, *, asking=False, redirections_left=2):
-        """Return the replies by request, without those that get CLUSTERDOWN or endless redirections."""
+        """Return the replies by request, without those that get CLUSTERDOWN, OOM or endless redirections."""
         link = self._trio.links[node]
         if asking:
             replies = link.call_all([each for request in requests for each in (("ASKING",), request)])[1::2]
@@ -73,7 +78,7 @@ class CheckingClient:
         for request, reply in zip(requests, replies, strict=True):
             if not isinstance(reply, ReplyError):
                 executed[request] = reply
-            elif redirections_left and not reply.text.startswith("CLUSTERDOWN"):
+            elif redirections_left and not reply.text.startswith(("CLUSTERDOWN", "OOM")):
                 redirected[reply.text].append(request)
         for redirection, again in redirected.items():
             code, _, address = redirection.split()

@@ -42,9 +42,8 @@ def fix_under_traffic(trio, state, *, gossips):
     return trial
 
 
-def fix_after_kill(trio, state, change_count):
-    """Kill `fix` after so many changes, and run it again. Return False if it ended before."""
-    trial = Trial(trio, state, key_count=3)
+def kill_after(change_count):
+    """Return a `before_send` that kills the tool at its first write after so many changes."""
     changes = []
 
     def before_send(requests):
@@ -53,15 +52,23 @@ def fix_after_kill(trio, state, change_count):
         if is_change(requests):
             changes.append(requests)
 
+    return before_send
+
+
+def fix_after_kill(trio, state, change_count):
+    """Kill `fix` after so many changes, and run it again. Return False if it ended before."""
+    trial = Trial(trio, state, key_count=3)
+    was_killed = False
     try:
-        trial.fix(before_send)
+        trial.fix(kill_after(change_count))
     except Killed:
+        was_killed = True
         trio.gossip()
         trial.client.read_all()
         trial.client.take_turn()
         trial.fix()
     trial.verify()
-    return len(changes) == change_count
+    return was_killed
 
 
 def check_state(trio, state):

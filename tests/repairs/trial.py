@@ -78,6 +78,10 @@ class Trial:
             assert self.was_warned, self.console.text
             assert self._run_fix(watch, replaces=True), self.console.text
 
+    def try_fix(self):
+        """Run `fix` once, and return whether it succeeds."""
+        return self._run_fix(lambda requests: None, replaces=False)
+
     def check(self):
         """Run `check`, and return whether it finds no problem."""
         environment = self._environment(lambda requests: None)
@@ -88,6 +92,7 @@ class Trial:
         self._trio.wait_until_up()
         assert self.check(), self.console.text
         client = self.client
+        client.accepts_outages = False
         client.read_all()
         staged = set(self.duplicates).union(*self.own_keys.values())
         assert not staged - client.deleted - set(client.values), self.console.text
