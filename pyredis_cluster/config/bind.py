@@ -18,3 +18,9 @@ def client_host(addresses: Sequence[str]) -> str:
     if address in ALL_ADDRESSES:
         return "::1" if address.startswith("::") else "127.0.0.1"
     return address
+
+
+def are_loopback(addresses: Sequence[str]) -> bool:
+    """Whether only clients on this host reach a server that listens on `addresses`."""
+    hosts = [address.removeprefix("-") for address in addresses]
+    return all(host == "::1" or host.startswith(("127.", "localhost")) for host in hosts)

@@ -94,6 +94,8 @@ class Config:
         self._told: set[str] = set()
         self.origins: dict[str, SourceLine] = {}
         """For each directive that was loaded, the last line that has set it."""
+        self.subject_origins: dict[tuple[str, bytes], SourceLine] = {}
+        """The `rename-command` and `loadmodule` lines, by their directive and first argument."""
         self.version: Version = DEFAULT
         """The version that this server emulates (`redis-version` or `valkey-version`)."""
         self._change_directory = change_directory

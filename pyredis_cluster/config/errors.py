@@ -118,6 +118,8 @@ class ConfigFileUnreadableError(Exception):
         super().__init__(path, reason)
         self.path = path
         self.reason = reason
+        self.line: SourceLine | None = None
+        """The `include` that names the file, if any."""
 
     def __str__(self) -> str:
         return f"Fatal error, can't open config file '{self.path}': {self.reason}"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
-from functools import cache
+from functools import cache, lru_cache
 
 from pyredis_cluster.config.command_line import CommandLine
 from pyredis_cluster.config.config import (
@@ -26,11 +26,13 @@ from pyredis_cluster.config.errors import ConfigFileUnreadableError as ConfigFil
 from pyredis_cluster.config.errors import SourceLine as SourceLine
 from pyredis_cluster.config.image_tags import emulated_for
 from pyredis_cluster.config.kinds import BadValue
+from pyredis_cluster.config.layers import Layer, list_keys, merge_users
 from pyredis_cluster.config.module_arguments import take_arguments
 from pyredis_cluster.config.plain_text import OddCharacterError, as_utf8, odd_characters, plain_line
 from pyredis_cluster.config.rewrite import SIGNATURE
 from pyredis_cluster.module_finder import named_modules
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
+from pyredis_cluster.system import Locate, unmoved
 from pyredis_cluster.version import has, is_valkey
 
 ReadFile = Callable[[str], bytes]
@@ -93,8 +95,8 @@ def load(
         log_warning=log_warning,
     )
     if command_line.sentinel:
-        _make_sentinel(config)
-    loader = _Loader(config, read_file, list_files, check_user, is_command)
+        make_sentinel(config)
+    loader = Loader(config, read_file, list_files, check_user, is_command)
     lines: list[SourceLine] = []
     if command_line.config_file is not None:
         config.config_file = config.in_directory(command_line.config_file)
@@ -102,10 +104,9 @@ def load(
     if command_line.from_stdin:
         lines = _joined(lines, read_stdin(), "standard input")
     if command_line.overrides is not None:
-        # In error messages of Redis, the first command-line option has line number 2 if there is no file. So
-        # begin with an empty line.
-        lines = lines or _lines(b"", "", 1)
-        lines += _lines(command_line.overrides, "the command line", len(lines) + 1)
+        # In error messages of Redis, the first command-line option has line number 2 if there is no file.
+        number = lines[-1].number + 1 if lines else 2
+        lines += _lines(command_line.overrides, "the command line", number)
     loader.load(lines, defaults=_lines(defaults, "the defaults", 1))
     if check_log_file is not None and config.text("logfile"):
         _check_log(config, check_log_file)
@@ -119,7 +120,7 @@ def load_text(text: bytes, *, source: str = "text", is_sentinel: bool = False) -
     """
     config = Config()
     if is_sentinel:
-        _make_sentinel(config)
+        make_sentinel(config)
     take_text(config, text, source=source)
     return config
 
@@ -140,17 +141,22 @@ def take_text(
     def no_file(path: str) -> bytes:
         raise FileNotFoundError(2, "No such file or directory", path)
 
-    _Loader(config, no_file, None, check_user, is_command).load(_lines(text, source, 1))
+    Loader(config, no_file, None, check_user, is_command).load(_lines(text, source, 1))
 
 
-def _make_sentinel(config: Config) -> None:
+def make_sentinel(config: Config) -> None:
+    """Give a new configuration the defaults of a sentinel."""
     config.is_sentinel = True
     config.put("port", _SENTINEL_PORT)
     config.put("protected-mode", False)
 
 
-class _Loader:
-    """Reads configuration lines, and the files that they include, into a `Config`."""
+class Loader:
+    """Reads configuration lines, and the files that they include, into a `Config`.
+
+    `locate_include` may replace the absolute path of an included file. With `is_strict`, rewritten files get
+    no lenience (see `_forgive`). For the other arguments see `load`.
+    """
 
     def __init__(
         self,
@@ -159,8 +165,16 @@ class _Loader:
         list_files: Callable[[str], Sequence[str]] | None,
         check_user: Callable[[tuple[bytes, ...]], None] | None,
         is_command: Callable[[bytes], bool] | None,
+        *,
+        locate_include: Locate = unmoved,
+        is_strict: bool = False,
     ) -> None:
         self._config = config
+        self._locate_include = locate_include
+        self._is_strict = is_strict
+        self._layer = Layer()
+        self.ignored: set[str] = set()
+        """The directives that a layer has ignored."""
         # Included files are read twice, first for the version. A pipe gives its content only once.
         self._read_file = cache(read_file)
         self._list_files = list_files
@@ -185,6 +199,39 @@ class _Loader:
         self._take(defaults)
         self._seen.clear()
         self._take(lines)
+        self._finish()
+
+    def load_layers(self, layers: Sequence[Layer]) -> None:
+        """Like `load`, for any number of layers. A user's line replaces that of an earlier layer.
+
+        Also raises ConfigFileUnreadableError.
+        """
+        config = self._config
+        self.load_version(layers)
+        for layer in layers:
+            earlier_users, config.users = config.users, []
+            self._seen.clear()
+            self._take(self._enter(layer))
+            config.users = merge_users(earlier_users, config.users)
+        self._finish()
+
+    def load_version(self, layers: Sequence[Layer]) -> None:
+        """Apply only the lines that select the emulated version. Raises the errors of `load_layers`."""
+        scout = self._config.copy()
+        for layer in layers:
+            self._version_directives.clear()
+            self._choose_version(self._enter(layer), scout)
+
+    def _enter(self, layer: Layer) -> list[SourceLine]:
+        """Follow the rules of `layer` from now on, and return its lines."""
+        self._layer = layer
+        return self.file_lines(layer.path) if layer.path else _joined([], layer.text, layer.source)
+
+    def _is_omitted(self, words: list[bytes]) -> bool:
+        omits = self._layer.omits
+        return bool(omits) and not omits.isdisjoint(list_keys(words))
+
+    def _finish(self) -> None:
         config = self._config
         _check_modules(config)
         take_arguments(config)
@@ -206,11 +253,11 @@ class _Loader:
             with contextlib.suppress(BadValue, ConfigFileUnreadableError):
                 words = _words_of(line)
                 name = _name(words) if words else ""
-                if name in _VERSION_DIRECTIVES:
+                if name in _VERSION_DIRECTIVES and not self._is_omitted(words):
                     self._take_version(name, words[1:], line)
                 elif name == "dir" and len(words) == 2:
                     scout.set_line(scout.directives[name], words[1:])
-                elif name == "include" and len(words) == 2:
+                elif name == "include" and len(words) == 2 and not self._is_omitted(words):
                     with self._included(words[1], scout) as included:
                         self._choose_version(included, scout)
 
@@ -243,8 +290,11 @@ class _Loader:
             try:
                 self._take_line(line)
             except BadValue as error:
-                if not (line.is_rewritten and self._forgive(line)):
+                if self._is_strict or not (line.is_rewritten and self._forgive(line)):
                     raise ConfigFileError(str(error), line, self._config.version) from None
+            except ConfigFileUnreadableError as error:
+                error.line = error.line or line
+                raise
         self._check_whole()
         self._lines_add_up = False
 
@@ -301,7 +351,11 @@ class _Loader:
             return
         name, of = _name(words), self._config.version
         directive = names_in_files(of).get(name)
-        if directive is None or directive.is_retired:
+        if self._layer.ignores and (key := list_keys(words)[0]) in self._layer.ignores:
+            self._ignore(str(key), line)
+        elif self._is_omitted(words):
+            return
+        elif directive is None or directive.is_retired:
             if len(words) != 2 or (directive is None and name not in IGNORED):
                 self._take_special(name, words, line)
         elif name not in _VERSION_DIRECTIVES:
@@ -313,6 +367,11 @@ class _Loader:
             self._config.origins[directive.name] = line
             if directive.sensitive:
                 self._warn_of_odd_characters(words, line)
+
+    def _ignore(self, name: str, line: SourceLine) -> None:
+        """Check a line on a copy of the configuration. Raises ConfigFileError."""
+        Loader(self._config.copy(), self._read_file, None, None, None)._take([line])
+        self.ignored.add(name)
 
     def _warn_of_odd_characters(self, words: list[bytes], line: SourceLine) -> None:
         value = b" ".join(words[1:])
@@ -344,6 +403,7 @@ class _Loader:
                 self._take(included)
         elif name == "rename-command" and len(words) == 3:
             self._rename(words[1], words[2])
+            config.subject_origins[name, words[1]] = line
         elif name == "user" and len(words) >= 2:
             user = tuple(words[1:])
             if self._check_user is not None:
@@ -351,6 +411,7 @@ class _Loader:
             config.users.append(user)
         elif name == "loadmodule" and len(words) >= 2:
             config.modules.append(tuple(words[1:]))
+            config.subject_origins[name, words[1]] = line
         elif name == "sentinel":
             self._take_sentinel(words, line)
         else:
@@ -384,7 +445,8 @@ class _Loader:
             raise BadValue("Too many nested include directives")
         self._depth += 1
         try:
-            yield self.file_lines(config.in_directory(name.decode("utf-8", "surrogateescape")))
+            path = config.in_directory(name.decode("utf-8", "surrogateescape"))
+            yield self.file_lines(self._locate_include(path))
         finally:
             self._depth -= 1
 
@@ -475,10 +537,16 @@ def _words(text: bytes) -> list[bytes]:
         raise BadValue("Unbalanced quotes in configuration line") from None
 
 
-def _lines(content: bytes, source: str, number: int) -> list[SourceLine]:
+@lru_cache(maxsize=32)
+def _lines(content: bytes, source: str, number: int) -> tuple[SourceLine, ...]:
+    """The lines that are neither empty nor comments, and the last one, whose number the next text continues.
+
+    The result is cached, because each start of a node reads the user's file, which is mostly comments.
+    """
     texts = [text.strip(b" \t\r\n") for text in content.split(b"\n")]
     is_rewritten = SIGNATURE in texts
-    return [SourceLine(text, at, source, is_rewritten) for at, text in enumerate(texts, number)]
+    *lines, last = [SourceLine(text, at, source, is_rewritten) for at, text in enumerate(texts, number)]
+    return *[line for line in lines if line.text and not line.text.startswith(b"#")], last
 
 
 def _joined(lines: list[SourceLine], content: bytes, source: str) -> list[SourceLine]:
@@ -487,6 +555,7 @@ def _joined(lines: list[SourceLine], content: bytes, source: str) -> list[Source
         content = as_utf8(content)
     except ValueError as error:
         raise ConfigFileError(f"{error} (in {source})") from None
-    if lines and not lines[-1].text:
-        lines = lines[:-1]
-    return lines + _lines(content, source, len(lines) + 1)
+    number = 1
+    if lines:
+        number = lines[-1].number + 1 if lines[-1].text else lines[-1].number
+    return [*lines, *_lines(content, source, number)]

@@ -60,7 +60,8 @@ def rewritten(
         else:
             lines = directive.kind.rewritten(written.encode(), value, inherited.value(name))
             # An empty password usually needs no line, but here it has to replace the inherited one.
-            lines = lines or [Line(written.encode() + b' ""', True)]
+            nothing = b"no one" if name == "replicaof" else b'""'
+            lines = lines or [Line(b"%b %b" % (written.encode(), nothing), True)]
         if not written or (name == "save" and config.is_sentinel):
             lines = []
         if name == "replicaof" and config.flag("cluster-enabled"):
