@@ -111,6 +111,13 @@ NEVER_NS = 2**63 - 1
 """A threshold that no command reaches."""
 
 
+def select_commands(commands: Mapping[bytes, Command], config: Config) -> Mapping[bytes, Command]:
+    """The commands that exist in the version of `config`, with those of its optional modules."""
+    if config.version != DEFAULT:
+        commands = commands_as_of(commands, config.version)
+    return with_modules(commands, () if config.is_sentinel else config.optional_modules, config.version)
+
+
 class ServerState:
     """All state of one server except sockets, files and timers.
 
@@ -146,9 +153,7 @@ class ServerState:
         )
         self.commands = commands
         """The declarations from which `table`, the commands of this server's version, is derived."""
-        commands = commands if self.version == DEFAULT else commands_as_of(commands, self.version)
-        optional_modules = () if config.is_sentinel else config.optional_modules
-        self.table = CommandTable(with_modules(commands, optional_modules, self.version))
+        self.table = CommandTable(select_commands(commands, config))
         self.refusals = refusals_of(self.version)
         self.propagation = Propagation(self.keyspace)
         self.blocking = Blocking(self)
@@ -264,7 +269,7 @@ class ServerState:
         self.eviction = Eviction(self)
         self.valkey = _valkey_state(self)
         """None unless this server emulates Valkey."""
-        modules = () if config.is_sentinel else (*modules_of(self.version), *optional_modules)
+        modules = () if config.is_sentinel else (*modules_of(self.version), *config.optional_modules)
         self.modules = Modules(modules, config, self.keyspace, self.observers_changed)
         follow_configuration(self)
         if config.flag("maint-notifications"):

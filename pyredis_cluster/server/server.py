@@ -113,7 +113,7 @@ class Server:
         self._stalls = Stalls(loop, self._loop_stalled)
         self.cron = Cron(self.call_later, lambda: self.state.now_ms, clock.monotonic_ns)
         self.stopping = Stopping(self)
-        self.state = ServerState(_commands_of(config), config, self, clock, random_source)
+        self.state = ServerState(commands_of(config), config, self, clock, random_source)
         if self._faulty_network is not None and self._faulty_disk is not None:
             self.state.faults = _faults(self.state, self._faulty_network, self._faulty_disk)
         self.clients = Clients(self)
@@ -165,7 +165,7 @@ class Server:
         loop counts towards the timeouts of other servers.
         """
         self.oom_score = OomScore(config, self.log, lambda: self.owns_process)
-        self._config_file = ConfigFile(config, self.disk)
+        self.config_file = ConfigFile(config, self.disk)
         self.client_eviction = ClientEviction(self.state, self.log, describe)
         watch_config(self)
         self.freezer.on_freeze.append(self._freeze)
@@ -194,6 +194,11 @@ class Server:
         return self.has_loaded and not self.loading.is_active
 
     @property
+    def can_keep_all_data(self) -> bool:
+        """Whether a normal shutdown would lose no data. False while the first AOF is still being written."""
+        return not self.append_only.is_enabled or self.append_only.has_all_data
+
+    @property
     def is_frozen(self) -> bool:
         """Whether the server is frozen, so that it neither reads nor sends anything."""
         return self.freezer.is_frozen
@@ -212,6 +217,10 @@ class Server:
         """Heal a full disk, so that the injected fault does not prevent the last save to a user's folder."""
         if self.state.faults is not None:
             self.state.faults.free_disk()
+
+    def share_disk_faults(self, disk: Disk) -> Disk:
+        """Return another `disk` of this server in a wrapper that is full whenever its own disk is."""
+        return disk if self._faulty_disk is None else self._faulty_disk.wrap(disk)
 
     def drop_connections(self, wire: str) -> int:
         """Close all connections of kind `wire`, such as `bus`. Return their number.
@@ -600,11 +609,11 @@ class Server:
 
     def read_config_file(self) -> bytes | None:
         """The content of the configuration file, or None if the server has none. Raises OSError."""
-        return self._config_file.read()
+        return self.config_file.read()
 
     def write_config_file(self, content: bytes) -> None:
         """Replace the configuration file atomically. Raises OSError."""
-        self._config_file.write(content)
+        self.config_file.write(content)
 
     def read_acl_file(self) -> bytes:
         """The content of the `aclfile`. Raises OSError."""
@@ -684,7 +693,7 @@ def _faults(state: ServerState, network: FaultyNetwork, disk: FaultyDisk) -> Fau
     return Faults(state, partial(WireFault, network), network.drop, partial(DiskFullFault, disk))
 
 
-def _commands_of(config: Config) -> Mapping[bytes, Command]:
+def commands_of(config: Config) -> Mapping[bytes, Command]:
     """The command table for this configuration. Rarely used commands are only imported if needed."""
     commands = commands_for(config.version)
     if config.is_sentinel:

@@ -32,13 +32,21 @@ def check_supported(config: Config, log: Log) -> None:
         raise StartError
 
 
+def list_missing_modules(config: Config) -> list[bytes]:
+    """Return the paths in the `loadmodule` lines for which the server refuses to start."""
+    missing = [path for path, *_ in config.modules if not _is_built_in(config, path)]
+    return [path for path in missing if file_name(path) not in _IN_STOCK_FILES or is_valkey(config.version)]
+
+
+def _is_built_in(config: Config, path: bytes) -> bool:
+    return any(module.file == file_name(path) for module in config.optional_modules)
+
+
 def _check_module(config: Config, log: Log, path: bytes) -> None:
-    name, file = path.decode("utf-8", "replace"), file_name(path)
-    if any(module.file == file for module in config.optional_modules):
-        return
-    if file in _IN_STOCK_FILES and not is_valkey(config.version):
-        log.warning(f"WARNING: the module {name} is not loaded: this server lacks its commands and types")
-    else:
+    name = path.decode("utf-8", "replace")
+    if path in list_missing_modules(config):
         log.warning(f"Module {name} failed to load: this server does not load modules")
         log.warning(f"Can't load module from {name}: server aborting")
         raise StartError
+    if not _is_built_in(config, path):
+        log.warning(f"WARNING: the module {name} is not loaded: this server lacks its commands and types")

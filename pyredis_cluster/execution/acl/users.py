@@ -45,6 +45,10 @@ class Users:
         """The user for commands that come from the primary or the AOF, not from a client."""
         self.default = User.with_all_permissions(DEFAULT_USER, self.catalog)
         self._users: dict[bytes, User] = {DEFAULT_USER: self.default}
+        self.initial: dict[bytes, User] = {}
+        """Copies of the users as they were at `remember`."""
+        self.plain_passwords: dict[bytes, list[bytes]] = {}
+        """The passwords in the loaded definitions of each user, for the clients of tests. Latest first."""
         self._configured: list[bytes] = []
         config.on_change("acl-pubsub-default", self._follow_channel_default)
         self._follow_channel_default()
@@ -123,6 +127,7 @@ class Users:
 
     def remember(self) -> None:
         """Remember the current users and their rules, so that `restore` can return to them."""
+        self.initial = {name: user.copy() for name, user in self._users.items()}
         self._configured = self.describe()
 
     def restore(self) -> None:
@@ -146,7 +151,12 @@ class Users:
                         f"Error loading ACL rule '{_text(rule)}' for the user named '{_text(name)}': {error}"
                     ) from None
             self._users[name] = user
+            self._note_passwords(name, words)
         self.update_all()
+
+    def _note_passwords(self, name: bytes, rules: Sequence[bytes]) -> None:
+        passwords = [*list_plain_passwords(rules), *self.plain_passwords.get(name, ())]
+        self.plain_passwords[name] = list(dict.fromkeys(passwords))
 
     def load_file(self, content: bytes, path: str) -> None:
         """Replace all users by those of an ACL file. Disconnects the clients of all users but `default`.
@@ -221,9 +231,10 @@ class Users:
         except UnmatchedParenthesisError as error:
             yield f"{place}: {error}"
             return
+        rules = [rule.strip(b"\t\r\n") for rule in rules]
+        self._note_passwords(name, rules)
         has_fault = False
         for rule in rules:
-            rule = rule.strip(b"\t\r\n")
             try:
                 user.apply([rule])
             except UnknownNameError as error:
@@ -263,6 +274,11 @@ class Users:
         else:
             session.close(after_flush=False)
             session.leave()
+
+
+def list_plain_passwords(rules: Sequence[bytes]) -> list[bytes]:
+    """The passwords that these rules of a user add in plain text, starting with the last."""
+    return [rule[1:] for rule in reversed(rules) if rule.startswith(b">")]
 
 
 def _may_keep_subscriptions(session: Client, allowed: dict[bytes, None]) -> bool:

@@ -21,6 +21,12 @@ class FaultyDisk(Disk):
         """The active faults. The disk is full while there are any."""
         self.has_refused_writes = False
 
+    def wrap(self, disk: Disk) -> FaultyDisk:
+        """Return a wrapper of another disk that has the same faults as this one."""
+        wrapper = FaultyDisk(disk)
+        wrapper.faults = self.faults
+        return wrapper
+
     def require_space(self) -> None:
         """Raise OSError with ENOSPC if the disk is full."""
         if self.faults:

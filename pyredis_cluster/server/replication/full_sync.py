@@ -56,6 +56,8 @@ class FullSync:
         self._outputs = outputs
         self._came_online = came_online
         self._forget_selected = forget_selected
+        self.skips_delay = False
+        """Whether to ignore `repl-diskless-sync-delay`, as a deployment does while it starts all nodes."""
         self._diskless: DisklessTransfer | None = None
         self._path = ""
         """The path of the snapshot for replicas. CONFIG SET may change `dbfilename` during the sync."""
@@ -91,7 +93,7 @@ class FullSync:
                 )
         elif kind == "replication":
             self._log.notice("Current BGSAVE has socket target. Waiting for next BGSAVE for SYNC")
-        elif self._is_diskless([output]) and self._server.config.integer("repl-diskless-sync-delay"):
+        elif self._is_diskless([output]) and self._delay_s:
             self._log.notice("Delay next BGSAVE for diskless SYNC")
         elif kind is None:
             self._start(self._waiting_for_start())
@@ -124,13 +126,17 @@ class FullSync:
         config = self._server.config
         settings = SyncSettings(
             config.flag("repl-diskless-sync"),
-            config.integer("repl-diskless-sync-delay"),
+            self._delay_s,
             config.integer("repl-diskless-sync-max-replicas"),
         )
         waiting = self._waiting_for_start()
         ready = ready_to_sync([output.replica for output in waiting], settings, self._state.now_ms)
         if ready:
             self._start(waiting)
+
+    @property
+    def _delay_s(self) -> int:
+        return 0 if self.skips_delay else self._server.config.integer("repl-diskless-sync-delay")
 
     def _waiting_for_start(self) -> list[ReplicaOutput]:
         return self._in_state(ReplicaState.WAIT_BGSAVE_START)
