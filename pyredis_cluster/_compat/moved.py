@@ -47,7 +47,8 @@ MOVED: dict[str, str] = {
     "cli.up.resetting": "deployment.shapes.base",
     "cli.up.sentinels": "cli.up.config.sentinels",
     "cli.up_data": "cli.up.nodes.up_server deployment.saved_data.files",
-    "cli.up_group": "cli.up.config.sentinels found_group=write_group_files",
+    "cli.up_group": "cli.up.config.sentinels cli.up.config.layers found_group=write_group_files "
+    "sentinel_config=node_config",
     "cli.up_launch": "cli.up.nodes.launch deployment.processes.node",
     "cli.up_local": "cli.up.nodes.local cli.up.nodes.logs cli.up.nodes.up_node Lines=LogBuffer "
     "start_failure=start_failure_message",
@@ -56,7 +57,7 @@ MOVED: dict[str, str] = {
     "cli.up_member": "cli.up.nodes.up_node LocalNode=UpNode",
     "cli.up_node": "cli.up.nodes.process_main",
     "cli.up_options": "cli.up.options cli.up.config.layers cli.up.directory.node_directories "
-    "cli.up.request.checks cli.up.request.directives cli.up.request.merging "
+    "cli.up.request.checks cli.up.request.directives cli.up.request.merging _compat.up_lines "
     "ignored_names=ignored_directives plan=create_node_directories directives_of=parse_directives "
     "with_options_of=merge_last_start with_bind_of_file=apply_bind_from_file this_start=options_to_remember",
     "cli.up_processes": "cli.up.nodes.processes",
@@ -455,8 +456,7 @@ MOVED: dict[str, str] = {
     "testing.sentinel_clients": "testing.clients.sentinels",
     "testing.sentinel_group": "testing.servers.sentinel_group",
     "testing.server": "testing.servers.server",
-    "testing.settings": "deployment.configuration.directives deployment.configuration.node_logins "
-    "_compat.passwords set_password_of_replicas=add_replica_login",
+    "testing.settings": "deployment.configuration.directives _compat.passwords",
     "testing.slot_migration": "testing.servers.slot_migration deployment.cluster.slot_migration",
     "testing.snapshot": "deployment.data.snapshot take=take_snapshot put_back=restore_snapshot",
     "testing.surveying": "deployment.surveying",

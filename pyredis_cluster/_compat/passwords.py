@@ -1,4 +1,4 @@
-"""Two functions that were released in `testing.settings`. The package itself no longer uses them."""
+"""Functions that were released in `testing.settings`. The package itself no longer uses them."""
 
 from __future__ import annotations
 
@@ -20,6 +20,16 @@ def password_in(config: Any, user: str = "default") -> str | None:
 
 def password_of(directives: Mapping[str, object]) -> str | None:
     """Return the default user's password under these directives. Raises ValueError."""
-    build_config = import_module("pyredis_cluster.deployment.configuration.directives").build_config
     relevant = {name: value for name, value in directives.items() if name in ("requirepass", "user")}
-    return password_in(build_config(relevant))
+    return password_in(_configure(relevant).build())
+
+
+def set_password_of_replicas(directives: dict[str, object]) -> None:
+    """Add `masteruser` and `masterauth` to the directives of servers. Raises ValueError."""
+    logins = import_module("pyredis_cluster.deployment.configuration.node_logins")
+    directives.update(logins.add_replica_login(_configure(directives), has_replicas=False).directives)
+
+
+def _configure(directives: Mapping[str, object]) -> Any:
+    module = import_module("pyredis_cluster.deployment.configuration.node_configuration")
+    return module.NodeConfiguration(directives=directives)

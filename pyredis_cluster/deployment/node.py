@@ -8,9 +8,10 @@ import inspect
 import math
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, overload
 
-from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
+from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NO_OVERRIDES, NodeChanges, Overrides
 from pyredis_cluster.deployment.cuts import Cuts
 from pyredis_cluster.deployment.data.clearing import clear, delete_data, was_used
 from pyredis_cluster.deployment.data.snapshot import Data, restore_snapshot, take_snapshot
@@ -23,8 +24,8 @@ from pyredis_cluster.server.errors import StartError, StateError
 from pyredis_cluster.server.storage.load_at_start import keep_loading
 
 if TYPE_CHECKING:
+    from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
     from pyredis_cluster.deployment.initial_data.keeper import DataKeeper
-    from pyredis_cluster.deployment.profiles.profile import Profile
     from pyredis_cluster.execution.faults.wire import WireTrouble
     from pyredis_cluster.server.cluster.driver import ClusterDriver
     from pyredis_cluster.server.server import Server
@@ -66,24 +67,20 @@ class Member(Protocol):
 
 
 class LocalNode(ABC):
-    """A node in this process. Subclasses define how its server is created, and where its files are.
+    """A node in this process. Subclasses define how its server is created, and where its files are."""
 
-    With a `profile`, the server refuses the requests that the managed service refuses. The subclass applies
-    the profile's settings.
-    """
-
-    def __init__(self, host: str, port: int, profile: Profile | None = None) -> None:
+    def __init__(self, host: str, port: int) -> None:
         self.host = host
         self.port = port
         self.endpoint_port = 0
         """The port of the endpoint (the address that follows the primary) while this node has it; else 0."""
         self.cuts = Cuts()
-        self._original_port = port
-        self._overrides = Overrides()
+        self._overrides = NO_OVERRIDES
+        """The overrides of the latest start, which DEBUG RESTART repeats."""
+        self._is_starting_with_all = False
         self._data_keeper: DataKeeper | None = None
         self._handover: Handover | None = None
         """The in-memory data of a killed server, which the next start takes instead of reading files."""
-        self._profile = profile
         self._server: Server | None = None
         self._latest: Server | None = None
         """The most recent server. Unlike `_server`, it is kept after `kill` and `stop`."""
@@ -102,7 +99,11 @@ class LocalNode(ABC):
         return f"<Node {self.address}{'' if self.is_up else ' (down)'}>"
 
     @abstractmethod
-    def _new_server(self) -> Server:
+    def _configure(self) -> NodeConfiguration:
+        """Return the sources of the node's configuration."""
+
+    @abstractmethod
+    def _new_server(self, configuration: NodeConfiguration) -> Server:
         """Create a server from the node's files, and set `_settings`."""
 
     @abstractmethod
@@ -115,13 +116,11 @@ class LocalNode(ABC):
 
     @abstractmethod
     def _changing_files(self, changes: NodeChanges) -> contextlib.AbstractContextManager[None]:
-        """Return a context for a start, which adapts the files to `changes` and restores them on an error."""
+        """Return a context for a start, which backs the files up, and deletes those that `changes` lose."""
 
     def _set_overrides(self, overrides: Overrides) -> None:
         self._overrides = overrides
-        self.port = overrides.port or self._original_port
-        if self._server is not None:
-            self._server.state.checks_rdb_version = overrides.checks_rdb_version
+        self.port = overrides.port or self.port
 
     def _has_saved_config(self) -> bool:
         return False
@@ -225,16 +224,17 @@ class LocalNode(ABC):
         """
         if self.is_up:
             raise StateError(f"the server on {self.address} is already running")
-        server = self._server = self._latest = self._new_server()
+        configuration = self._configure()
+        server = self._server = self._latest = self._new_server(configuration)
         self._cancel_restart()
         self._is_prepared = True
         server.handover = self._handover
         server.state.checks_rdb_version = self._overrides.checks_rdb_version
         server.listeners.endpoint_port = self.endpoint_port
-        if self._profile is not None:
+        server.replicas.full_sync.skips_delay = self._is_starting_with_all
+        if configuration.is_hosted and (profile := configuration.choose_profile(self._overrides)):
             from pyredis_cluster.deployment.profiles.service import ProfiledService
 
-            profile = self._profile.with_version_from(self._overrides.directives)
             server.state.set_service(ProfiledService(profile, self.port))
             server.state.service_release = profile.choose_reported_release(server.config.version)
         server.shows_logo = server.config.flag("always-show-logo")
@@ -249,6 +249,10 @@ class LocalNode(ABC):
 
         Raises StartError if it cannot start (`log` then says why), and RuntimeError if it already runs.
         """
+        await self._start_server()
+
+    @final
+    async def _start_server(self) -> None:
         # The caller may have created the server with `prepare`. From then on, it counts as up.
         if not (self._is_prepared and self.is_up):
             self.prepare()
@@ -277,7 +281,7 @@ class LocalNode(ABC):
             await keep_loading(server, loading_s)
 
         server.after_reading = linger
-        start = self._slow_start = asyncio.ensure_future(self.start())
+        start = self._slow_start = asyncio.ensure_future(self._start_server())
         await asyncio.wait((start, has_read_files), return_when=asyncio.FIRST_COMPLETED)
         if start.done():
             start.result()
@@ -292,7 +296,7 @@ class LocalNode(ABC):
             await real_time.sleep(delay_s)
             self._restarting = None
             with contextlib.suppress(StartError):
-                await self.start()
+                await self._start_server()
 
         self._restarting = asyncio.ensure_future(start())
         self._is_about_to_start = True
@@ -428,18 +432,42 @@ class LocalNode(ABC):
         self._last_cleared_server = self.server
 
 
-def set_overrides(node: LocalNode, overrides: Overrides) -> None:
-    """Replace the lasting changes of a node. Its port and directives apply to the next server."""
+async def start_node(node: LocalNode, overrides: Overrides, changes: NodeChanges) -> None:
+    """Start a node with `overrides`, which include `changes`. An error leaves its files as they were."""
+    previous = node._overrides
     node._set_overrides(overrides)
+    if changes == NO_CHANGES:
+        await node._start_server()
+        return
+    try:
+        with node._changing_files(changes):
+            node._configure().edit_own_file(overrides, changes.directives)
+            if changes.loading_s:
+                await node._start_slowly(changes.loading_s)
+            else:
+                await node._start_server()
+    except Exception:
+        node._set_overrides(previous)
+        raise
 
 
-async def start_changed(node: LocalNode, changes: NodeChanges) -> None:
-    """Start a node whose overrides already include `changes`. A StartError leaves its files as they were."""
-    with node._changing_files(changes):
-        if changes.loading_s:
-            await node._start_slowly(changes.loading_s)
-        else:
-            await node.start()
+def begin_common_start(node: LocalNode, overrides: Overrides) -> None:
+    """Prepare a node for the start of all nodes, in which no full sync needs to wait for more replicas."""
+    node._set_overrides(overrides)
+    node._is_starting_with_all = True
+
+
+def end_common_start(node: LocalNode) -> None:
+    """Let later full syncs wait for `repl-diskless-sync-delay`."""
+    node._is_starting_with_all = False
+    if node._server is not None:
+        node._server.replicas.full_sync.skips_delay = False
+
+
+def check_rdb_versions(node: LocalNode) -> None:
+    """Make a running node refuse the data that a real server of its version refuses."""
+    node._overrides = replace(node._overrides, checks_rdb_version=True)
+    node.server.state.checks_rdb_version = True
 
 
 def has_saved_config(node: LocalNode) -> bool:
@@ -447,11 +475,11 @@ def has_saved_config(node: LocalNode) -> bool:
     return node._has_saved_config()
 
 
-async def restart_as_configured(node: LocalNode) -> None:
+async def restart_as_configured(node: LocalNode, overrides: Overrides) -> None:
     """Kill a node, and start it with its data files, but without the changes to its redis.conf."""
     node.kill()
     node._forget_config_file()
-    await node.start()
+    await start_node(node, overrides, NO_CHANGES)
 
 
 def is_loading_at_start(node: LocalNode) -> bool:

@@ -1,12 +1,19 @@
-"""Refuses the arguments and directives that cannot do in a test what their author expects."""
+"""Checks a test's arguments and directives, and refuses those that cannot do what their author expects."""
 
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping
 
 from pyredis_cluster._compat.moved import keep_old_names
 from pyredis_cluster.config.config import Config
-from pyredis_cluster.deployment.configuration.directives import PROCESS_ONLY_DIRECTIVES
+from pyredis_cluster.deployment.configuration.changes import NodeChanges
+from pyredis_cluster.deployment.configuration.directives import (
+    PROCESS_ONLY_DIRECTIVES,
+    DirectiveValue,
+    with_version,
+)
+from pyredis_cluster.deployment.configuration.files import with_absolute_paths
 
 keep_old_names(globals())
 
@@ -31,6 +38,20 @@ def refuse_process_directives(config: Config) -> None:
             raise ValueError(
                 f"setting `{name}` to {config.shown(name).decode()!r} has no effect in a test: {reason}"
             )
+
+
+def parse_changes(
+    redis_version: str | None,
+    valkey_version: str | None,
+    config: Mapping[str, DirectiveValue] | None,
+    port: int | None = None,
+    lose_files: bool = False,
+    loading_s: float = 0,
+) -> NodeChanges:
+    """Convert the arguments of `start`, `restart` or `add_node`. Raises TypeError and ValueError."""
+    require_mapping("config", config)
+    directives = with_absolute_paths(with_version(config, redis_version, valkey_version))
+    return NodeChanges(directives, port, lose_files, loading_s)
 
 
 def require_mapping(option: str, value: object) -> None:

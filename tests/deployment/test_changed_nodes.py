@@ -220,6 +220,32 @@ def test_masterauth_replaces_the_line_that_valkey_has_rewritten(tmp_path):
         assert read_version(server) == "7.2"
 
 
+@pytest.mark.level(2)
+def test_redis_6_2_refuses_the_rewritten_file_of_a_server_or_sentinel_until_the_newer_line_is_removed():
+    with SentinelGroup(replicas=0, sentinels=1) as group:
+        group.primary.run("CONFIG", "REWRITE")
+        for node in group.nodes:
+            with pytest.raises(ValueError, match="latency-tracking-info-percentiles"):
+                node.restart(redis_version="6.2")
+            assert node.is_up
+            node.restart(redis_version="6.2", config={"latency-tracking-info-percentiles": []})
+            node.restart()
+            assert read_version(node) == "6.2"
+
+
+def test_the_later_of_a_change_and_a_rewrite_wins(tmp_path):
+    conf = tmp_path / "redis.conf"
+    conf.write_text("hz 11\nrequirepass first")
+    with Server(config_file=conf) as server:
+        server.restart(config={"hz": 12})
+        server.run("CONFIG", "SET", "hz", 13)
+        server.run("CONFIG", "REWRITE")
+        server.restart()
+        assert read_info(server)["hz"] == "13"
+        server.restart(config={"hz": 14, "requirepass": "second"})
+        assert server.client(password="second").info()["hz"] == 14
+
+
 @pytest.mark.level(3)
 def test_a_hosted_service_can_move_to_valkey():
     with SentinelGroup(hosted="elasticache") as group:

@@ -81,6 +81,32 @@ def test_no_other_deployment_gets_the_port_of_an_added_or_moved_node_that_is_dow
                 PortReservation(1, among=range(port, port + 1)).close()
 
 
+@pytest.mark.level(2)
+def test_without_a_directory_a_server_with_only_a_snapshot_comes_back_empty_with_an_aof(tmp_path):
+    with up_with_faults(tmp_path, "--standalone", "--replicas", "1", "--save", "3600 1") as (_, ports):
+        ask(ports[0], "SET", "key", "value")
+        ask(ports[1], "FAULT", "NODE", ports[0], "REBOOT", "CONFIG", "appendonly", "yes")
+        assert int(ask(ports[0], "DBSIZE")) == 0
+
+
+@pytest.mark.level(2)
+def test_a_rewrite_in_a_directory_prevents_a_rollback_but_not_the_next_up(tmp_path):
+    deployment = DetachedUp(tmp_path)
+    deployment.up("--port", "auto", "--standalone", "--redis-version", "6.2")
+    try:
+        (port,) = deployment.ports
+        deployment.run("node", "restart", port, "--redis-version", "7.2")
+        ask(port, "CONFIG", "SET", "hz", 20)
+        ask(port, "CONFIG", "REWRITE")
+        output = deployment.run("node", "restart", port, "--redis-version", "6.2", code=1)
+        assert "latency-tracking-info-percentiles" in output
+        deployment.run("down")
+        deployment.up()
+        assert (ask_for_version(port), ask(port, "CONFIG", "GET", "hz")[1]) == ("6.2", b"20")
+    finally:
+        deployment.run("down")
+
+
 @pytest.mark.level(3)
 @HOSTINGS
 def test_the_node_command_changes_versions_and_the_directory_stays_usable(hosting, tmp_path):

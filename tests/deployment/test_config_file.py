@@ -1,6 +1,8 @@
 """The option `config_file` follows the rules of `up --config`, and never writes to the user's files."""
 
+import ast
 import json
+import re
 
 import hiredis
 import pytest
@@ -8,6 +10,7 @@ import redis
 from redis.connection import parse_url
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
+from tests.deployment.drivers import ask
 from tests.support.up import up_with_faults
 
 pytest_plugins = ["pytester"]
@@ -164,12 +167,164 @@ def test_generated_certificates_replace_those_of_the_file(write_conf):
         ("maxmemry 1", "Did you mean maxmemory"),
         ("user a what", "Error in user declaration"),
         ("cluster-announce-ip 127.0.0.9", "they listen on 127.0.0.1"),
-        ("repl-diskless-sync-delay 60", "does not wait that long"),
+        ("primaryauth secret", "Valkey 8.0 accepts the file: pass valkey_version='8.0'"),
+        ("sentinel monitor mymaster localhost 6379 2", "as `sentinel_config`"),
     ],
 )
 def test_a_wrong_line_is_reported_with_its_file_and_number(write_conf, line, reason):
     with pytest.raises(ValueError, match=rf"redis\[1\]\.conf, line 2: {line}: .*{reason}"):
         Cluster(config_file=write_conf("# comment", line))
+
+
+@pytest.mark.level(2)
+@pytest.mark.parametrize("shape", ["cluster", "sentinels"])
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ["masteruser former", "requirepass secret"],
+        ["masterauth needless"],
+        ["masterauth wrong", "requirepass secret"],
+        ['rename-command PING ""'],
+        ['rename-command PSYNC ""', 'rename-command SYNC ""'],
+        ['rename-command AUTH ""', "requirepass secret"],
+        ["maxclients 1"],
+        ["maxmemory {{ memory }}"],
+        ["bind-source-addr 192.0.2.1"],
+        ["loadmodule /opt/own.so"],
+        ["include /only/in/production.conf"],
+    ],
+    ids=lambda lines: lines[0],
+)
+def test_a_line_that_would_stop_the_start_is_refused_with_an_argument_that_helps(write_conf, shape, lines):
+    kind, options, _ = SHAPES[shape]
+    path = write_conf(*lines)
+    with pytest.raises(ValueError, match=f"line 1: {re.escape(lines[0])}") as raised:
+        kind(config_file=path, **options)
+    config = ast.literal_eval(str(raised.value).rpartition("config=")[2])
+    with kind(config_file=path, config=config, **options) as servers:
+        assert servers.client().set("key", "value")
+
+
+def test_a_file_is_refused_if_sentinels_may_not_send_info(write_conf):
+    with pytest.raises(ValueError, match=r"The sentinels need a user .* sentinel_config="):
+        SentinelGroup(config_file=write_conf("user default on nopass ~* &* +@all -info"))
+
+
+def test_missing_files_are_found_beside_the_file(write_conf, tmp_path):
+    (tmp_path / "conf.d").mkdir()
+    (tmp_path / "conf.d" / "more.conf").write_text("hz 20")
+    (tmp_path / "users.acl").write_text("user default off\nuser app on >secret ~* &* +@all")
+    path = write_conf("include /only/in/production/conf.d/more.conf", "aclfile /only/in/production/users.acl")
+    with Server(config_file=path) as server:
+        assert server.client().acl_whoami() in ("app", b"app")
+        assert server.client().config_get("hz") == {"hz": "20"}
+        assert sum(f"Using {tmp_path}" in line for line in server.log) == 2
+
+
+def test_a_file_does_not_stand_in_for_the_one_that_it_includes(tmp_path):
+    path = tmp_path / "redis.conf"
+    path.write_text("include /only/in/production/redis.conf")
+    with pytest.raises(ValueError, match=r"production.redis\.conf: No such file"):
+        Server(config_file=path)
+
+
+def test_a_missing_acl_file_is_refused_with_its_line(write_conf):
+    with pytest.raises(ValueError, match=r"line 1: aclfile /missing\.acl: .*config=\{'aclfile'"):
+        Server(config_file=write_conf("aclfile /missing.acl"))
+
+
+@pytest.mark.parametrize("addresses", ["192.0.2.1", "192.0.2.1 127.0.0.1", "-192.0.2.1"])
+def test_addresses_of_other_machines_give_way_to_loopback(write_conf, addresses):
+    with Server(config_file=write_conf(f"bind {addresses}")) as server:
+        assert server.client().config_get("bind") == {"bind": "127.0.0.1"}
+
+
+@pytest.mark.level(2)
+def test_up_listens_on_loopback_if_the_file_has_only_addresses_of_other_machines(write_conf, tmp_path):
+    with up_with_faults(tmp_path, "--standalone", "--config", str(write_conf("bind 192.0.2.1"))) as (
+        _,
+        ports,
+    ):
+        assert ask(ports[0], "CONFIG", "GET", "protected-mode")[1] == b"yes"
+
+
+@pytest.mark.level(2)
+def test_sentinels_stay_on_loopback_unless_the_test_says_otherwise(write_conf):
+    def read_addresses(**arguments):
+        group = SentinelGroup(config_file=write_conf("bind 0.0.0.0"), replicas=0, sentinels=1, **arguments)
+        with group:
+            return [node.server.config.words("bind") for node in group.nodes]
+
+    assert read_addresses() == [("0.0.0.0",), ("127.0.0.1",)]
+    assert read_addresses(sentinel_config={"bind": "0.0.0.0"}) == [("0.0.0.0",), ("0.0.0.0",)]
+
+
+@pytest.mark.level(2)
+@pytest.mark.parametrize(("override", "count"), [("", 1), ("redis_config = bind 127.0.0.1", 0)])
+def test_the_summary_has_one_line_if_nodes_were_open_to_the_network(pytester, override, count):
+    pytester.makefile(".conf", redis="bind 0.0.0.0")
+    pytester.makeini(f"[pytest]\nredis_config_file = redis.conf\n{override}")
+    pytester.makepyfile("def test_one(redis_server): ...\ndef test_two(redis_sentinel): ...")
+    result = pytester.runpytest_subprocess()
+    result.assert_outcomes(passed=2)
+    lines = [line for line in result.outlines if "open to the network" in line]
+    assert len(lines) == count
+    assert all("0.0.0.0" in line and "redis_config = bind 127.0.0.1" in line for line in lines)
+
+
+@pytest.mark.level(2)
+@pytest.mark.parametrize("shape", ["cluster", "sentinels"])
+def test_only_a_sync_that_the_test_causes_waits_for_the_delay(write_conf, shape):
+    kind, options, _ = SHAPES[shape]
+    with kind(config_file=write_conf("repl-diskless-sync-delay 600"), **options) as servers:
+        for _ in range(2):
+            replica = servers.replicas[0]
+            assert replica.client().info()["master_link_status"] == "up"
+            replica.kill()
+            replica.start(config={"dbfilename": "none.rdb"})
+            servers.clock.advance(5)
+            assert replica.client().info()["master_link_status"] == "down"
+            servers.reset()
+
+
+@pytest.mark.level(2)
+def test_up_does_not_wait_for_the_delay_at_a_start_or_reset(write_conf, tmp_path):
+    path = write_conf("repl-diskless-sync-delay 600")
+    with up_with_faults(tmp_path, "--standalone", "--replicas", "1", "--config", str(path)) as (_, ports):
+        ask(ports[0], "FAULT", "NODE", ports[1], "KILL")
+        ask(ports[0], "FAULT", "RESET")
+        assert b"master_link_status:up" in ask(ports[1], "INFO")
+
+
+def test_logins_come_from_the_users_that_the_server_has_parsed(write_conf, tmp_path):
+    users = tmp_path / "users.acl"
+    users.write_text("user default off\nuser app on\u00a0>first ~* &* +@all", encoding="utf-16")
+    with Server(config_file=write_conf("aclfile users.acl")) as server:
+        users.write_text("user default off\nuser app on >second ~* &* +@all")
+        assert server.url.startswith("redis://app:first@")
+        server.run("ACL", "LOAD")
+        users.unlink()
+        assert server.url.startswith("redis://app:second@")
+
+
+def test_a_deleted_user_stays_deleted_after_a_rewrite(write_conf):
+    with Server(config_file=write_conf("user old on >1 +@all", "user kept on >2 +@all")) as server:
+        server.run("ACL", "DELUSER", "old")
+        server.run("CONFIG", "REWRITE")
+        server.restart()
+        assert server.run("ACL", "USERS") == [b"default", b"kept"]
+        assert server.client(username="kept").ping()
+
+
+@pytest.mark.parametrize("has_dir", [False, True])
+@pytest.mark.parametrize("command", ["CONFIG REWRITE", "ACL SAVE"])
+def test_saving_the_configuration_fails_on_a_full_disk(conf, tmp_path, command, has_dir):
+    with Server(config_file=conf, config={"dir": str(tmp_path)} if has_dir else {}) as server:
+        server.faults.disk_full()
+        with pytest.raises(hiredis.ReplyError, match=r"No space left|error trying to save"):
+            server.run(*command.split())
+        server.heal()
+        assert server.run(*command.split()) == b"OK"
 
 
 @pytest.mark.parametrize("kind", [Server, Cluster, SentinelGroup])

@@ -78,6 +78,20 @@ print(primary.set("key", 1), len(sentinels), e["REDIS_URL"].partition("@")[0])
     assert (code, text) == (0, "True 3 rediss://:a%2Fb\n")
 
 
+@pytest.mark.parametrize(
+    ("options", "protected_mode", "warnings"),
+    [("", "yes", 1), ("--bind 0.0.0.0", "no", 1), ("--bind 127.0.0.1", "yes", 0)],
+)
+def test_only_the_bind_option_turns_protected_mode_off(tmp_path, options, protected_mode, warnings):
+    (tmp_path / "redis.conf").write_text("bind 0.0.0.0")
+    program = "import os, redis; print(redis.from_url(os.environ['REDIS_URL']).config_get('protected-mode'))"
+    words = ["--standalone", "--config", "redis.conf", *options.split()]
+    code, output = run(OURS, "run", *words, *python(program), directory=tmp_path)
+    assert code == 0, output
+    assert f"'protected-mode': '{protected_mode}'" in output
+    assert output.count("open to the network, because they listen on 0.0.0.0. To keep them local") == warnings
+
+
 def test_stdin_arguments_and_exit_code_are_passed_through(tmp_path: Path) -> None:
     words = (*python("import sys; print(input(), *sys.argv[1:]); sys.exit(42)"), "--", "--port", "--help")
     result = run(OURS, "run", "--standalone", *words, directory=tmp_path, stdin=b"typed\n")

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.directive_paths import included_files, replace_paths
 from pyredis_cluster.cli.up.shape import Monitoring, Shape
-from pyredis_cluster.config.bind import ALL_ADDRESSES, client_host
+from pyredis_cluster.config.bind import ALL_ADDRESSES, are_loopback, client_host
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.server.net.sockets import loopback_addresses
 
@@ -21,7 +21,6 @@ READY_S = 60.0
 """How many seconds a start may make no progress before it fails. Callers add one second per node."""
 
 LOG_FILE = "server.log"
-_LOOPBACK = ("127.", "localhost")
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +52,10 @@ class UpOptions:
     load: tuple[str, ...] = ()
     """The files with the initial data, from --load."""
     load_choices: LoadChoices = field(default_factory=LoadChoices)
+    is_for_tests: bool = False
+    """Whether the nodes are those of `run`."""
+    is_bind_from_file: bool = False
+    """Whether `bind` comes from the user's file instead of --bind."""
 
     @property
     def config_files(self) -> list[str]:
@@ -68,8 +71,12 @@ class UpOptions:
     @property
     def is_local(self) -> bool:
         """Whether only clients on this host can connect."""
-        hosts = [address.removeprefix("-") for address in self.addresses]
-        return all(host == "::1" or host.startswith(_LOOPBACK) for host in hosts)
+        return are_loopback(self.addresses)
+
+    @property
+    def keeps_protected_mode(self) -> bool:
+        """Whether other machines are refused as by Redis, because nobody has asked for them to connect."""
+        return self.is_for_tests and self.is_bind_from_file
 
     @property
     def is_for_all_addresses(self) -> bool:

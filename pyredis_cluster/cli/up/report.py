@@ -13,10 +13,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.up.config.directives import reporting_login_errors
+from pyredis_cluster.cli.up.config.directives import reporting_config_errors
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cluster.bitmap import ranges
-from pyredis_cluster.deployment.configuration.login import CLIENTS, Login, choose_login_after_rewrite
+from pyredis_cluster.deployment.configuration.login import (
+    CLIENTS,
+    Accounts,
+    Login,
+    choose_login_after_rewrite,
+)
 from pyredis_cluster.deployment.environment import Endpoints, url_of
 from pyredis_cluster.diagnosis.wording import some_ranges
 from pyredis_cluster.printable import printable
@@ -60,8 +65,10 @@ def make_node_report(server: Server, inherited: Config | None = None) -> NodeRep
     if server.sentinel is not None:
         password = server.config.text("requirepass")
         return replace(report, role=SENTINEL, node_id=server.sentinel.my_id.decode(), password=password)
-    with reporting_login_errors():
-        login = choose_login_after_rewrite(server.config, inherited or server.config, CLIENTS)
+    with reporting_config_errors():
+        inherited = inherited or server.config
+        accounts = Accounts(server.state.users, server.config, inherited)
+        login = choose_login_after_rewrite(accounts, inherited, CLIENTS)
     report = replace(report, user=login.user, password=login.password)
     if server.cluster is not None:
         myself = server.cluster.core.state.myself

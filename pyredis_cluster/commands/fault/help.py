@@ -95,6 +95,8 @@ NODE <port> <action>
       Come back as that version.
     * CONFIG <directive> <value>
       Change a directive that CONFIG SET allows. May be repeated.
+    * UNSET <directive>
+      Remove such a directive from the node's configuration. May be repeated.
     * PORT <port>
       Move to that port, or with 0 to a free one, and return it.
     * LOSE-FILES
@@ -102,7 +104,7 @@ NODE <port> <action>
     * LOADING <milliseconds>
       Stay in the loading state for that long.
 ADD [REPLICAOF <port>] [<option> ...]
-    Start another node, and return its port. Accepts a version and CONFIG.
+    Start another node, and return its port. Accepts a version, CONFIG and UNSET.
 FAILOVER [<port> [FORCE]]
     Let a replica take over, in a cluster the one on that port; reply afterwards.
 PARTITION <port> [<port> ...] [FROM <port> [<port> ...]] [ONEWAY]

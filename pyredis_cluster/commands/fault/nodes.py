@@ -26,6 +26,7 @@ _STARTS: dict[bytes, Operation] = {b"START": "start", b"RESTART": "kill_and_star
 _SETTINGS_SYNTAX = (
     "[REDIS-VERSION redis-version | VALKEY-VERSION valkey-version]"
     " [CONFIG directive value [CONFIG directive value ...]]"
+    " [UNSET directive [UNSET directive ...]]"
 )
 _SAVING: dict[tuple[bytes, ...], bool | None] = {(): None, (b"SAVE",): True, (b"NOSAVE",): False}
 

@@ -17,7 +17,7 @@ _BAD_DURATION: Final = CommandError("ERR LOADING takes milliseconds")
 
 
 def parse_start_options(words: Sequence[bytes], *, is_new: bool = False) -> StartOptions | None:
-    """Return None if there are no words. A new node accepts only versions and CONFIG. Raises CommandError."""
+    """Return None if there are no words. A new node accepts only settings. Raises CommandError."""
     if not words:
         return None
     options = StartOptions()
@@ -29,6 +29,8 @@ def parse_start_options(words: Sequence[bytes], *, is_new: bool = False) -> Star
                 options.valkey_version = version.decode("utf-8", "replace")
             case [b"CONFIG", name, value, *words]:
                 options.config[_find_settable(name)] = value.decode("utf-8", "surrogateescape")
+            case [b"UNSET", name, *words]:
+                options.config[_find_settable(name)] = ()
             case [b"PORT", port, *words] if not is_new:
                 options.port = integer_between(port, 0, _LAST_PORT, _BAD_PORT)
             case [b"LOSE-FILES", *words] if not is_new:

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.cluster.initial_config import NewNode
 from pyredis_cluster.config.bind import client_host
+from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.server.cluster.settings import cluster_settings
 
 if TYPE_CHECKING:
-    from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.system import LockedFile
 
 
@@ -57,7 +57,7 @@ async def start_without_failure_detection(node: LocalNode, is_founded: bool) -> 
     A primary normally refuses writes for a while after its start, in case a replica has replaced it. Pass
     `is_founded=True` for a newly created cluster, to skip that delay.
     """
-    await node.start()
+    await LocalNode.start(node)
     if (driver := node.server.cluster) is not None:
         driver.settings.suspects_nobody = True
         if is_founded:

@@ -8,10 +8,8 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from pyredis_cluster.config.config import Config
-from pyredis_cluster.config.directives import find
 from pyredis_cluster.deployment.configuration.directives import VERSION_DIRECTIVES, DirectiveValue
 from pyredis_cluster.deployment.port_check import HIGHEST_PORT
-from pyredis_cluster.protocol.words import split_words
 from pyredis_cluster.server.errors import UnsupportedError
 from pyredis_cluster.version import has
 
@@ -61,17 +59,26 @@ NO_CHANGES: Final = NodeChanges()
 
 @dataclass(frozen=True, slots=True)
 class Overrides:
-    """The changes of a node that last until the reset."""
+    """The changes of a node that last until the reset. Each start passes them to the node."""
 
     directives: Mapping[str, DirectiveValue] = field(default_factory=dict)
     port: int = 0
-    """0 for the node's original port."""
+    """The node's port, or 0 for the one with which it was created."""
     checks_rdb_version: bool = False
+
+    @property
+    def has_version(self) -> bool:
+        """Whether the node has been started with a version."""
+        return not VERSION_DIRECTIVES.isdisjoint(self.directives)
 
     def after(self, changes: NodeChanges) -> Overrides:
         """Return these overrides with `changes` on top. A free port must have been chosen already."""
-        directives = merge_directives(self.directives, changes.directives)
-        return replace(self, directives=directives, port=changes.port or self.port)
+        replaced = list_replaced(changes.directives)
+        kept = {name: value for name, value in self.directives.items() if name not in replaced}
+        return replace(self, directives=kept | dict(changes.directives), port=changes.port or self.port)
+
+
+NO_OVERRIDES: Final = Overrides()
 
 
 def require_readable_files(original: Config, changed: Config) -> None:
@@ -83,29 +90,8 @@ def require_readable_files(original: Config, changed: Config) -> None:
         )
 
 
-def merge_directives(
-    old: Mapping[str, DirectiveValue], new: Mapping[str, DirectiveValue]
-) -> dict[str, DirectiveValue]:
-    """Return the directives of both mappings, without those of `old` that `new` replaces."""
-    replaced = _list_replaced(new)
-    return {name: value for name, value in old.items() if name not in replaced} | dict(new)
-
-
-def drop_replaced_lines(text: bytes, new: Collection[str]) -> bytes:
-    """Return the text of a valid redis.conf without the lines that the directives in `new` replace."""
-    replaced = _list_replaced(new)
-    return b"\n".join(line for line in text.split(b"\n") if _read_name(line) not in replaced)
-
-
-def _list_replaced(new: Collection[str]) -> set[str]:
-    if VERSION_DIRECTIVES.isdisjoint(new):
-        return set(new)
-    return {*new, *VERSION_DIRECTIVES}
-
-
-def _read_name(line: bytes) -> str:
-    if not line.strip() or line.startswith(b"#"):
-        return ""
-    name = split_words(line)[0]
-    directive = find(name)
-    return directive.name if directive is not None else name.decode("utf-8", "replace").lower()
+def list_replaced(names: Collection[str]) -> set[str]:
+    """Return the directives that a start with these `names` replaces. Redis and Valkey replace each other."""
+    if VERSION_DIRECTIVES.isdisjoint(names):
+        return set(names)
+    return {*names, *VERSION_DIRECTIVES}

@@ -10,6 +10,7 @@ from pyredis_cluster.commands.config_checks import check_user_line, is_command
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.directives import find, similar_name
 from pyredis_cluster.config.image_tags import emulated_for
+from pyredis_cluster.config.layers import ONE_LINE_EACH, LineKey, list_subjects
 from pyredis_cluster.config.loader import ConfigFileError, take_text
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
 
@@ -18,9 +19,6 @@ DirectiveValue = str | int | bool | Sequence[str]
 
 True and False stand for `yes` and `no`, and a list for several lines of the same directive.
 """
-
-_NON_DIRECTIVE_LINES: Final = frozenset(("loadmodule", "rename-command", "user"))
-"""Names of configuration lines that are not directives: CONFIG GET does not know them."""
 
 VERSION_DIRECTIVES: Final = frozenset(("redis-version", "valkey-version"))
 
@@ -97,18 +95,11 @@ def _real_name(name: str) -> str:
     directive = find(hyphenated.encode())
     if directive is not None:
         return directive.name
-    if hyphenated in _NON_DIRECTIVE_LINES:
+    if hyphenated in ONE_LINE_EACH or hyphenated == "include":
         return hyphenated
     similar = similar_name(hyphenated)
     hint = f"; did you mean {similar!r}?" if similar else ""
     raise ValueError(f"there is no directive {name!r}{hint}")
-
-
-def build_config(directives: Mapping[str, object]) -> Config:
-    """Return a new configuration with these directives. Raises ValueError."""
-    config = Config()
-    set_directives(config, directives)
-    return config
 
 
 def format_directives(directives: Mapping[str, object], config: Config | None = None) -> bytes:
@@ -156,9 +147,11 @@ def directive_lines(name: str, value: object, config: Config | None = None) -> I
     real_name = _real_name(name)
     if config is not None and config.has(real_name):
         real_name = config.name_in_file(real_name) or real_name
+    if real_name == "include" and list_values(value):
+        raise ValueError("`include` can only be removed, with an empty list: pass a file as `config_file`")
     for item in list_values(value):
         text = item.encode("utf-8", "surrogateescape")
-        if real_name in _NON_DIRECTIVE_LINES:
+        if real_name in ONE_LINE_EACH:
             try:
                 words = split_words(text)
             except UnbalancedQuotes:
@@ -173,6 +166,26 @@ def directive_text(value: object) -> str:
     if isinstance(value, bool):
         return "yes" if value else "no"
     return str(value)
+
+
+def list_overridden(directives: Mapping[str, DirectiveValue]) -> set[LineKey]:
+    """Return the keys of the lines that `directives` replace in a file. Raises ValueError.
+
+    A line for one user, command, module or class of clients leaves the others alone. An empty list replaces
+    all lines.
+    """
+    keys: set[LineKey] = set()
+    for name, value in directives.items():
+        if name in ONE_LINE_EACH and list_values(value):
+            keys |= list_subjects(format_directives({name: value}))
+        elif name != "client-output-buffer-limit" or not list_values(value):
+            keys.add(name)
+    return keys
+
+
+def select_version(directives: Mapping[str, DirectiveValue]) -> dict[str, DirectiveValue]:
+    """Return those of the `directives` that choose the emulated version."""
+    return {name: value for name, value in directives.items() if name in VERSION_DIRECTIVES}
 
 
 def current_lines(config: Config, name: str) -> list[bytes]:

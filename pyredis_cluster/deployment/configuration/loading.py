@@ -9,8 +9,7 @@ from collections.abc import Callable
 from pyredis_cluster.commands.config_checks import check_user_line, is_command, is_sentinel_command
 from pyredis_cluster.config.command_line import CommandLine
 from pyredis_cluster.config.config import ChangeDirectory, Config
-from pyredis_cluster.config.loader import ConfigFileError, SourceLine, load
-from pyredis_cluster.deployment.configuration.files import current_directory
+from pyredis_cluster.config.loader import load
 
 
 def load_config(
@@ -44,36 +43,6 @@ def load_config(
         is_command=is_sentinel_command if command_line.sentinel else is_command,
         log_warning=log_warning,
     )
-
-
-def load_for_deployment(config_file: str | None, defaults: bytes, overrides: bytes) -> Config:
-    """Load `defaults`, a file and `overrides`, without touching the directory and the log that they name.
-
-    Raises ConfigFileError and ConfigFileUnreadableError.
-    """
-    return load_config(
-        CommandLine(config_file=config_file, overrides=overrides),
-        defaults=defaults,
-        change_directory=os.path.join,
-        opens_log=False,
-        directory=current_directory(),
-    )
-
-
-def explain_config_error(error: ConfigFileError) -> str:
-    """Return the message for a refused configuration, with the line that caused it."""
-    if error.line is None:
-        return error.reason
-    reason = f"{error.reason}. {error.hint}" if error.hint else error.reason
-    return f"{describe_line(error.line)}: {reason}"
-
-
-def describe_line(line: SourceLine) -> str:
-    """Return a configuration line as the user wrote it: as an option, or with its file and line number."""
-    text = line.text.decode("utf-8", "replace")
-    if line.source == "the command line":
-        return f"--{text}"
-    return f"{line.source.removeprefix('file ')}, line {line.number}: {text}"
 
 
 def enter_directory(current: str, wanted: str) -> str:

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from pyredis_cluster.config.plain_text import as_utf8
+from pyredis_cluster.execution.acl.errors import RuleError
+from pyredis_cluster.execution.acl.user import DEFAULT_USER, User
+from pyredis_cluster.execution.acl.users import Users, list_plain_passwords
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
-    from pyredis_cluster.execution.acl.user import User
-
-_DEFAULT: Final = b"default"
 
 CLIENTS: Final = ("GET", "SET", "INFO", "CLUSTER SLOTS", "CLUSTER NODES", "CLUSTER INFO")
 """Commands that a client needs if it connects in one of the ways that `up` prints."""
@@ -48,154 +47,199 @@ class Login(NamedTuple):
     user: str = ""
     password: str = ""
 
+    @property
+    def name(self) -> bytes:
+        """The user's name in the server."""
+        return self.user.encode("utf-8", "surrogateescape") or DEFAULT_USER
+
     def for_node(self) -> Login:
         """Give a `nopass` user a password, because replicas and sentinels do not log in without one."""
         return Login(self.user, "nopass") if self.user and not self.password else self
 
 
-def choose_login(config: Config, commands: Sequence[str], needed_by: str = "") -> Login:
-    """Return the login of the user who may run the most of `commands`.
+class Accounts:
+    """The users with which a server has started, and the plain-text passwords that are known for them.
 
-    Only users whose plain-text password is in the configuration are considered. In a tie, the default user
-    wins, and then the first user in the configuration.
-
-    If all `commands` are required, pass the kind of node that needs them as `needed_by`, such as "replicas".
-    LoginError is then raised if no user may run them all. Without `needed_by`, it is raised in that case
-    only if the default user is enabled, and just a hash of its password is known.
+    CONFIG REWRITE and ACL SAVE store only hashes. So passwords are also taken from the `configs`, and from
+    `earlier`, the `plain_passwords` of the node's previous servers.
     """
-    config = include_acl_file(config)
-    if not config.users:
-        return Login("", config.text("requirepass"))
-    best_login = Login()
-    best_count = 0
-    for login, user in _users_with_known_password(config):
-        allowed_count = sum([_may_run(user, command) for command in commands])
-        if allowed_count > best_count:
-            best_login, best_count = login, allowed_count
-    if best_count == len(commands):
+
+    def __init__(
+        self, users: Users, *configs: Config, earlier: Mapping[bytes, Sequence[bytes]] | None = None
+    ) -> None:
+        self._users = users
+        self._configs = configs
+        self._earlier = earlier or {}
+
+    @property
+    def are_loaded(self) -> bool:
+        """False if the server would refuse the definitions of its users, or has not read them yet."""
+        return bool(self._users.initial)
+
+    @property
+    def default(self) -> User:
+        """The default user."""
+        return self._users.initial.get(DEFAULT_USER, self._users.default)
+
+    def has_user(self, user: str) -> bool:
+        """Whether a user of this name is defined."""
+        return Login(user).name in self._users.initial
+
+    def choose(self, commands: Sequence[str], user: str = "") -> Login:
+        """Return the login that may run the most of `commands`. If `user` is set, only that user counts.
+
+        Only users with a known password are considered. In a tie, the default user wins, and then the first
+        user in the configuration. Raises LoginError if none may run all commands, and the default user is
+        enabled but has only a hash.
+        """
+        best_login = Login(user)
+        best_count = 0
+        for login, candidate in self._list_logins(user):
+            allowed_count = sum([_may_run(candidate, command) for command in commands])
+            if allowed_count > best_count:
+                best_login, best_count = login, allowed_count
+        if best_count < len(commands) and not user:
+            self.find_default_password()
         return best_login
-    default_user_password(config)  # This raises the error about a hash, which is the likelier cause.
-    if needed_by:
-        raise LoginError(
-            f"The {needed_by} need a user who may run {', '.join(commands)}. Define such an ACL user with a"
-            " plain-text password."
-        )
-    return best_login
+
+    def choose_required(self, commands: Sequence[str], needed_by: str, user: str = "") -> Login:
+        """Like `choose`, but the nodes that `needed_by` names, such as "sentinels", need all `commands`."""
+        login = self.choose(commands, user)
+        if self.are_loaded and not self.allows(login, commands):
+            raise missing_user_error(needed_by, commands)
+        return login
+
+    def allows(self, login: Login, commands: Sequence[str]) -> bool:
+        """Whether this login is accepted, and may run all `commands`."""
+        user = self._users.initial.get(login.name)
+        if user is None or not user.accepts(login.password.encode("utf-8", "surrogateescape")):
+            return False
+        return all(_may_run(user, command) for command in commands)
+
+    def find_default_password(self) -> str:
+        """Return the password of the default user, or "" if that user needs none or is disabled.
+
+        Raises LoginError if only a hash is known.
+        """
+        password = self._find_password(self.default)
+        if password is None and self.default.is_enabled:
+            raise LoginError(_ONLY_HASH)
+        return password or ""
+
+    def find_current_login(self, user: str) -> Login:
+        """Return the login of `user` after all changes by ACL SETUSER and CONFIG SET.
+
+        If no known password is valid, return the configured one, so that the client gets the server's error.
+        """
+        name = Login(user).name
+        current = self._users.get(name)
+        if current is not None:
+            password = self._find_password(current) if current.needs_password else ""
+            if password is not None:
+                return Login(user, password)
+        if configured := self._list_passwords(name):
+            return Login(user, configured[0].decode("utf-8", "surrogateescape"))
+        return Login(user, self._configs[0].text("requirepass") if name == DEFAULT_USER else "")
+
+    def _list_logins(self, only_user: str) -> Iterator[tuple[Login, User]]:
+        """Yield (login, user) for each enabled user whose password is known, the default user first."""
+        for name, user in ({DEFAULT_USER: self.default} | self._users.initial).items():
+            if only_user and name != Login(only_user).name:
+                continue
+            password = self._find_password(user)
+            if password is not None:
+                shown_name = "" if name == DEFAULT_USER else name.decode("utf-8", "surrogateescape")
+                yield Login(only_user or shown_name, password), user
+
+    def _list_passwords(self, name: bytes) -> list[bytes]:
+        """Return the passwords in the definitions of a user, starting with the latest."""
+        passwords = [*self._users.plain_passwords.get(name, ())]
+        for config in self._configs:
+            for line in config.users:
+                if line[0] == name:
+                    passwords += list_plain_passwords(line[1:])
+        return [*passwords, *self._earlier.get(name, ())]
+
+    def _find_password(self, user: User) -> str | None:
+        """Return a password that `user` accepts: "" if it needs none, and None if none is known."""
+        candidates = [b"", *self._list_passwords(user.name)]
+        for config in self._configs:
+            candidates += [config.data("masterauth"), config.data("requirepass")]
+        for password in candidates:
+            if user.accepts(password):
+                return password.decode("utf-8", "surrogateescape")
+        return None
 
 
-def choose_node_login(config: Config, commands: Sequence[str], needed_by: str, user: str) -> Login:
-    """Choose the login of replicas or sentinels like `choose_login`. If `user` is set, only that user counts.
+def missing_user_error(needed_by: str, commands: Sequence[str]) -> LoginError:
+    """Return the error for nodes, such as "replicas", that have no user who may run their `commands`."""
+    return LoginError(
+        f"The {needed_by} need a user who may run {', '.join(commands)}. Define such an ACL user with a"
+        " plain-text password."
+    )
 
-    Raises LoginError.
+
+def load_users(config: Config) -> Users:
+    """Load the users of a server that is not running yet, as its start will.
+
+    If the start will fail for them, the result has no `initial` users, and the server reports the error.
     """
-    candidates = include_acl_file(config)
-    if user and candidates.users:
-        candidates = _copy_with_only_user(candidates, user.encode("utf-8", "surrogateescape"))
-    login = choose_login(candidates, commands, needed_by).for_node()
-    return Login(user or login.user, login.password)
+    # Imported here, because commands that only ask a running server need neither.
+    from pyredis_cluster.execution.server_state import select_commands
+    from pyredis_cluster.server.server import commands_of
+
+    users = Users(config.copy(), select_commands(commands_of(config), config), {})
+    users.default.set_only_password(config.data("requirepass"))
+    with contextlib.suppress(OSError, RuleError):
+        if config.text("aclfile"):
+            with open(config.path("aclfile"), "rb") as file:
+                users.load_file(file.read(), config.text("aclfile"))
+        else:
+            users.load_lines(config.users)
+        users.remember()
+    return users
 
 
-def _copy_with_only_user(config: Config, name: bytes) -> Config:
-    """Return a copy of the configuration in which nobody but the user `name` can sign in."""
-    copy = config.copy()
-    copy.users = [user for user in config.users if user[0] == name]
-    if name != _DEFAULT:
-        copy.users.append((_DEFAULT, b"off"))
-    return copy
+def read_accounts(config: Config) -> Accounts:
+    """Return the accounts that a server with this configuration will have."""
+    return Accounts(load_users(config), config)
+
+
+def choose_login(config: Config, commands: Sequence[str], needed_by: str = "") -> Login:
+    """Choose a login at a server with this configuration; see `Accounts.choose` and `choose_required`."""
+    accounts = read_accounts(config)
+    return accounts.choose_required(commands, needed_by) if needed_by else accounts.choose(commands)
 
 
 def choose_login_after_rewrite(
-    config: Config, inherited: Config, commands: Sequence[str], needed_by: str = ""
+    accounts: Accounts, inherited: Config, commands: Sequence[str], needed_by: str = ""
 ) -> Login:
     """Choose a login like `choose_login`, for a node that may have run CONFIG REWRITE.
 
-    CONFIG REWRITE stores only hashes of passwords in the node's own file. So if `config` has no user with a
-    known password who may run all `commands`, the login is chosen from `inherited`, the configuration without
-    that file.
+    If its `accounts` have no user with a known password who may run all `commands`, the login is chosen from
+    `inherited`, the configuration without the node's own file.
     """
     try:
-        default_user_password(config)  # If that has become a hash, do not switch to another user.
-        return choose_login(config, commands, "clients")
+        accounts.find_default_password()  # If that has become a hash, do not switch to another user.
+        return accounts.choose_required(commands, "clients")
     except LoginError:
         return choose_login(inherited, commands, needed_by)
 
 
-def include_acl_file(config: Config) -> Config:
-    """Return a copy of `config` in which the users of its `aclfile` are listed as `user` lines.
-
-    Without an `aclfile`, return `config` itself. An unreadable file is treated as empty, because the server
-    reports that error when it starts.
-    """
-    if not config.text("aclfile"):
-        return config
-    lines: list[list[bytes]] = []
-    with contextlib.suppress(OSError, ValueError), open(config.path("aclfile"), "rb") as file:
-        lines = [line.split() for line in as_utf8(file.read()).splitlines()]
-    copy = config.copy()
-    copy.put("aclfile", "")
-    copy.users = [tuple(words[1:]) for words in lines if len(words) > 1 and words[0] == b"user"]
-    if all(name != _DEFAULT for name, *_ in copy.users):
-        # As in Redis, loading the file resets the default user, whatever `requirepass` says.
-        copy.users.append((_DEFAULT, b"on", b"nopass", b"~*", b"&*", b"+@all"))
-    return copy
+def default_user_password(config: Config) -> str:
+    """Return `Accounts.find_default_password` for a server with this configuration."""
+    return read_accounts(config).find_default_password()
 
 
-def _users_with_known_password(config: Config) -> Iterator[tuple[Login, User]]:
-    """Yield (login, user) for each enabled user whose password is known, the default user first."""
-    for name, user in _users_by_name(config).items():
-        password = find_password(user, config)
-        if password is not None:
-            yield Login("" if name == _DEFAULT else name.decode("utf-8", "surrogateescape"), password), user
-
-
-def find_user(config: Config, name: bytes) -> User | None:
-    """Return the user with this name that a server with this configuration has at its start, if any."""
-    return _users_by_name(include_acl_file(config)).get(name)
-
-
-def is_default_user_off(config: Config) -> bool:
-    """Whether a `user` line or the `aclfile` disables the default user."""
-    config = include_acl_file(config)
-    return bool(config.users) and not _users_by_name(config)[_DEFAULT].is_enabled
-
-
-def _users_by_name(config: Config) -> dict[bytes, User]:
-    """Return all ACL users that a server with this configuration has at its start, by name.
-
-    Invalid ACL rules are skipped here. The server reports them when it starts.
-    """
-    # Imported here, because few configurations have `user` lines.
-    from pyredis_cluster.commands.acl.user_lines import configured_users
-
-    return configured_users(config, skip_invalid=True)
-
-
-def list_passwords(config: Config, name: bytes) -> list[bytes]:
-    """Return the plain-text passwords in the rules of a user, starting with the last."""
-    rules = [rule for user in include_acl_file(config).users if user[0] == name for rule in user[1:]]
-    return [rule[1:] for rule in reversed(rules) if rule.startswith(b">")]
-
-
-def find_password(user: User, *configs: Config) -> str | None:
-    """Search the configurations for a password that `user` accepts. Return "" if the user needs none.
-
-    Return None if the user is disabled, or if only a hash of the password is known.
-    """
-    candidates = [b""]
-    for config in configs:
-        candidates += [
-            *list_passwords(config, user.name),
-            config.data("masterauth"),
-            config.data("requirepass"),
-        ]
-    for password in candidates:
-        if user.accepts(password):
-            return password.decode("utf-8", "surrogateescape")
-    return None
+def needs_no_password(config: Config) -> bool:
+    """Whether clients can run commands without logging in."""
+    return read_accounts(config).default.is_anonymous
 
 
 def _may_run(user: User, command: str) -> bool:
     """Whether the ACL rules of `user` allow `command`, such as "CLUSTER SLOTS"."""
+    if user.allows_everything:  # This saves importing the commands.
+        return True
     from pyredis_cluster.commands.registry import COMMANDS
 
     argv = command.encode().split(b" ")
@@ -203,25 +247,3 @@ def _may_run(user: User, command: str) -> bool:
     if declared.subcommands:
         declared = declared.subcommands[argv[1].lower()]
     return user.denial(declared, argv) is None
-
-
-def default_user_password(config: Config) -> str:
-    """Return the password of the default user, or "" if that user needs none or is disabled.
-
-    A `user default` line overrides `requirepass`. If that line has only a hash, the password is taken from
-    `masterauth` or `requirepass`. Raises LoginError if neither matches the hash.
-    """
-    config = include_acl_file(config)
-    if all(name != _DEFAULT for name, *_ in config.users):
-        return config.text("requirepass")
-    default = _users_by_name(config)[_DEFAULT]
-    password = find_password(default, config)
-    if password is None and default.is_enabled:
-        raise LoginError(_ONLY_HASH)
-    return password or ""
-
-
-def needs_no_password(config: Config) -> bool:
-    """Whether clients can run commands without logging in."""
-    config = include_acl_file(config)
-    return _users_by_name(config)[_DEFAULT].is_anonymous if config.users else not config.text("requirepass")

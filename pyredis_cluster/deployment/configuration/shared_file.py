@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.config.directives import SECTIONS, names_of
+from pyredis_cluster.deployment.configuration.directives import current_lines
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -47,14 +49,6 @@ _OTHER_SENTINEL_DIRECTIVES = (
 )
 
 
-def list_ignored(config: Config, *, is_cluster: bool) -> list[str]:
-    """Return the sorted names of the directives that a file has set in `config`, but the nodes do not get."""
-    ignored = PER_NODE - {"bind", "slaveof"}
-    if is_cluster:
-        ignored |= {"databases"}
-    return sorted(filter(config.is_set, ignored))
-
-
 def list_sentinel_directives(config: Config) -> list[str]:
     """Return the names of the directives that sentinels take from the servers' `config`, besides `bind`."""
     names = [directive.name for section in _SENTINEL_SECTIONS for directive in SECTIONS[section]]
@@ -65,3 +59,9 @@ def list_sentinel_directives(config: Config) -> list[str]:
         for name in (*names, *_OTHER_SENTINEL_DIRECTIVES)
         if name in passed_on and config.name_in_file(name)
     ]
+
+
+def format_for_sentinels(config: Config, names: Container[str]) -> list[bytes]:
+    """Return the lines for those of the `names` that sentinels take from the servers' `config`."""
+    passed_on = [name for name in list_sentinel_directives(config) if name in names]
+    return [line for name in passed_on for line in current_lines(config, name)]

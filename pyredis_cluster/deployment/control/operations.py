@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from pyredis_cluster.deployment.configuration.changes import NodeChanges
+from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
 from pyredis_cluster.deployment.configuration.directives import with_version
 from pyredis_cluster.deployment.node import LocalNode, Member, stop
 from pyredis_cluster.execution.interfaces.control import Operation, StartOptions, replacement_reply
@@ -89,34 +89,26 @@ class FaultOperations:
         await self._find_node(port).call(stop, save)
 
     async def _start(self, port: int, options: StartOptions | None = None) -> int | None:
-        node = self._find_node(port, is_up=False)
-        if options is not None:
-            return await self._start_changed(node, options)
-        await node.call(LocalNode.start)
-        await self._deployment.move_endpoint()
-        return None
+        return await self._start_node(self._find_node(port, is_up=False), options)
 
     async def _kill_and_start(self, port: int, options: StartOptions | None = None) -> int | None:
-        if options is not None:
-            return await self._start_changed(self._find_node(port), options, lambda: self._kill(port))
-        await self._kill(port)
-        return await self._start(port)
+        return await self._start_node(self._find_node(port), options, lambda: self._kill(port))
 
     async def _restart(self, port: int, options: StartOptions | None = None) -> int | None:
         node = self._find_node(port, is_up=None)
-        if options is not None:
-            return await self._start_changed(node, options, lambda: self._stop(port, None))
-        await node.call(LocalNode.restart)
-        await self._deployment.move_endpoint()
-        return None
+        return await self._start_node(node, options, lambda: self._stop(port, None))
 
-    async def _start_changed(
-        self, node: Member, options: StartOptions, stop_first: Callable[[], Awaitable[None]] | None = None
+    async def _start_node(
+        self,
+        node: Member,
+        options: StartOptions | None,
+        stop_first: Callable[[], Awaitable[None]] | None = None,
     ) -> int | None:
-        """Start a node with options. Return its port if they include a new one."""
+        """Start a node. Return its port if the options include a new one."""
+        changes = _to_changes(options)
         async with self._restart_lock:
-            await self._deployment.start_node(node, _to_changes(options), stop_first)
-        return None if options.port is None else node.port
+            await self._deployment.start_node(node, changes, stop_first)
+        return None if changes.port is None else node.port
 
     async def _pause(self, port: int, duration_ms: float) -> None:
         await self._find_node(port).call(LocalNode.pause, duration_ms / 1000)
@@ -131,7 +123,7 @@ class FaultOperations:
     async def _add(self, primary_port: int, options: StartOptions | None = None) -> int:
         """Add a node and return its port. If `primary_port` is not 0, it replicates the node on that port."""
         primary = self._find_node(primary_port) if primary_port else None
-        node: Member = await self._deployment.add_node(primary, _to_changes(options or StartOptions()))
+        node: Member = await self._deployment.add_node(primary, _to_changes(options))
         return node.port
 
     async def _remove(self, port: int) -> None:
@@ -218,7 +210,9 @@ class FaultOperations:
         return [_event_to_map(event) if has_fields else str(event).encode() for event in events]
 
 
-def _to_changes(options: StartOptions) -> NodeChanges:
+def _to_changes(options: StartOptions | None) -> NodeChanges:
+    if options is None:
+        return NO_CHANGES
     try:
         directives = with_version(options.config, options.redis_version, options.valkey_version)
     except ValueError as error:

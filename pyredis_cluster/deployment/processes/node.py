@@ -10,15 +10,14 @@ import sys
 from collections.abc import Callable
 from typing import IO, Any, Final, NamedTuple, TypeVar
 
-from pyredis_cluster.deployment.configuration.changes import Overrides
 from pyredis_cluster.deployment.cuts import Cuts
-from pyredis_cluster.deployment.node import LocalNode, set_cuts, set_overrides, start_changed, stop
+from pyredis_cluster.deployment.node import LocalNode, set_cuts, start_node, stop
 from pyredis_cluster.deployment.processes.channel import Channel
 from pyredis_cluster.server.errors import StateError
 
 _T = TypeVar("_T")
 
-_NEED_PROCESS: Final = (LocalNode.start, LocalNode.restart, LocalNode.forget, start_changed)
+_NEED_PROCESS: Final = (LocalNode.start, LocalNode.forget, start_node)
 _QUERY_LIMIT_S: Final = 2.0
 """A process that does not answer `query` within this time counts as paused."""
 
@@ -59,9 +58,6 @@ class ProcessNode:
         self.port = port
         self.cuts = Cuts()
         """A copy of the node's own `cuts`, which its next process gets."""
-        self._original_port = port
-        self._overrides = Overrides()
-        """A copy of the node's own overrides, which its next process gets."""
         self._launch = launch
         self._subject = subject
         self._on_exit = ended
@@ -83,7 +79,6 @@ class ProcessNode:
             self._loop, process.answers, process.requests, self._subject, wait_and_describe_exit
         )
         self._channel.ended.add_done_callback(lambda _: self._on_exit(self, self._is_killed))
-        self._channel.tell(set_overrides, self._overrides)
         if self.cuts.troubles:
             self._channel.tell(set_cuts, self.cuts.troubles)
 
@@ -111,8 +106,6 @@ class ProcessNode:
         if function is LocalNode.kill:
             self.kill()
             return await self._wait_for_exit()
-        if function is set_overrides:
-            return self._set_overrides(*arguments)
         if not self.is_up and function in _NEED_PROCESS:
             return await self._call_in_new_process(function, *arguments)
         if self.is_up and sys.platform != "win32":
@@ -122,12 +115,6 @@ class ProcessNode:
         if function is stop:
             return await self._wait_for_exit()
         return result
-
-    def _set_overrides(self, overrides: Overrides) -> None:
-        self._overrides = overrides
-        self.port = overrides.port or self._original_port
-        if self.is_up:
-            self._channel.tell(set_overrides, overrides)
 
     async def _call_in_new_process(self, function: Callable[..., Any], *arguments: Any) -> Any:
         """Launch a process and call `function`. If that fails, the node stays down."""

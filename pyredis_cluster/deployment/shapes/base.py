@@ -15,7 +15,9 @@ from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import (
     LocalNode,
     Member,
+    begin_common_start,
     clear_to_initial_data,
+    end_common_start,
     has_saved_config,
     has_user_files,
     is_loading_at_start,
@@ -144,19 +146,22 @@ class Deployment(ABC, Generic[MemberT]):
                 self._settler.removed.clear()
                 await self._call_each(self.nodes, LocalNode.forget)
             self.node_host.write_files()
+            for node in self.nodes:
+                await node.call(begin_common_start, self._changer.get_overrides(node))
             await launch()
             await self.move_endpoint()
 
         if self.endpoint is not None:
             self.endpoint.stop_following()
         await self.node_host.supervise(start)
+        await self._call_each(self.running, end_common_start)
         if self.endpoint is not None and not self.has_ended:
             self.endpoint.follow(self._choose_endpoint_holder)
 
     async def start_node(
         self, node: MemberT, changes: NodeChanges, stop_first: Callable[[], Awaitable[None]] | None = None
     ) -> None:
-        """Start one node with `changes`. If it runs, `stop_first` stops it once they have been checked.
+        """Start one node, perhaps with `changes`. If it runs, `stop_first` stops it after their check.
 
         Raises ValueError for changes that are refused, StateError if the safety copy fails, and StartError.
         """
@@ -337,7 +342,7 @@ class Deployment(ABC, Generic[MemberT]):
         if not await self.clear():
             await self._cancel_operations()
             await self._set_nodes(self._initial_nodes)
-            await self._changer.undo()
+            self._changer.undo()
             self.node_host.release_added_nodes()
             await self._start_all(self._rewind_clock_and_launch, forget=True)
             await self._load_initial_data()
@@ -350,8 +355,8 @@ class Deployment(ABC, Generic[MemberT]):
         if not self.node_host.is_local or not await node.call(has_user_files):
             return
         if self._changer.has_changes or await node.call(has_saved_config):
-            await self._changer.undo()
-            await node.call(restart_as_configured)
+            self._changer.undo()
+            await node.call(restart_as_configured, self._changer.get_overrides(node))
 
     async def _rewind_clock_and_launch(self) -> None:
         """Undo any change that a test has made to the servers' time, and then start the servers."""
@@ -455,6 +460,7 @@ class Deployment(ABC, Generic[MemberT]):
         )
         node = self.node_host.new_node()
         self.nodes.append(node)
+        self._changer.has_changes = True
         self._settler.removed.discard(node.port)
         try:
             await self._changer.start(node, self._check_changes(node, changes))

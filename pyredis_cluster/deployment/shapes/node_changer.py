@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import permutations
 from typing import Generic
 
-from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
-from pyredis_cluster.deployment.node import set_overrides, start_changed
+from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges, Overrides
+from pyredis_cluster.deployment.configuration.directives import DirectiveValue
+from pyredis_cluster.deployment.node import check_rdb_versions, start_node
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.node_state import NodeState, collect_states
 from pyredis_cluster.deployment.partitions import move_cuts
@@ -22,18 +23,16 @@ class NodeChanger(Generic[MemberT]):
     def __init__(self, node_host: NodeHost[MemberT], list_nodes: Callable[[], Sequence[MemberT]]) -> None:
         self._node_host = node_host
         self._list_nodes = list_nodes
-        self._overrides: dict[MemberT, Overrides] = {}
-        self._old_ports: dict[MemberT, set[int]] = {}
+        self.has_changes = False
+        """Whether any node has been changed or added since the last `undo`."""
+        self._directives: dict[MemberT, Mapping[str, DirectiveValue]] = {}
+        self._old_ports: dict[MemberT, list[int]] = {}
+        """The former ports of each node that has moved, starting with its original one."""
         self._checks_rdb_version = False
-
-    @property
-    def has_changes(self) -> bool:
-        """Whether any node has been started by `start` since the last `undo`."""
-        return bool(self._overrides)
 
     def get_overrides(self, node: MemberT) -> Overrides:
         """Return the lasting changes of a node."""
-        return replace(self._overrides.get(node, Overrides()), checks_rdb_version=self._checks_rdb_version)
+        return Overrides(self._directives.get(node, {}), node.port, self._checks_rdb_version)
 
     def check(self, node: MemberT, changes: NodeChanges) -> NodeChanges:
         """Return `changes` with a free port in place of 0. The node may still be running.
@@ -54,32 +53,36 @@ class NodeChanger(Generic[MemberT]):
 
     async def start(self, node: MemberT, changes: NodeChanges) -> None:
         """Start a node with the result of `check`. After a StartError, it has its old settings and files."""
+        if changes != NO_CHANGES:
+            self.has_changes = True
         if changes.has_version and not self._checks_rdb_version:
             self._checks_rdb_version = True
             for other in self._list_nodes():
-                await self._override(other, self.get_overrides(other))
-        previous = self.get_overrides(node)
+                await other.query(check_rdb_versions)
+        overrides = self.get_overrides(node).after(changes)
         old_port = node.port
-        await self._override(node, previous.after(changes))
+        await self._move(node, overrides.port)
         try:
-            await node.call(start_changed, changes)
+            await node.call(start_node, overrides, changes)
         except Exception:
-            await self._override(node, previous)
+            await self._move(node, old_port)
             raise
+        if changes.directives:
+            self._directives[node] = overrides.directives
         if node.port != old_port:
-            self._old_ports.setdefault(node, set()).add(old_port)
+            self._old_ports.setdefault(node, []).append(old_port)
 
-    async def undo(self) -> None:
+    def undo(self) -> None:
         """Give all nodes their original settings for their next start."""
-        self._checks_rdb_version = False
+        for node, old_ports in self._old_ports.items():
+            node.port = old_ports[0]
         self._old_ports.clear()
-        while self._overrides:
-            node, _ = self._overrides.popitem()
-            await node.call(set_overrides, Overrides())
+        self._directives.clear()
+        self._checks_rdb_version = self.has_changes = False
 
     def find_unannounced_sentinels(self, states: Sequence[NodeState]) -> Iterator[Obstacle]:
         """Yield an obstacle for each sentinel that another one knows only by a former port."""
-        old_ports = {node.port: ports for node, ports in self._old_ports.items() if node.is_up}
+        old_ports = {node.port: set(ports) for node, ports in self._old_ports.items() if node.is_up}
         sentinels = [state for state in states if state.is_sentinel]
         for moved, peer in permutations(sentinels, 2):
             if moved.port not in peer.voter_ports and peer.voter_ports & old_ports.get(moved.port, set()):
@@ -93,15 +96,13 @@ class NodeChanger(Generic[MemberT]):
         for node, old_ports in self._old_ports.items():
             if node.is_up and node.port in states:
                 others = [state for state in states.values() if state.port != node.port]
-                if problem := _describe_missed_move(states[node.port], old_ports, others):
+                if problem := _describe_missed_move(states[node.port], set(old_ports), others):
                     sentences.append(f"{node.host}:{node.port} has moved, {problem}.")
         return sentences
 
-    async def _override(self, node: MemberT, overrides: Overrides) -> None:
-        old_port = node.port
-        self._overrides[node] = overrides
-        await node.call(set_overrides, overrides)
-        if node.port != old_port:
+    async def _move(self, node: MemberT, port: int) -> None:
+        old_port, node.port = node.port, port
+        if port != old_port:
             await move_cuts(node, old_port, self._list_nodes())
 
 

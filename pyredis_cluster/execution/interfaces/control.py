@@ -29,7 +29,8 @@ class StartOptions:
 
     redis_version: str | None = None
     valkey_version: str | None = None
-    config: dict[str, str] = field(default_factory=dict)
+    config: dict[str, str | tuple[()]] = field(default_factory=dict)
+    """An empty tuple removes the lines of a directive."""
     port: int | None = None
     lose_files: bool = False
     loading_ms: int = 0

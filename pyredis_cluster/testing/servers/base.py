@@ -9,17 +9,24 @@ import shutil
 import tempfile
 import weakref
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
 from pyredis_cluster.deployment.configuration.directives import DirectiveValue
+from pyredis_cluster.deployment.configuration.errors import ConfigurationError
+from pyredis_cluster.deployment.configuration.files import with_absolute_paths
+from pyredis_cluster.deployment.configuration.login import LoginError
+from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
+from pyredis_cluster.deployment.configuration.node_logins import add_replica_login
 from pyredis_cluster.deployment.control.operations import FaultOperations
 from pyredis_cluster.deployment.control.requests import ControlRequests
 from pyredis_cluster.deployment.endpoint import Endpoint, parse_endpoint_option
 from pyredis_cluster.deployment.events.timeline import Event
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
+from pyredis_cluster.deployment.own_addresses import list_exposed
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.deployment.waiting import at_once
@@ -34,14 +41,15 @@ from pyredis_cluster.testing.servers.node import (
     build_start_config,
     check_changes,
 )
+from pyredis_cluster.testing.servers.node_files import UserFiles
 from pyredis_cluster.testing.settings import refuse_file_as_seed
 
 if TYPE_CHECKING:
-    from pyredis_cluster.deployment.configuration.file_directives import FileDirectives
     from pyredis_cluster.deployment.profiles.profile import Profile
     from pyredis_cluster.deployment.safety_copy import UserFolder
     from pyredis_cluster.deployment.shapes.base import Deployment
     from pyredis_cluster.server.tls.certificates import Certificates
+    from pyredis_cluster.testing.servers.config_file import SharedFile
 
 _NodeT = TypeVar("_NodeT", bound=Node)
 
@@ -76,7 +84,7 @@ class _TestProcessHost(NodeHost[_NodeT]):
         return self._reserve_port()
 
     def check_changes(self, node: _NodeT, changes: NodeChanges, overrides: Overrides) -> None:
-        check_changes(node, changes)
+        check_changes(node, changes, overrides)
 
     def describe_user_folder(self, nodes: Sequence[_NodeT]) -> UserFolder | None:
         from pyredis_cluster.testing.servers.user_folder import describe_user_folder
@@ -181,7 +189,9 @@ class ServerGroup(ABC, Generic[_NodeT]):
         self.load_summary = ""
         """How many keys were read from the files in `load`, and how many had expired, as a sentence."""
         self._tls = tls
-        self._config_file: FileDirectives | None = None
+        self._sources = NodeConfiguration(profile=profile, is_hosted=profile is not None)
+        self._config_file: SharedFile | None = None
+        self._directives: dict[str, DirectiveValue] = {}
         self._profile = profile
         self._endpoint_policy = (
             parse_endpoint_option(endpoint) if profile is None else profile.old_connections
@@ -195,21 +205,46 @@ class ServerGroup(ABC, Generic[_NodeT]):
         self._surroundings: SharedResources | None = None
         self._deployment: Deployment[_NodeT] | None = None
 
-    def _read_config_file(
-        self, path: str | os.PathLike[str] | None, overrides: dict[str, DirectiveValue]
-    ) -> dict[str, DirectiveValue]:
-        """Return the directives of the option `config_file` with `overrides` on top. Raises ValueError."""
-        if not path:
-            return overrides
-        if not isinstance(path, str | os.PathLike):
-            raise TypeError(f"`config_file` must be the path of a redis.conf, not {path!r}")
-        from pyredis_cluster.deployment.configuration.file_directives import FileDirectives
+    def _configure(
+        self,
+        defaults: Mapping[str, DirectiveValue],
+        config_file: str | os.PathLike[str] | None,
+        directives: Mapping[str, DirectiveValue],
+    ) -> None:
+        """Set the sources of the servers' configuration, and check the `config_file`. Raises ValueError."""
+        self._directives = with_absolute_paths(directives)
+        self._sources = replace(self._sources.with_directives(self._directives), defaults=defaults)
+        if not config_file:
+            return
+        if not isinstance(config_file, str | os.PathLike):
+            raise TypeError(f"`config_file` must be the path of a redis.conf, not {config_file!r}")
+        from pyredis_cluster.testing.servers.config_file import SharedFile
 
-        defaults = self._profile.with_version_from(overrides).settings if self._profile else {}
-        self._config_file = FileDirectives(
-            os.fspath(path), overrides, defaults, is_cluster=self._with_bus, tls=self._tls
+        sources = replace(self._sources, files=UserFiles())
+        self._config_file = SharedFile(
+            sources, os.fspath(config_file), is_cluster=self._with_bus, tls=self._tls
         )
-        return dict(self._config_file.of_servers)
+        self._sources = self._config_file.sources
+        self._directives.update(self._sources.directives)
+
+    def _add_replica_login(self, *, has_replicas: bool) -> None:
+        """Give the servers a login for replication. Raises ValueError if their replicas could not sync."""
+        if has_replicas and self._config_file is not None:
+            self._config_file.require_working_replication()
+        with self._choosing_logins("config={'masteruser': NAME, 'masterauth': PASSWORD}"):
+            self._sources = add_replica_login(self._sources, has_replicas=has_replicas)
+        self._directives.update(self._sources.directives)
+
+    @contextlib.contextmanager
+    def _choosing_logins(self, argument: str) -> Iterator[None]:
+        """Add the `argument` that helps to a LoginError of `config_file`. Leave other errors to the start."""
+        try:
+            with contextlib.suppress(ConfigurationError):
+                yield
+        except LoginError as error:
+            if self._config_file is None:
+                raise
+            raise self._config_file.explain(error, argument) from None
 
     @abstractmethod
     def _deploy(self, node_host: NodeHost[_NodeT], ports: Sequence[int]) -> Deployment[_NodeT]:
@@ -251,7 +286,10 @@ class ServerGroup(ABC, Generic[_NodeT]):
         while True:
             self._surroundings = SharedResources(running_loop(), seed=self._seed, profile=self._profile)
             self._surroundings.checked_profile = EVERYWHERE.checked_profile
-            self._surroundings.config_file = self._config_file
+            self._surroundings.configuration = self._sources
+            if self._config_file is not None:
+                self._surroundings.sentinel_options = self._config_file.format_for_sentinels()
+                self._surroundings.notes = self._config_file.notes
             if self._tls:
                 self._surroundings.certificates = self._create_certificates()
             attempts_left -= 1
@@ -283,7 +321,10 @@ class ServerGroup(ABC, Generic[_NodeT]):
         ports = self._ports or self._reserve_ports(self._count, self._initial_ports)
         deployment = self._deployment = resources.deployment = self._deploy(node_host, ports)
         for node in deployment.nodes:
-            resources.claim_ports(build_start_config(node))
+            config = build_start_config(node)
+            resources.claim_ports(config)
+            if not is_program_loop(resources.loop):
+                EVERYWHERE.open_addresses.update(list_exposed(config.words("bind")))
         if self._endpoint_policy is not None:
             port = self._reserve_ports(1, self._initial_ports)[0]
             deployment.endpoint = Endpoint(node_host, port, self._endpoint_policy, self._down_after_s)

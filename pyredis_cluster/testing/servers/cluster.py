@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, SupportsIndex, cast
 
 from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owner
 from pyredis_cluster.deployment.configuration.directives import DirectiveValue, with_version
-from pyredis_cluster.deployment.configuration.node_logins import add_replica_login
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
@@ -23,9 +22,8 @@ from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, slot_of
-from pyredis_cluster.testing.servers.node_config import parse_changes
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
-from pyredis_cluster.testing.settings import require_mapping
+from pyredis_cluster.testing.settings import parse_changes, require_mapping
 
 if TYPE_CHECKING:
     from redis.asyncio import RedisCluster
@@ -157,19 +155,16 @@ class Cluster(ServerGroup[ClusterNode]):
         self._primary_count = primaries
         if node_timeout_ms is not None:
             directives.setdefault("cluster-node-timeout", node_timeout_ms)
-        self._directives: dict[str, DirectiveValue] = {
-            "cluster-enabled": True,
-            "cluster-node-timeout": 15_000,
-            "databases": 1,
-            # All replicas are started together, so a full sync need not wait for more of them to connect.
-            "repl-diskless-sync-delay": 0,
-            **self._read_config_file(config_file, directives),
-        }
+        # Replicas are usually started together, or one at a time, so a full sync need not wait for more.
+        defaults = {"databases": 1, "repl-diskless-sync-delay": 0}
+        self._configure(defaults, config_file, {**directives, "cluster-enabled": True})
         if self._config_file is not None:
             self._config_file.require_own_address("cluster-announce-ip")
-            if replicas_per_primary:
-                self._config_file.require_working_replication()
-        add_replica_login(self._directives, has_replicas=replicas_per_primary > 0)
+            # Each other node has two links of the cluster bus.
+            self._config_file.require_connections(2 * (count - 1) + replicas_per_primary)
+            if count > 1:
+                self._config_file.require_own_address("bind-source-addr")
+        self._add_replica_login(has_replicas=replicas_per_primary > 0)
 
     def _deploy(
         self, node_host: NodeHost[ClusterNode], ports: Sequence[int]

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 
-from pyredis_cluster.deployment.configuration.changes import NO_CHANGES
 from pyredis_cluster.deployment.configuration.directives import DirectiveValue
+from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
+from pyredis_cluster.deployment.configuration.own_file import mark_as_rewritten
 from pyredis_cluster.sentinel.state import SentinelState
 from pyredis_cluster.server.server import Server
 from pyredis_cluster.testing.servers.node import Node, SharedResources
-from pyredis_cluster.testing.servers.node_server import CONFIG_FILE
 
 _REAL_PACE_FROM_MS = 1000
 """From this `down-after-milliseconds` upwards, a sentinel pings as seldom as a real one does."""
@@ -26,8 +27,6 @@ class ConfiguredNode(Node):
 
 class SentinelNode(ConfiguredNode):
     """A sentinel in the test's own process."""
-
-    _is_sentinel = True
 
     def __init__(
         self,
@@ -50,14 +49,23 @@ class SentinelNode(ConfiguredNode):
 
     def set_lines(self, lines: Iterable[str]) -> None:
         """Replace the `sentinel` lines of the configuration file. They take effect at the next start."""
-        self._more_lines = list(lines)
+        self._lines = list(lines)
         self._forget_config_file()
 
-    def _new_server(self) -> Server:
-        server = super()._new_server()
-        if not self._memory.exists(CONFIG_FILE):  # A sentinel edits the file directly.
-            self._memory.replace_content(CONFIG_FILE, self._build_config_text(NO_CHANGES))
-        return server
+    def _configure(self) -> NodeConfiguration:
+        return replace(
+            super()._configure(),
+            defaults=self._list_defaults(),
+            shared_file="",
+            options=self.surroundings.sentinel_options,
+            is_sentinel=True,
+        )
+
+    def _new_server(self, configuration: NodeConfiguration) -> Server:
+        if not self._files.read_own():
+            lines = [*self._lines, *mark_as_rewritten(configuration.build().version)]
+            self._files.write_own("".join(f"{line}\n" for line in lines).encode())
+        return super()._new_server(configuration)
 
     def _on_started(self) -> None:
         """After each start, shorten the intervals of the sentinel's periodic messages (see `__init__`)."""

@@ -36,6 +36,8 @@ class Interception:
         self.on_start: list[Callable[[ServerGroup[Any]], None]] = []
         """Callbacks for each group that starts. They get the group, and run in its event loop."""
         self.interceptors: tuple[Interceptor, ...] = ()
+        self.open_addresses: set[str] = set()
+        """The addresses besides loopback on which any group has listened, for pytest's summary."""
 
     @property
     def checked_profile(self) -> Profile | None:

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, cast
 
-from pyredis_cluster.config.bind import client_host
+from pyredis_cluster.config.bind import are_loopback, client_host
 from pyredis_cluster.deployment.announced_names import is_name_of
 from pyredis_cluster.deployment.configuration.directives import DirectiveValue, directive_text, with_version
-from pyredis_cluster.deployment.configuration.node_logins import add_replica_login, add_sentinel_logins
+from pyredis_cluster.deployment.configuration.login import Login
+from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
+from pyredis_cluster.deployment.configuration.node_logins import add_sentinel_logins
 from pyredis_cluster.deployment.configuration.sentinel_options import format_options, split_sentinel_config
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
@@ -22,9 +25,9 @@ from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.configured_node import ConfiguredNode, SentinelNode
-from pyredis_cluster.testing.servers.node import Node
-from pyredis_cluster.testing.servers.node_config import parse_changes
-from pyredis_cluster.testing.settings import require_mapping
+from pyredis_cluster.testing.servers.node import Node, build_start_config
+from pyredis_cluster.testing.servers.shared_resources import HOST
+from pyredis_cluster.testing.settings import parse_changes, require_mapping
 
 if TYPE_CHECKING:
     from redis.asyncio import Redis
@@ -150,7 +153,6 @@ class SentinelGroup(ServerGroup[Node]):
         self._quorum = quorum
         self._pace_ms = min(down_after_ms, _PACE_MS)
         directives = with_version(config, redis_version, valkey_version, modules)
-        self._directives = {"repl-diskless-sync-delay": 0, **self._read_config_file(config_file, directives)}
         sentinel_directives, options = split_sentinel_config(sentinel_config or {})
         self._sentinel_directives = with_version({}, redis_version, valkey_version) | sentinel_directives
         self._sentinel_options: dict[str, DirectiveValue] = {
@@ -158,28 +160,41 @@ class SentinelGroup(ServerGroup[Node]):
             "failover-timeout": 10 * down_after_ms,
             **options,
         }
-        if self._config_file is not None:
-            self._sentinel_directives = self._config_file.of_sentinels | self._sentinel_directives
-            if replicas:
-                self._config_file.require_working_replication()
-            if sentinels:
-                self._config_file.require_own_address("replica-announce-ip")
-        self._complete_directives()
-
-    def _complete_directives(self) -> None:
-        """Add the addresses and logins with which the nodes reach each other. Raises ValueError."""
         for name, reason in _FORBIDDEN_DIRECTIVES.items():
-            if name in self._directives or name in self._sentinel_directives:
+            if name in directives or name in self._sentinel_directives:
                 raise ValueError(f"`{name}` cannot be set in the `config` of a SentinelGroup: {reason}")
-        # A node that listens only on, say, 127.0.0.2 still connects to others from 127.0.0.1. So it has to
-        # announce the address on which it listens.
+        self._configure({"repl-diskless-sync-delay": 0}, config_file, directives)
+        if self._config_file is not None:
+            # Each sentinel has two connections, but the start can do without the last subscription.
+            self._config_file.require_connections(replicas + max(2 * sentinels - 1, 0))
+        self._announce_addresses(is_bind_from_file="bind" not in directives)
+        self._add_replica_login(has_replicas=replicas > 0)
+        if sentinels:
+            self._add_sentinel_logins()
+
+    def _announce_addresses(self, *, is_bind_from_file: bool) -> None:
+        """Make the nodes announce the addresses on which they listen.
+
+        A node that listens only on, say, 127.0.0.2 still connects to others from 127.0.0.1.
+        """
         if "bind" in self._directives:
-            self._directives.setdefault("replica-announce-ip", _bound_host(self._directives))
-        if "bind" in self._sentinel_directives:
+            defaults = {**self._sources.defaults, "replica-announce-ip": _bound_host(self._directives)}
+            self._sources = replace(self._sources, defaults=defaults)
+            # Sentinels have no password, so a file must not open them to the network.
+            if is_bind_from_file and are_loopback(directive_text(self._directives["bind"]).split()):
+                self._sentinel_directives.setdefault("bind", self._directives["bind"])
+        if "bind" in self._sentinel_directives or _bound_host(self._directives) != HOST:
             self._sentinel_options.setdefault("announce-ip", _bound_host(self._sentinel_directives))
-        add_replica_login(self._directives, has_replicas=self._replica_count > 0)
-        if self._sentinel_count:
-            add_sentinel_logins(self._sentinel_options, self._directives, self._sentinel_directives)
+
+    def _add_sentinel_logins(self) -> None:
+        options = self._sentinel_options
+        sentinels = NodeConfiguration(directives=self._sentinel_directives, is_sentinel=True)
+        with self._choosing_logins("sentinel_config={'auth-user': NAME, 'auth-pass': PASSWORD}"):
+            add_sentinel_logins(options, self._sources.build(), sentinels.build())
+            if self._config_file is not None:
+                user = directive_text(options.get("auth-user", ""))
+                password = directive_text(options.get("auth-pass", ""))
+                self._config_file.require_monitoring(Login(user, password))
 
     def _deploy(self, node_host: NodeHost[Node], ports: Sequence[int]) -> ReplicatedDeployment[Node]:
         """Create the primary, the replicas and the sentinels on these ports, in that order.
@@ -197,7 +212,7 @@ class SentinelGroup(ServerGroup[Node]):
         ids = [f"{surroundings.random.randrange(_POSSIBLE_IDS):040x}" for _ in sentinel_ports]
         ids_and_ports = list(zip(ids, sentinel_ports, strict=True))
         sentinels = []
-        watched_host = self._choose_watched_host(servers[0].host)
+        watched_host = self._choose_watched_host(servers[0])
         for my_id, port in ids_and_ports:
             other_sentinels = [pair for pair in ids_and_ports if pair != (my_id, port)]
             sentinel = SentinelNode(surroundings, port, self._sentinel_directives, (), pace_ms=self._pace_ms)
@@ -215,12 +230,12 @@ class SentinelGroup(ServerGroup[Node]):
             sentinels.append(sentinel)
         return ReplicatedDeployment(node_host, servers, sentinels)
 
-    def _choose_watched_host(self, host: str) -> str:
+    def _choose_watched_host(self, server: Node) -> str:
         """Return the host under which sentinels know the servers, and let them resolve it if it is a name.
 
         If it differed from the name that the servers announce, sentinels would know each server twice.
         """
-        announced = directive_text(self._directives.get("replica-announce-ip", ""))
+        host, announced = server.host, build_start_config(server).text("replica-announce-ip")
         if not is_name_of(announced, host):
             return host
         resolves_names = self._sentinel_options.setdefault("resolve-hostnames", True)
@@ -396,4 +411,4 @@ class SentinelGroup(ServerGroup[Node]):
 
 def _bound_host(directives: Mapping[str, DirectiveValue]) -> str:
     """Return the address at which clients reach a node with this `bind` directive."""
-    return client_host(directive_text(directives["bind"]).split())
+    return client_host(directive_text(directives.get("bind", HOST)).split())

@@ -7,7 +7,6 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.deployment.configuration.directives import DirectiveValue, with_version
-from pyredis_cluster.deployment.configuration.node_logins import add_replica_login
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.shapes.base import Deployment
@@ -123,15 +122,18 @@ class Server(ServerGroup[ServerNode]):
             load_choices=LoadChoices(load_db, load_fresh_ttls, load_skip_errors),
         )
         directives = with_version(config, redis_version, valkey_version, modules)
-        self._directives = self._read_config_file(config_file, directives)
-        if config_file:  # The defaults of `up --config`.
-            self._directives.setdefault("repl-diskless-sync-delay", 0)
-            add_replica_login(self._directives)
-        if self._is_cluster:
-            self._directives = {"databases": 1, **self._directives, "cluster-enabled": True}
-        if "port" in self._directives:
+        if "port" in directives:
             raise ValueError("the port cannot be set in `config`: use the `port` argument")
-        directory = self._directives.get("dir")
+        defaults: dict[str, DirectiveValue] = {}
+        if config_file:  # The default of `up --config`.
+            defaults["repl-diskless-sync-delay"] = 0
+        if self._is_cluster:
+            defaults["databases"] = 1
+            directives["cluster-enabled"] = True
+        self._configure(defaults, config_file, directives)
+        if config_file:
+            self._add_replica_login(has_replicas=False)
+        directory = directives.get("dir")
         if directory is not None and not os.path.isdir(str(directory)):
             raise ValueError(f"dir {str(directory)!r}: no such directory")
         if directory is not None and load:

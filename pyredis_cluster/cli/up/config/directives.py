@@ -8,8 +8,7 @@ from collections.abc import Collection, Iterator
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.directives import FILE_ONLY, find
-from pyredis_cluster.config.loader import ConfigFileError
-from pyredis_cluster.deployment.configuration.loading import explain_config_error
+from pyredis_cluster.deployment.configuration.errors import ConfigurationError
 from pyredis_cluster.deployment.configuration.login import LoginError
 from pyredis_cluster.protocol.words import split_words
 
@@ -20,8 +19,8 @@ DATA_FILES = ("dbfilename", "appendfilename", "appenddirname", "cluster-config-f
 class RefusedLineError(UpError):
     """The configuration is invalid. `text` is the offending line, or empty if no single line is to blame."""
 
-    def __init__(self, error: ConfigFileError) -> None:
-        super().__init__(explain_config_error(error))
+    def __init__(self, error: ConfigurationError) -> None:
+        super().__init__(str(error))
         self.text = error.line.text if error.line is not None else b""
 
 
@@ -51,9 +50,11 @@ def is_reset(line: bytes) -> bool:
 
 
 @contextlib.contextmanager
-def reporting_login_errors() -> Iterator[None]:
-    """Raise UpError in place of a LoginError."""
+def reporting_config_errors() -> Iterator[None]:
+    """Raise UpError in place of a ConfigurationError or a LoginError."""
     try:
         yield
+    except ConfigurationError as error:
+        raise RefusedLineError(error) from None
     except LoginError as error:
         raise UpError(str(error)) from None

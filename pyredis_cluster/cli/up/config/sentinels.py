@@ -11,28 +11,27 @@ import random
 import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.up.config.directives import RefusedLineError, reporting_login_errors
-from pyredis_cluster.cli.up.config.layers import fixed_lines, inherited_config, node_config, sentinel_lines
+from pyredis_cluster.cli.up.config.directives import reporting_config_errors
+from pyredis_cluster.cli.up.config.layers import configure_node, shared_config
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
-from pyredis_cluster.config.command_line import CommandLine
-from pyredis_cluster.config.errors import ConfigFileError
 from pyredis_cluster.config.plain_text import as_utf8
 from pyredis_cluster.deployment.announced_names import is_name_of
-from pyredis_cluster.deployment.configuration.loading import load_config
-from pyredis_cluster.deployment.configuration.login import SENTINELS, Login, choose_login_after_rewrite
+from pyredis_cluster.deployment.configuration.login import (
+    SENTINELS,
+    Login,
+    choose_login_after_rewrite,
+    read_accounts,
+)
+from pyredis_cluster.deployment.configuration.own_file import mark_as_rewritten
 from pyredis_cluster.deployment.saved_data.conf_files import Monitor, read_conf_files
 from pyredis_cluster.deployment.saved_data.replication_roles import find_newest_monitors, find_primary_port
 from pyredis_cluster.deployment.saved_data.server import SavedServer
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
 from pyredis_cluster.sentinel.initial_config import known_lines
 from pyredis_cluster.server.storage.files import exists
-
-if TYPE_CHECKING:
-    from pyredis_cluster.config.config import Config
 
 _FAILOVER_TIMEOUT_MS = 60_000
 _ID_COUNT = 16**40
@@ -56,9 +55,10 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     write_roles(options, outdated, primary_port)
     if not sentinels:
         return
-    config, inherited = node_config(options, servers[0]), inherited_config(options, servers[0])
-    with reporting_login_errors():
-        login = choose_login_after_rewrite(config, inherited, SENTINELS, "sentinels")
+    with reporting_config_errors():
+        configuration = configure_node(options, servers[0])
+        config, inherited = configuration.build(), configuration.build_inherited()
+        login = choose_login_after_rewrite(read_accounts(config), inherited, SENTINELS, "sentinels")
     ids = {node.port: f"{random.randrange(_ID_COUNT):040x}" for node in sentinels}
     announced = config.text("replica-announce-ip")
     host = announced if is_name_of(announced, options.host) else options.host
@@ -102,6 +102,7 @@ def _create_sentinel_file(
         ),
         f"sentinel down-after-milliseconds {name} {DOWN_AFTER_MS}",
         f"sentinel failover-timeout {name} {_FAILOVER_TIMEOUT_MS}",
+        *mark_as_rewritten(shared_config(options).version),
     ]
     write_privately(node.conf_file, "".join([f"{line}\n" for line in lines]))
 
@@ -156,16 +157,6 @@ def read_roles(options: UpOptions, plans: Sequence[NodePlan]) -> tuple[list[Save
         if not node.is_sentinel:
             servers.append(SavedServer(Path(node.directory), directives=next(iter(confs.servers), {})))
     return servers, find_newest_monitors(monitors).get(options.monitoring.master_name)
-
-
-def sentinel_config(options: UpOptions, node: NodePlan, own_lines: bytes = b"") -> Config:
-    """Return the configuration of one sentinel, with `own_lines` on top of its file. Raises UpError."""
-    overrides = b"\n".join([*sentinel_lines(options), own_lines, *fixed_lines(node)])
-    try:
-        command_line = CommandLine(config_file=node.conf_file, overrides=overrides, sentinel=True)
-        return load_config(command_line, directory=node.directory)
-    except ConfigFileError as error:
-        raise RefusedLineError(error) from None
 
 
 def _read_values(path: str, name: tuple[str, ...]) -> list[str]:

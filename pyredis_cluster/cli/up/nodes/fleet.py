@@ -17,8 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
-from pyredis_cluster.cli.up.config.layers import load_chosen_profile, node_config, shared_config
-from pyredis_cluster.cli.up.config.overrides import build_node_config
+from pyredis_cluster.cli.up.config.layers import configure_node, node_config, shared_config
 from pyredis_cluster.cli.up.config.sentinels import write_group_files, write_roles
 from pyredis_cluster.cli.up.directory.changed_version import record_version
 from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
@@ -169,14 +168,14 @@ class Fleet(NodeHost[Any]):
     def check_changes(self, node: Any, changes: NodeChanges, overrides: Overrides) -> None:
         options, plan = relocate_paths(self.options, self.node_plans[node], self.locate)
         try:
-            config = build_node_config(options, plan, overrides)
+            configuration = configure_node(options, plan)
+            config = configuration.build(overrides, changes.directives)
             if self.is_kept:
                 require_readable_files(shared_config(options), config)
-            if options.shape.hosted and (profile := load_chosen_profile(options)) is not None:
-                profile.require_fixed_settings(config)
+            configuration.require_service_settings(config, overrides)
         except (UpError, ValueError) as error:
             raise UnsupportedError(str(error)) from None
-        unmoved = build_node_config(options, plan, replace(overrides, port=node.port))
+        unmoved = configuration.build(replace(overrides, port=node.port), changes.directives)
         ports = set(list_new_ports(unmoved, config)) - self.shared_ports.idle_ports
         if conflicts := find_conflicts(options.addresses, ports):
             raise StartError(f"Port {conflicts[0].port} is not available. Use another port.")

@@ -13,7 +13,7 @@ from pyredis_cluster.cli.up.config.layers import node_config
 from pyredis_cluster.cli.up.config.sentinels import write_group_files
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
-from pyredis_cluster.cli.up.nodes.up_server import UpServer
+from pyredis_cluster.cli.up.nodes.up_server import choose_server_class
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.deployment.control.requests import ControlRequests
 from pyredis_cluster.deployment.events.timeline import Timeline
@@ -87,7 +87,7 @@ class LocalFleet(Fleet):
             node.release_output()
         return node
 
-    def _new_server(self, config: Config, log: Log) -> UpServer:
+    def _new_server(self, config: Config, log: Log) -> Server:
         """Create a server that shares the network, the clock and the interceptors of this fleet."""
         if self.is_stopped:
             raise StateError("the nodes are shutting down")
@@ -96,7 +96,7 @@ class LocalFleet(Fleet):
         self._has_logged_limit = True
         network = self._network
         may_fail = self.clock is not None
-        server = UpServer(
+        server = choose_server_class(self.options)(
             config,
             network.loop,
             network=network,

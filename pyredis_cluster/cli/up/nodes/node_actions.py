@@ -89,14 +89,11 @@ async def _perform(fleet: Fleet, action: str, node: Any, changes: NodeChanges) -
     match action:
         case "stop":
             await _stop(node)
-        case "start" | "restart" if changes != NO_CHANGES:
+        case "start" | "restart":
             await fleet.deployment.start_node(node, changes, lambda: _stop(node))
-        case "restart":
-            await _stop(node)
-            await fleet.run_operation("start", [node.port])
         case "pause":
             await fleet.run_operation("pause", [node.port, math.inf])
-        case "kill" | "start" | "resume":
+        case "kill" | "resume":
             await fleet.run_operation(action, [node.port])
         case _:
             raise StateError(

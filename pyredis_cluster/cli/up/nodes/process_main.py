@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.cli.redis_server import handle_signals, limit_clients, own_process, run_loop
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
-from pyredis_cluster.cli.up.nodes.up_server import UpServer
+from pyredis_cluster.cli.up.nodes.up_server import choose_server_class
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.deployment.control.requests import ControlRequests
 from pyredis_cluster.deployment.events.timeline import Timeline
@@ -26,6 +26,7 @@ from pyredis_cluster.server.net.network import Network
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.server.log import Log
+    from pyredis_cluster.server.server import Server
 
 
 async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
@@ -36,9 +37,12 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
     except EOFError:
         return 0
 
-    def new_server(config: Config, log: Log) -> UpServer:
+    def new_server(config: Config, log: Log) -> Server:
         limit_clients(config, log)
-        server = UpServer(config, loop, network=network, log=log, is_disposable=options.directory is None)
+        is_disposable = options.directory is None
+        server = choose_server_class(options)(
+            config, loop, network=network, log=log, is_disposable=is_disposable
+        )
         handle_signals(loop, log, stop)
         own_process(loop, server)
         if server.state.faults is not None:

@@ -8,8 +8,8 @@ import shutil
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
-from pyredis_cluster.cli.up.config.layers import inherited_config, load_chosen_profile
-from pyredis_cluster.cli.up.config.overrides import apply_overrides, build_node_config
+from pyredis_cluster.cli.up.config.directives import reporting_config_errors
+from pyredis_cluster.cli.up.config.layers import configure_node
 from pyredis_cluster.cli.up.directory.changed_version import advise_version, read_version_option
 from pyredis_cluster.cli.up.directory.history import HistoryRecorder
 from pyredis_cluster.cli.up.nodes.logs import LogBuffer, RecentWarnings, start_log
@@ -19,6 +19,7 @@ from pyredis_cluster.cli.up.nodes.up_server import UpServer
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, relocate_paths
 from pyredis_cluster.cli.up.report import NodeReport, cannot_save_message, make_node_report, not_saved_message
 from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
+from pyredis_cluster.deployment.configuration.own_file import OwnFile
 from pyredis_cluster.deployment.file_backup import emptying_unless_error, restoring_on_error
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.node_state import read_state
@@ -28,8 +29,10 @@ from pyredis_cluster.system import Locate, unmoved
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
+    from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
     from pyredis_cluster.deployment.events.timeline import Timeline
     from pyredis_cluster.server.log import Log
+    from pyredis_cluster.server.server import Server
     from pyredis_cluster.system import Clock
 
 
@@ -52,12 +55,10 @@ class UpNode(LocalNode):
         options: UpOptions,
         plan: NodePlan,
         timeline: Timeline,
-        create_server: Callable[[Config, Log], UpServer],
+        create_server: Callable[[Config, Log], Server],
         clock: Clock | None = None,
     ) -> None:
-        super().__init__(
-            options.host, plan.port, load_chosen_profile(options) if options.shape.hosted else None
-        )
+        super().__init__(options.host, plan.port)
         self._options = options
         self._plan = plan
         self._event_sink = timeline
@@ -70,21 +71,23 @@ class UpNode(LocalNode):
         self._is_starting = True
         """Whether the nodes are still starting together."""
         self._may_save = True
+        self._inherited: Config | None = None
+        """The configuration of the latest server without the node's own file."""
 
-    def _new_server(self) -> UpServer:
+    def _configure(self) -> NodeConfiguration:
+        return configure_node(*self._locate_settings())
+
+    def _new_server(self, configuration: NodeConfiguration) -> Server:
         """Load the node's configuration, open its log, and create its server."""
-        options, plan = self._locate_settings()
-        config = build_node_config(options, plan, self._overrides)
-        log, self._warnings = start_log(config, plan, self._log_buffer, self._clock)
+        with reporting_config_errors():
+            config = configuration.build(self._overrides)
+            self._inherited = inherited = configuration.build_inherited(self._overrides)
+        log, self._warnings = start_log(config, self._locate_settings()[1], self._log_buffer, self._clock)
         wants_aof = config.flag("appendonly")  # Read it now: `UpServer` changes it while it loads its data.
         server = self._create_server(config, log)
-        if options.directory is not None and not config.is_sentinel:
+        server.config_file = OwnFile(server, server.disk, inherited, is_kept=configuration.is_kept)
+        if configuration.is_kept and not config.is_sentinel:
             _protect_saved_keys(server)
-        if config.config_file and not config.is_sentinel:
-            server.inherited = inherited_config(*apply_overrides(options, plan, self._overrides))
-            for name in {"masterauth", "masteruser"} - config.origins.keys():
-                # `up` chooses these at each start. Treat them as inherited, so CONFIG REWRITE omits them.
-                server.inherited.put(name, config.text(name))
         self._settings = self._settings or {**config.values, "appendonly": wants_aof}
         return server
 
@@ -98,13 +101,13 @@ class UpNode(LocalNode):
 
     @contextlib.contextmanager
     def _changing_files(self, changes: NodeChanges) -> Iterator[None]:
-        options, plan = self._locate_settings()
+        _, plan = self._locate_settings()
         if changes.lose_files:
             backup = emptying_unless_error(plan.directory, keep=plan.conf_file)
         else:
-            config = build_node_config(options, plan, self._overrides)
+            config = self._configure().build(self._overrides, changes.directives)
             backup = restoring_on_error(config.path("cluster-config-file"))
-        with backup:
+        with restoring_on_error(plan.conf_file), backup:
             yield
 
     def _on_started(self) -> None:
@@ -173,8 +176,8 @@ class UpNode(LocalNode):
 
     def _shutdown_options(self, signal_name: str) -> tuple[bool | None, bool]:
         """Return the `save` and `force` arguments for `Server.shutdown` after the signal `signal_name`."""
-        assert isinstance(self.server, UpServer)
-        if not self._may_save or (self._is_starting and not self.server.has_changes):
+        has_changes = isinstance(self.server, UpServer) and self.server.has_changes
+        if not self._may_save or (self._is_starting and not has_changes):
             return False, True  # Force a shutdown without saving: an unfinished start changes no files.
         return shutdown_options(self.server.config, signal_name, keeps=self._options.directory is not None)
 
@@ -191,12 +194,11 @@ class UpNode(LocalNode):
 
     def can_keep_all_data(self) -> bool:
         """Whether a normal shutdown would lose no data. False while the first AOF is still being written."""
-        return isinstance(self.server, UpServer) and self.server.can_keep_all_data
+        return self.server.can_keep_all_data
 
     def report(self) -> NodeReport:
         """Return the node's current role, slots and client login, for the output of `up`."""
-        assert isinstance(self.server, UpServer)
-        return make_node_report(self.server, self.server.inherited)
+        return make_node_report(self.server, self._inherited)
 
     def run_state(self) -> Literal["running", "paused"]:
         """Return whether the server, which must be up, is running or paused."""
@@ -251,7 +253,7 @@ class UpNode(LocalNode):
         )
 
 
-def _protect_saved_keys(server: UpServer) -> None:
+def _protect_saved_keys(server: Server) -> None:
     """Keep a restart from losing keys that this server took over from another node.
 
     The server saves a snapshot when it is promoted to primary, and in a cluster it logs the keys that migrate

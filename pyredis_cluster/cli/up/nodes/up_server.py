@@ -1,7 +1,7 @@
-"""Servers of `up` that start with their newest data, even if `appendonly` was changed between two starts.
+"""Servers of `up --dir` that start with their newest data, even if `appendonly` has changed.
 
 Redis loads the append-only file (AOF) if `appendonly` is yes and the snapshot if it is no, even if the other
-file is newer or the only one. Nodes of `up` load the newest file, and then turn the AOF on or off.
+file is newer or the only one. Nodes of `up --dir` load the newest file, and then turn the AOF on or off.
 
 The times of these files alone do not tell which is newest: a snapshot may be completed after the last write
 to the AOF and still lack that write, because it was begun earlier. So while the AOF is off, a mark file is
@@ -16,7 +16,6 @@ import contextlib
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pyredis_cluster.cli.up.config.own_file import keep_only_changes
 from pyredis_cluster.config.config import ApplyError
 from pyredis_cluster.deployment.saved_data.files import AOF_MARK_TEXT, has_aof, is_aof_newest
 from pyredis_cluster.server.errors import StartError
@@ -25,6 +24,7 @@ from pyredis_cluster.server.storage.aof_mark import AOF_MARK
 from pyredis_cluster.server.storage.files import exists
 
 if TYPE_CHECKING:
+    from pyredis_cluster.cli.up.options import UpOptions
     from pyredis_cluster.config.config import Config
 
 
@@ -39,8 +39,6 @@ class UpServer(Server):
         if not config.is_sentinel:
             config.put("appendonly", is_aof_newest(config))
         super().__init__(config, loop, **server_options)
-        self.inherited: Config | None = None
-        """The configuration without the node's own file. CONFIG REWRITE saves the differences from it."""
         self._has_mark_file = exists(self._mark_path)
         config.on_change("appendonly", self._write_mark_if_aof_is_off)
         self.append_only.on_synced.append(self._delete_mark_if_aof_is_complete)
@@ -87,12 +85,6 @@ class UpServer(Server):
             self.persistence.save()
         super().end_without_nodes_conf()
 
-    def write_config_file(self, content: bytes) -> None:
-        """Write the node's redis.conf for CONFIG REWRITE, without the settings that it inherits anyway."""
-        if self.inherited is not None:
-            content = keep_only_changes(content, self.config, self.state.users.config_lines(), self.inherited)
-        super().write_config_file(content)
-
     def _resume_aof(self) -> None:
         """Turn the AOF on again if it was turned off for a shutdown that was then aborted."""
         if self._is_aof_paused:
@@ -100,11 +92,6 @@ class UpServer(Server):
             # If this fails, the log says why, and the server runs on without an AOF.
             with contextlib.suppress(ApplyError):
                 self.config.put("appendonly", True)
-
-    @property
-    def can_keep_all_data(self) -> bool:
-        """Whether a normal shutdown would lose no data. False while the first AOF is still being written."""
-        return not self.append_only.is_enabled or self.append_only.has_all_data
 
     @property
     def has_changes(self) -> bool:
@@ -141,3 +128,8 @@ class UpServer(Server):
             with contextlib.suppress(OSError):  # The next fsync tries again.
                 Path(self._mark_path).unlink(missing_ok=True)
                 self._has_mark_file = False
+
+
+def choose_server_class(options: UpOptions) -> type[Server]:
+    """Return the class for the nodes of `up`. Without --dir, they treat their files as Redis does."""
+    return Server if options.directory is None else UpServer

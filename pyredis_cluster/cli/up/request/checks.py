@@ -6,7 +6,7 @@ import os
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.directory.last_start import LastStart
-from pyredis_cluster.cli.up.options import READY_S, UpOptions
+from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.directives import names_of
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
@@ -31,12 +31,6 @@ def require_workable_config(options: UpOptions, config: Config) -> None:
     if config.flag("tls-replication") and not options.tls and (has_replicas or options.shape.sentinels):
         raise UpError(
             "`tls-replication yes` requires TLS, which is not enabled. Use --tls, or `--tls-replication no`."
-        )
-    delay_s = config.integer("repl-diskless-sync-delay")
-    if delay_s >= READY_S and has_replicas and config.flag("repl-diskless-sync"):
-        raise UpError(
-            f"A repl-diskless-sync-delay of {delay_s} s is too long: `up` waits only {READY_S:.0f}"
-            " s for the replicas. Use `--repl-diskless-sync-delay 0`."
         )
     path = config.text("cluster-config-file")
     if os.path.isabs(path) and options.shape.is_cluster and len(options.shape.ports) > 1:

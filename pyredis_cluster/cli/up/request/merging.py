@@ -20,6 +20,7 @@ from pyredis_cluster.cli.up.directory.last_start import LastStart
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.configuration.directives import VERSION_DIRECTIVES
+from pyredis_cluster.deployment.own_addresses import select_own_addresses
 from pyredis_cluster.protocol.words import split_words
 
 if TYPE_CHECKING:
@@ -114,7 +115,8 @@ def apply_bind_from_file(options: UpOptions) -> UpOptions:
         )
     if options.config_files and not options.bind:
         bind = shared_config(options).words("bind")
-        options = replace(options, bind=() if bind == options.addresses else bind)
+        if bind != options.addresses:
+            options = replace(options, bind=select_own_addresses(bind), is_bind_from_file=True)
     return options
 
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.up.config.layers import ignored_directives
+from pyredis_cluster.cli.up.config.layers import inspect_files
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.request.merging import kept_directives
 from pyredis_cluster.deployment.configuration.login import needs_no_password
+from pyredis_cluster.deployment.own_addresses import describe_exposure
 from pyredis_cluster.server.tls.certificates import certificates_in
 
 if TYPE_CHECKING:
@@ -15,16 +16,25 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
 
-def ignored_line_notes(options: UpOptions) -> list[str]:
-    """Return a note if `up` overrides directives in the files of --config or --include. Raises UpError."""
-    ignored = ignored_directives(options)
-    if not ignored:
+def file_notes(options: UpOptions) -> list[str]:
+    """Return notes on what `up` replaces in the files of --config or --include. Raises UpError."""
+    if not options.config_files:
         return []
-    files = " or ".join(options.config_files)
-    return [
-        f"Ignored these directives in {files}, because they are set for each node automatically:"
-        f" {', '.join(ignored)}."
-    ]
+    report = inspect_files(options)
+    notes = report.describe_substitutes()
+    if report.ignored:
+        notes.append(
+            f"Ignored these directives in {' or '.join(options.config_files)}, because they are set for each"
+            f" node automatically: {', '.join(report.ignored)}."
+        )
+    return notes
+
+
+def exposure_notes(options: UpOptions) -> list[str]:
+    """Return the note of `run` if other machines can reach the nodes."""
+    if options.is_local:
+        return []
+    return [f"The {describe_exposure(options.addresses)}. To keep them local, use --bind 127.0.0.1."]
 
 
 def option_notes(options: UpOptions, config: Config, last: LastStart | None) -> list[str]:
@@ -32,7 +42,7 @@ def option_notes(options: UpOptions, config: Config, last: LastStart | None) -> 
 
     `config` is the configuration that all nodes share. Raises UpError.
     """
-    notes = ignored_line_notes(options)
+    notes = file_notes(options)
     if options.tls and config.text("tls-ca-cert-file") != certificates_in(options.certificates).ca:
         notes.append(
             f"Clients need certificates signed by the CA in {config.text('tls-ca-cert-file')}. The"

@@ -249,7 +249,7 @@ def test_replicas_get_the_password_of_the_given_masteruser(tmp_path: Path) -> No
         config = node_config(wanted, first(wanted, tmp_path))
         assert (config.text("masteruser"), config.text("masterauth")) == (name, password)
     wanted = options(tmp_path, config_file=str(conf), directives=parse_directives(["--masteruser", "nobody"]))
-    with pytest.raises(UpError, match="The replicas need a user who may run"):
+    with pytest.raises(UpError, match='--masteruser "nobody": there is no such user'):
         node_config(wanted, first(wanted, tmp_path))
 
 

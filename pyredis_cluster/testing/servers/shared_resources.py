@@ -1,0 +1,143 @@
+"""The event loop, network, clock and configuration that the servers of one test share."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections import deque
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from pyredis_cluster.config.config import Config
+from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
+from pyredis_cluster.deployment.events.timeline import Timeline
+from pyredis_cluster.deployment.port_check import find_conflicts, list_new_ports, ports_of
+from pyredis_cluster.deployment.shared_ports import SharedPorts
+from pyredis_cluster.deployment.time.clock import Clock
+from pyredis_cluster.deployment.time.movable_loop import MovableClock, MovableLoop
+from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.server.net.listeners import could_not_listen
+from pyredis_cluster.server.net.network import Network
+from pyredis_cluster.server.server import Server as RunningServer
+from pyredis_cluster.testing.clients.open_clients import OpenClients
+from pyredis_cluster.testing.direct.loop import BorrowableLoop
+from pyredis_cluster.testing.direct.network import DirectNetwork
+from pyredis_cluster.testing.loops import is_program_loop
+from pyredis_cluster.testing.simulation.programs import NoPrograms
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.profiles.profile import Profile
+    from pyredis_cluster.deployment.shapes.base import Deployment
+    from pyredis_cluster.execution.interfaces.control import Control
+    from pyredis_cluster.server.tls.certificates import Certificates
+    from pyredis_cluster.system import Clock as ServerClock
+    from pyredis_cluster.system import Programs
+
+MAX_LOG_LINES = 1000
+HOST = "127.0.0.1"
+
+
+class SharedResources:
+    """The event loop, network, clock, random generator and log that the servers of one test share."""
+
+    def __init__(
+        self, loop: asyncio.AbstractEventLoop, *, seed: int | None = None, profile: Profile | None = None
+    ) -> None:
+        self.loop = loop
+        """The loop for the servers. In real time, it is replaced below by a wrapper whose time can move."""
+        self.real_loop = loop
+        """The actual event loop, without that wrapper."""
+        self.profile = profile
+        """The hosted service that the servers emulate, if any."""
+        self.checked_profile: Profile | None = None
+        """The managed service that a provider check was testing against when the servers started, if any.
+
+        The servers then also offer the additional commands of that service.
+        """
+        self.configuration = NodeConfiguration()
+        """The sources that all servers have in common: the group's defaults, and the option `config_file`."""
+        self.sentinel_options = b""
+        """The lines of `config_file` that apply to sentinels."""
+        self.notes: Sequence[str] = ()
+        """Lines for the log of each server."""
+        self.random = random.Random(seed)
+        self.is_seeded = seed is not None
+        self.servers: list[RunningServer] = []
+        """The servers that were started. Stopped servers may have been removed from the list."""
+        self.programs: Programs | None = None
+        """Runs the scripts of sentinels. If this is None, they run as real processes."""
+        self.movable: MovableLoop | None = None
+        """The loop wrapper with which a test moves the servers' time; None in virtual time."""
+        self._shared_ports = SharedPorts()
+        if is_program_loop(loop):
+            self.network: Network = loop.network
+            self.clock: ServerClock = loop.clock
+            self.servers = loop.servers
+            self.programs = NoPrograms()
+            self.time = Clock(loop, self.clock, self.servers)
+            if seed is None:
+                self.random = loop.random
+        else:
+            self.movable = movable = MovableLoop(loop)
+            self.network = (
+                DirectNetwork(loop, self._crash_servers)
+                if isinstance(loop, BorrowableLoop)
+                else Network(loop)
+            )
+            self._shared_ports.watch(loop)
+            self.network.open_socket = self._shared_ports.open_socket
+            # Network faults, such as latency, also use the servers' clock.
+            self.loop = self.network.loop = movable.for_servers
+            self.clock = MovableClock(movable)
+            self.time = Clock(movable, self.clock, self.servers)
+        self.log: deque[str] = deque(maxlen=MAX_LOG_LINES)
+        """The latest lines of the logs of all servers. Each line begins with the port of its server."""
+        self.certificates: Certificates | None = None
+        """The certificates for TLS on all connections; None if the connections do not use TLS."""
+        self.control: Control | None = None
+        """Carries out FAULT commands that act on the whole group of servers."""
+        self.deployment: Deployment[Any] | None = None
+        self.clients = OpenClients()
+        self.command_replies: dict[object, dict[str, Any]] = {}
+        """The reply to COMMAND, as each kind of cluster client has parsed it."""
+        self.timeline = Timeline(self.loop.time)
+
+    @property
+    def is_time_moved(self) -> bool:
+        """Whether the servers' time differs from the event loop's, because a test has moved their clock."""
+        return self.movable is not None and self.movable.was_moved
+
+    def claim_ports(self, config: Config, previous: Config | None = None) -> None:
+        """Check the ports of a new server, except those that it had in its `previous` configuration.
+
+        Raises StartError if it cannot or must not use one of them.
+        """
+        ports = ports_of(config) if previous is None else list_new_ports(previous, config)
+        ports = [port for port in ports if port not in self._shared_ports.idle_ports]
+        if is_program_loop(self.real_loop):
+            return
+        addresses = config.words("bind")
+        for conflict in find_conflicts(addresses, ports):
+            if conflict.bind_error:
+                raise StartError(could_not_listen(conflict.host, conflict.port, conflict.bind_error))
+            if conflict.may_be_redis:
+                raise StartError(f"Port {conflict.port} is taken. {conflict} Stop it, or use another port.")
+            self.log.append(f"{conflict.port} {conflict}")
+            self._shared_ports.hold(addresses, [conflict.port])
+
+    def _crash_servers(self, error: BaseException) -> None:
+        """Stop all servers, so that no client sees the partial result of an interrupted command."""
+        for server in list(self.servers):
+            server.log.failure("A command was interrupted. Exiting, because its data may be damaged", error)
+            server.stopping.fail()
+
+    def set_time_back(self) -> None:
+        """Set the servers' time back to that of the event loop. Call this only while no server runs."""
+        if self.movable is not None:
+            self.movable.set_back()
+
+    def close(self) -> None:
+        """Close the network and reset the servers' time. Call this after all servers have ended."""
+        self.network.close()
+        self._shared_ports.close()
+        self.set_time_back()
