@@ -36,7 +36,7 @@ class Census:
         self._counted_ahead: dict[Node, dict[int, int]] = {}
 
     def count_ahead(self, slots: Sequence[int]) -> None:
-        """Count the unreported keys of many slots at once, for the next `holdings` of each slot.
+        """Count the unreported keys of many slots at once, for the next look at each slot.
 
         A node saves its configuration after each write with SETSLOT, so this is faster than slot by slot.
         The counts stay valid, because no client can add a key to a slot that is closed on a non-owner.
@@ -47,7 +47,14 @@ class Census:
 
     def holdings(self, slots: Sequence[int]) -> dict[int, list[Holding]]:
         """Return the state and key count of each slot on every primary."""
-        found = self._cluster.holdings(slots)
+        return self._add_unreported(self._cluster.holdings(slots))
+
+    def examine(self, slot: int) -> list[Holding]:
+        """Like `holdings` for one slot, but read its state on each primary again. Raises AdminError."""
+        return self._add_unreported({slot: self._cluster.examine(slot)})[slot]
+
+    def _add_unreported(self, found: dict[int, list[Holding]]) -> dict[int, list[Holding]]:
+        slots = list(found)
         for index, node in enumerate(self._cluster.primaries):
             unreported = [slot for slot in slots if self._must_import(node, slot)]
             counts = self._counted_ahead.get(node, {})

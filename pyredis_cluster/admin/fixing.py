@@ -94,8 +94,7 @@ class Fixer:
 
     def _examine(self, slot: int) -> list[Holding]:
         """Return the present state of a slot, which gossip may have changed, and warn of its risks."""
-        self._cluster.refresh_slot(slot)
-        holdings = self._census.holdings([slot])[slot]
+        holdings = self._census.examine(slot)
         self._checker.warn_of_risks(slot, holdings)
         return holdings
 

@@ -58,19 +58,26 @@ class LiveCluster(Topology):
 
         Returns their replies, with errors and lost connections among them.
         """
+        results = self._call_all_each(nodes, [words])
+        return [result if isinstance(result, UnreachableError) else result[0] for result in results]
+
+    def _call_all_each(
+        self, nodes: Sequence[Node], requests: Sequence[Sequence[Word]]
+    ) -> list[list[Reply] | UnreachableError]:
+        """Send the requests to all nodes, and only then wait for the replies of each."""
         lost: dict[Node, UnreachableError] = {}
         for node in nodes:
             try:
-                self.links[node].send([words])
+                self.links[node].send(requests)
             except UnreachableError as error:
                 lost[node] = error
-        replies: list[Reply | UnreachableError] = []
+        results: list[list[Reply] | UnreachableError] = []
         for node in nodes:
             try:
-                replies.append(lost.get(node) or self.links[node].receive(1)[0])
+                results.append(lost.get(node) or self.links[node].receive(len(requests)))
             except UnreachableError as error:
-                replies.append(error)
-        return replies
+                results.append(error)
+        return results
 
     def databases(self, node: Node) -> list[int]:
         """The databases of a node that have keys; always [0] for nodes that have only database 0.
@@ -106,10 +113,7 @@ class LiveCluster(Topology):
         """
         if database:
             requests = [("SELECT", database), *requests, ("SELECT", 0)]
-        replies = self.call_all(node, requests)
-        for reply in replies:
-            if isinstance(reply, ReplyError):
-                raise reply
+        replies = _without_errors(self.call_all(node, requests))
         return replies[1:-1] if database else replies
 
     def views(self) -> list[list[Node]]:
@@ -121,25 +125,32 @@ class LiveCluster(Topology):
         for node, view in zip(self.nodes, self.views(), strict=True):
             node.update(_itself(view, node.address))
 
-    def refresh_slot(self, slot: int) -> None:
-        """Read the epoch and the state of one slot on each primary again. Raises AdminError.
+    def examine(self, slot: int) -> list[Holding]:
+        """Read the epoch, and the state and key count of one slot, from each primary. Raises AdminError.
 
         If any of them reports a failover, read everything from all nodes.
         """
         primaries = self.primaries
         replica_ids = {node.node_id for node in self.nodes if node.is_replica}
-        replies = self.call_each(primaries, "CLUSTER", "NODES")
-        for node, reply in zip(primaries, replies, strict=True):
-            if isinstance(reply, AdminError):
-                raise reply
-            view = SlotView(text_of(reply), slot)
+        results = self._call_all_each(primaries, [("CLUSTER", "NODES"), ("CLUSTER", "COUNTKEYSINSLOT", slot)])
+        holdings = []
+        for node, result in zip(primaries, results, strict=True):
+            if isinstance(result, UnreachableError):
+                raise result
+            text, count = _without_errors(result)
+            view = SlotView(text_of(text), slot)
             newer = _itself(view.myself(), node.address)
             if newer.is_replica or view.primary_ids() & replica_ids:
                 self.refresh()
-                return
+                return self.holdings([slot])[slot]
             node.update_slot(newer, slot)
             if slot in node.importing and view.is_owner(node.importing[slot]):
                 node.confirmed_imports.add(slot)
+            holdings.append(Holding(node, slot, count if isinstance(count, int) else 0))
+        # These counts cover only database 0.
+        if any(database != 0 for node in primaries for database in self.databases(node)):
+            return self.holdings([slot])[slot]
+        return holdings
 
     def holdings(self, slots: Sequence[int]) -> dict[int, list[Holding]]:
         """The state and key count of each slot on every primary. Raises ReplyError, UnreachableError."""
@@ -158,6 +169,14 @@ class LiveCluster(Topology):
         """Close all connections."""
         for link in self.links.values():
             link.close()
+
+
+def _without_errors(replies: list[Reply]) -> list[Reply]:
+    """Return the replies, or raise the first ReplyError among them."""
+    for reply in replies:
+        if isinstance(reply, ReplyError):
+            raise reply
+    return replies
 
 
 def text_of(reply: object) -> str:

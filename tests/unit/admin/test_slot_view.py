@@ -7,7 +7,6 @@ from dataclasses import replace
 import pytest
 
 from pyredis_cluster.admin.errors import AdminError
-from pyredis_cluster.admin.holdings import Holding
 from pyredis_cluster.admin.open_slots import plan_open_slot
 from pyredis_cluster.admin.slot_view import SlotView
 from pyredis_cluster.admin.steps import AwaitEpoch, MoveSlot, Step
@@ -52,14 +51,23 @@ class OpenSlot:
         self.fake = FakeCluster([self.source, self.target, self.replica])
 
     def plan(self) -> list[Step]:
-        self.fake.live.refresh_slot(5)
-        return acts(plan_open_slot(5, [Holding(each, 5, 1) for each in self.fake.live.primaries]).steps)
+        return acts(plan_open_slot(5, self.fake.live.examine(5)).steps)
 
 
 def test_an_intact_move_is_finished_without_setting_its_marks_again() -> None:
     slot = OpenSlot()
     assert slot.plan() == [MoveSlot(slot.source, slot.target, 5, is_open=True)]
-    assert slot.fake.sent == ["7001 CLUSTER NODES", "7002 CLUSTER NODES"]
+
+
+def test_each_primary_is_asked_once_for_a_slot_and_no_replica() -> None:
+    slot = OpenSlot()
+    slot.plan()
+    assert [text for text in slot.fake.sent if "SELECT" not in text] == [
+        "7001 CLUSTER NODES",
+        "7001 CLUSTER COUNTKEYSINSLOT 5",
+        "7002 CLUSTER NODES",
+        "7002 CLUSTER COUNTKEYSINSLOT 5",
+    ]
 
 
 def test_a_target_with_a_lower_epoch_waits_for_that_of_the_source() -> None:
@@ -83,6 +91,6 @@ def test_a_failover_is_noticed_before_the_old_primary_knows_of_it() -> None:
     slot.fake.links[slot.replica].replies["CLUSTER NODES"] = [
         f"{promoted.node_id} 127.0.0.1:7003@17003 myself,master - 0 0 3 connected 4-5\n".encode()
     ]
-    slot.fake.live.refresh_slot(5)
+    slot.fake.live.examine(5)
     assert not slot.replica.is_replica
     assert slot.replica.slots == {4, 5}
