@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from pyredis_cluster.deployment.saved_data.conf_files import NodeLine
 from pyredis_cluster.deployment.saved_data.server import SavedServer, Shards
@@ -48,3 +48,16 @@ class SavedCluster:
                 members = [other for other in self.nodes if primary_ids[other] == node_id]
                 shards[server] = [other for other in members if other is not server]
         return shards
+
+
+def find_copying_nodes(servers: Sequence[SavedServer]) -> Shards:
+    """Return the shards of `up`, also those whose primary has lost its id. Its replicas still copy it."""
+    cluster = SavedCluster(servers)
+    shards = cluster.find_shards()
+    grouped = set(shards).union(*shards.values())
+    by_port = {server.port: server for server in servers}
+    for server, conf in cluster.nodes.items():
+        line = cluster.lines.get(conf.myself.shard)
+        if server not in grouped and line is not None and line.port in by_port:
+            shards.setdefault(by_port[line.port], []).append(server)
+    return shards

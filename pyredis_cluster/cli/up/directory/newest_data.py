@@ -19,12 +19,12 @@ from pyredis_cluster.cli.up.config.layers import node_config
 from pyredis_cluster.cli.up.config.sentinels import read_roles, write_roles
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.deployment.file_backup import copy_file
-from pyredis_cluster.deployment.saved_data.cluster_roles import SavedCluster
+from pyredis_cluster.deployment.saved_data.cluster_roles import find_copying_nodes
 from pyredis_cluster.deployment.saved_data.conf_files import UpRecord, read_conf_files
 from pyredis_cluster.deployment.saved_data.files import find_files
 from pyredis_cluster.deployment.saved_data.progress import SavedData, find_newer_snapshot, read_saved_data
 from pyredis_cluster.deployment.saved_data.replication_roles import find_shards_of_up
-from pyredis_cluster.deployment.saved_data.server import SavedServer, Shards
+from pyredis_cluster.deployment.saved_data.server import SavedServer
 from pyredis_cluster.server.storage.files import exists
 
 if TYPE_CHECKING:
@@ -41,23 +41,21 @@ def keep_newest_data(
     The files of the servers on `running_ports` are left alone. Raises OSError and UpError.
     """
     server_plans = [plan for plan in plans if not plan.is_sentinel]
-    if len(server_plans) < 2:
+    ended_plans = [plan for plan in server_plans if plan.port not in running_ports]
+    if len(server_plans) < 2 or not ended_plans:
         return []
-    ended_plans = [plan for plan in plans if plan.is_sentinel or plan.port not in running_ports]
-    servers, monitor = read_roles(options, ended_plans)
-    if not servers:
-        return []
+    servers, monitor = read_roles(options, ended_plans + [plan for plan in plans if plan.is_sentinel])
     dump_paths = {}
-    for server, plan in zip(servers, [plan for plan in ended_plans if not plan.is_sentinel], strict=True):
+    for server, plan in zip(servers, ended_plans, strict=True):
         config = node_config(options, plan)
         _add_files(server, config)
         dump_paths[server] = Path(config.path("dbfilename"))
 
     if options.shape.is_cluster:
-        shards = _find_cluster_shards(servers)
+        shards = find_copying_nodes(servers)
     else:
         record = UpRecord(options.host, options.monitoring.master_name, bool(options.shape.endpoint))
-        shards = find_shards_of_up(servers, monitor, record, are_all=len(servers) == len(server_plans))
+        shards = find_shards_of_up(servers, monitor, record, are_all=ended_plans == server_plans)
     notes: list[str] = []
     for primary, replicas in shards.items():
         notes += _use_newest_snapshot(options.host, primary, replicas, dump_paths[primary])
@@ -75,19 +73,6 @@ def _add_files(server: SavedServer, config: Config) -> None:
     server.aof = files.aof
     if config.flag("cluster-enabled") and exists(path := config.path("cluster-config-file")):
         server.nodes_conf = next(iter(read_conf_files([Path(path)]).nodes), None)
-
-
-def _find_cluster_shards(servers: Sequence[SavedServer]) -> Shards:
-    """Return the shards, also those whose primary has lost its id. Its replicas copy it nevertheless."""
-    cluster = SavedCluster(servers)
-    shards = cluster.find_shards()
-    by_port = {server.port: server for server in servers}
-    grouped = {*shards, *[replica for replicas in shards.values() for replica in replicas]}
-    for server, conf in cluster.nodes.items():
-        line = cluster.lines.get(conf.myself.shard)
-        if server not in grouped and line is not None and line.port in by_port:
-            shards.setdefault(by_port[line.port], []).append(server)
-    return shards
 
 
 def _use_newest_snapshot(
