@@ -15,6 +15,7 @@ import pytest
 from pyredis_cluster import Server, StartError
 from tests.deployment.drivers import RefusedError, ask, version_arguments
 from tests.support.detached import DetachedUp
+from tests.support.program import wait_until
 from tests.support.wire import ConnectionClosedError
 
 pytestmark = pytest.mark.level(2)
@@ -90,6 +91,10 @@ class Rehearsal:
         other = self.ports[self.ports.index(port) - 1]
         reply = self.send(other, "FAULT", "NODE", port, action, *options)
         self.has_changed |= "OK" in reply or "cannot be started" in reply
+        if "connection closed" in reply:  # The node has restarted itself. Its start may fail.
+            self.has_changed = True
+            with contextlib.suppress(AssertionError):
+                wait_until(lambda: is_serving(port), limit_s=3)
 
     def find_copy(self):
         """Return the first copy that the user was told of, or None."""
@@ -132,6 +137,12 @@ class RehearsalInPython(Rehearsal):
             with contextlib.suppress(StartError):
                 self.server.restart(**arguments)
             self.has_changed = True
+
+
+def is_serving(port):
+    with contextlib.suppress(*NODE_ERRORS):
+        return ask(port, "PING") == b"PONG"
+    return False
 
 
 def save_keys(ports):
