@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Collection, Sequence, Set
 from typing import Final, NamedTuple
 
 from pyredis_cluster.config.directives import find
@@ -57,6 +57,12 @@ def list_subjects(text: bytes) -> set[LineKey]:
     """Return the key of each user, renamed command and module in `text`."""
     keys = [key for line in text.split(b"\n") for key in list_keys(split_line(line))]
     return {key for key in keys if isinstance(key, tuple)}
+
+
+def select_lines(text: bytes, names: Collection[str]) -> bytes:
+    """Return the lines of the directives with these canonical `names`."""
+    lines = text.split(b"\n")
+    return b"\n".join(line for line in lines if any(key in names for key in list_keys(split_line(line))))
 
 
 def drop_lines(text: bytes, keys: Set[LineKey]) -> bytes:

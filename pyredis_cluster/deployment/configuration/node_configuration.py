@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from pyredis_cluster.commands.config_checks import check_user_line, is_command, is_sentinel_command
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.errors import ConfigFileError, ConfigFileUnreadableError
-from pyredis_cluster.config.layers import Layer, LineKey, list_keys, list_subjects, split_line
+from pyredis_cluster.config.layers import Layer, LineKey, list_subjects, select_lines
 from pyredis_cluster.config.loader import Loader, make_sentinel
 from pyredis_cluster.config.plain_text import as_utf8
 from pyredis_cluster.deployment.configuration.changes import NO_OVERRIDES, Overrides, list_replaced
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
 
 _DEFAULT_USER: Final = ("user", b"default")
-_LOGINS: Final[frozenset[LineKey]] = frozenset(("user", "requirepass", "masteruser", "masterauth"))
+_LOGINS: Final = frozenset(("user", "requirepass", "masteruser", "masterauth"))
 _NOT_SHARED: Final = PER_NODE - {"bind", "dir"}
 """`dir` is replaced only after loading, because relative paths start there."""
 
@@ -113,8 +113,7 @@ class NodeConfiguration:
             return inherited
         if overrides.has_version and (names := list_refused_names(content, inherited.version)):
             raise refuse_rewritten_file(names, inherited)
-        own = Layer(f"file {self.files.own_path}", content, omits=self._list_outdated(content, inherited))
-        config = self._load(overrides, own)
+        config = self._load(overrides, self._make_own_layer(content, inherited))
         if not self.is_kept:
             _drop_deleted_users(config, content)
         return config
@@ -127,11 +126,8 @@ class NodeConfiguration:
         """Build the configuration with only the logins of the node's own file, which any version accepts."""
         inherited = self.build_inherited()
         content = self._read_own_file((), inherited)
-        logins = [line for line in content.split(b"\n") if _LOGINS.intersection(list_keys(split_line(line)))]
-        own = Layer(
-            f"file {self.files.own_path}", b"\n".join(logins), omits=self._list_outdated(content, inherited)
-        )
-        return self._load(NO_OVERRIDES, own)
+        own = self._make_own_layer(content, inherited)
+        return self._load(NO_OVERRIDES, own._replace(text=select_lines(content, _LOGINS)))
 
     def edit_own_file(self, overrides: Overrides, changed: Collection[str]) -> None:
         """Remove the lines that would override the `changed` directives. Raises OSError, too."""
@@ -199,10 +195,10 @@ class NodeConfiguration:
 
         changed = list_replaced(overrides.directives)
         given = changed | list_overridden(self.directives)
-        given_or_optional = given | list_subjects(self.options)
+        given_anywhere = given | list_subjects(self.options)
         shared = [
             Layer(MAPPING, format_directives(defaults, version), omits=given),
-            Layer(path=self._shared_path, omits=given_or_optional, ignores=_NOT_SHARED | self.ignored),
+            Layer(path=self._shared_path, omits=given_anywhere, ignores=_NOT_SHARED | self.ignored),
         ]
         options = [
             Layer(COMMAND_LINE, self.options, omits=given, ignores=_NOT_SHARED),
@@ -239,6 +235,9 @@ class NodeConfiguration:
             keys.add(_DEFAULT_USER)  # A rewrite has added this line, with the old password.
         return remove_lines(content, keys) if keys else content
 
+    def _make_own_layer(self, content: bytes, inherited: Config) -> Layer:
+        return Layer(f"file {self.files.own_path}", content, omits=self._list_outdated(content, inherited))
+
     def _list_outdated(self, content: bytes, inherited: Config) -> set[LineKey]:
         """Return the keys of the lines in the node's own file that must have no effect."""
         if not self.is_kept:
@@ -251,9 +250,7 @@ class NodeConfiguration:
         has_old_format = not has_only_changes(content)
         if has_old_format:
             keys.update(("user", user[0]) for user in inherited.users)
-        if has_old_format or any(
-            "requirepass" in list_keys(split_line(line)) for line in self.options.split(b"\n")
-        ):
+        if has_old_format or select_lines(self.options, {"requirepass"}):
             keys.add(_DEFAULT_USER)
             if not inherited.data("masterauth"):
                 keys.update(("masterauth", "masteruser"))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
@@ -37,11 +37,6 @@ def directive_name(line: bytes) -> str:
     name = (split_words(line) or [b""])[0]
     directive = find(name)
     return directive.name if directive is not None else name.decode("utf-8", "replace").lower()
-
-
-def select_lines(lines: bytes, names: Collection[str]) -> bytes:
-    """Return the configuration lines of the directives with these canonical `names`."""
-    return b"\n".join(line for line in lines.split(b"\n") if directive_name(line) in names)
 
 
 def is_reset(line: bytes) -> bool:

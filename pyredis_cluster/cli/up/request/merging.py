@@ -12,13 +12,13 @@ from pyredis_cluster.cli.up.config.directives import (
     RefusedLineError,
     directive_name,
     is_reset,
-    select_lines,
 )
 from pyredis_cluster.cli.up.config.layers import shared_config
 from pyredis_cluster.cli.up.directive_paths import included_files
 from pyredis_cluster.cli.up.directory.last_start import LastStart
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.config.layers import select_lines
 from pyredis_cluster.deployment.configuration.directives import VERSION_DIRECTIVES
 from pyredis_cluster.deployment.own_addresses import select_own_addresses
 from pyredis_cluster.protocol.words import split_words
