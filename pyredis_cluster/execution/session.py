@@ -180,7 +180,8 @@ class Session(Client):
     @property
     def waits_in_fault(self) -> bool:
         """Whether the client waits for the result of FAULT, so that the operation must not close it."""
-        return self.blocked is not None and self.blocked.entry.command.name.startswith("fault|")
+        # As Redis 6.2, the name does not include the subcommand.
+        return self.blocked is not None and self.blocked.entry.command.name.partition("|")[0] == "fault"
 
     def time_us(self, *, anew: bool = False) -> int:
         """The Unix time in microseconds for TIME. It stands still in a transaction, unless read `anew`."""

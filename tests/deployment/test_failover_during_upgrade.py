@@ -76,3 +76,9 @@ def test_fault_failover_ends_before_the_old_primary_is_upgraded(hosting, tmp_pat
         group.wait()
         assert ask(new, "SET", "order", 1) == b"OK"
         assert ask(old, "GET", "cart") == b"3 apples"
+
+
+@pytest.mark.level(2)
+def test_sentinels_do_not_disconnect_the_client_that_has_asked_redis_6_2_for_the_failover():
+    with SentinelGroup(redis_version="6.2", config={"enable-fault-command": True}) as group:
+        assert ask(group.primary.port, "FAULT", "FAILOVER") == b"OK"

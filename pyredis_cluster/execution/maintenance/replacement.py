@@ -105,7 +105,5 @@ def drain(server: ServerState, grace_s: int, done: Callable[[int], object]) -> N
 
 
 def _is_application(session: Session) -> bool:
-    """Whether a client is neither a replication link nor waiting for the result of FAULT NODE."""
-    if session.blocked is not None and session.blocked.entry.command.name == "fault|node":
-        return False
-    return not (session.gate & GATE_REPLICA or session.obeys)
+    """Whether a client is neither a replication link nor waiting for the result of FAULT."""
+    return not (session.waits_in_fault or session.gate & GATE_REPLICA or session.obeys)
