@@ -73,6 +73,17 @@ def test_a_repeated_rehearsal_in_a_folder_ends_as_the_first_and_keeps_its_keys(t
             server.run("SET", "c", 1)
 
 
+def test_the_safety_copy_has_the_writes_that_followed_an_earlier_rollback(tmp_path):
+    with Server(redis_version="7.2", config=AOF | {"dir": str(tmp_path)}) as server:
+        server.restart(redis_version="6.2")
+        server.run("SET", "after", 1)
+    with Server(redis_version="6.2", config=AOF | {"dir": str(tmp_path)}) as server:
+        server.restart(redis_version="7.2")
+    (folder,) = tmp_path.glob("safety-copies/*/appendonlydir-6.2")
+    with Server(load=folder) as server:
+        assert list_keys(server) == [b"after"]
+
+
 def test_7_0_skips_the_payloads_in_an_aof_of_7_2():
     with Server(redis_version="7.0", config=AOF) as server:
         server.restart(redis_version="7.2")

@@ -16,6 +16,7 @@ from pyredis_cluster.deployment.saved_data.files import find_named_files, get_fi
 from pyredis_cluster.deployment.saved_data.history import HISTORY_FILE
 from pyredis_cluster.persistence.rdb.form import rdb_at_once
 from pyredis_cluster.persistence.rdb.header_fields import measure_header
+from pyredis_cluster.server.aof.rollback import ROLLBACK_SUFFIX
 from pyredis_cluster.server.storage.dump_time import HEAD_BYTES
 from pyredis_cluster.server.storage.files import exists, force_to_disk
 from pyredis_cluster.server.storage.import_log import IMPORT_LOG_NAME
@@ -99,6 +100,8 @@ def _list_files(folder: NodeFolder, all_names: Iterable[Directives]) -> Iterator
     for names in all_names:
         saved = find_named_files(folder.path, names)
         yield from saved.list_aof_files()
+        after_rollback = {**names, "appenddirname": names["appenddirname"] + ROLLBACK_SUFFIX}
+        yield from find_named_files(folder.path, after_rollback).list_aof_files()
         if saved.dump is not None:
             yield saved.dump
         if exists(str(nodes_conf := folder.path / names["cluster-config-file"])):

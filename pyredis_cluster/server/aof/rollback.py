@@ -17,7 +17,7 @@ from pyredis_cluster.server.errors import StartError
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
-_SUFFIX: Final = "-6.2"
+ROLLBACK_SUFFIX: Final = "-6.2"
 
 
 def avoid_newer_aof(server: Server, directory: AofDirectory) -> None:
@@ -27,7 +27,7 @@ def avoid_newer_aof(server: Server, directory: AofDirectory) -> None:
     if directory.manifest.is_empty or directory.is_of_redis_6:
         return
     ignored = directory.name
-    directory.suffix = _SUFFIX
+    directory.suffix = ROLLBACK_SUFFIX
     if server.config.flag("appendonly"):
         server.log.warning(
             f"Redis 6.2 does not load the AOF that a later version has left in {ignored}. "
@@ -48,7 +48,7 @@ def claim_aof(server: Server, directory: AofDirectory) -> None:
 def _empty_second_directory(server: Server) -> None:
     """Remove the AOF of an earlier rollback, because a real upgrade leaves 6.2 no file."""
     second = AofDirectory(server.config, server.disk, server.log)
-    second.suffix = _SUFFIX
+    second.suffix = ROLLBACK_SUFFIX
     try:
         second.load_manifest()
     except StartError:
