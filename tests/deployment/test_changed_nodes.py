@@ -222,10 +222,11 @@ def test_masterauth_replaces_the_line_that_valkey_has_rewritten(tmp_path):
 
 @pytest.mark.level(2)
 def test_redis_6_2_refuses_the_rewritten_file_of_a_server_or_sentinel_until_the_newer_line_is_removed():
-    with SentinelGroup(replicas=0, sentinels=1) as group:
+    with SentinelGroup(replicas=0, sentinels=2) as group:
         group.primary.run("CONFIG", "REWRITE")
+        group.sentinels[0].run("SENTINEL", "FLUSHCONFIG")
         for node in group.nodes:
-            with pytest.raises(ValueError, match="latency-tracking-info-percentiles"):
+            with pytest.raises(ValueError, match="remove `latency-tracking-info-percentiles`"):
                 node.restart(redis_version="6.2")
             assert node.is_up
             node.restart(redis_version="6.2", config={"latency-tracking-info-percentiles": []})

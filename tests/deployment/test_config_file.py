@@ -210,6 +210,13 @@ def test_a_file_is_refused_if_sentinels_may_not_send_info(write_conf):
         SentinelGroup(config_file=write_conf("user default on nopass ~* &* +@all -info"))
 
 
+def test_the_refusal_names_the_permissions_that_sentinels_lack(write_conf):
+    with pytest.raises(
+        ValueError, match=r"`app` may not run SUBSCRIBE .* needs the rule `&__sentinel__:hello`"
+    ):
+        SentinelGroup(config_file=write_conf("user default off", "user app on >secret ~* +@all"))
+
+
 def test_missing_files_are_found_beside_the_file(write_conf, tmp_path):
     (tmp_path / "conf.d").mkdir()
     (tmp_path / "conf.d" / "more.conf").write_text("hz 20")

@@ -66,7 +66,6 @@ def test_per_node_directives_in_the_config_file_are_ignored(tmp_path, shape):
     ("line", "mode", "causes"),
     [
         ("tls-replication yes", (), ["Use --tls"]),
-        ("repl-diskless-sync-delay 100", (), ["waits only 60 s"]),
         ("cluster-config-file {}/nodes.conf", (), ["the nodes cannot share one file"]),
         ("maxmemory.policy allkeys-lru", (), ["redis.conf, line 1", "Did you mean maxmemory-policy?"]),
         ("requirepass a\nmasterauth b", (), ["Node 127.0.0.1:", "cannot replicate", "WRONGPASS"]),

@@ -50,7 +50,7 @@ def is_in_file(line: SourceLine | None) -> bool:
     return line is not None and line.source.startswith("file ")
 
 
-def refuse_rewritten_file(names: Sequence[str], config: Config) -> ConfigurationError:
+def refuse_rewritten_file(names: Sequence[str], config: Config, *, is_kept: bool) -> ConfigurationError:
     """Return the error for a rewritten file with these `names`, which the version of `config` refuses."""
     remedies = []
     for name in names:
@@ -60,7 +60,10 @@ def refuse_rewritten_file(names: Sequence[str], config: Config) -> Configuration
             remedies.append(f"set `{directive.name}`")
         else:
             remedies.append(f"remove `{name}` (config={{{name!r}: []}}, or UNSET in FAULT)")
-    return ConfigurationError(
+    message = (
         f"{config.product} {config.release} refuses the node's configuration file, to which a rewrite has"
         f" added {', '.join(names)}. In the same start, {' and '.join(remedies)}"
     )
+    if is_kept:
+        message += f". Or stop the node, and delete the lines that mention them in {config.config_file}"
+    return ConfigurationError(message)

@@ -13,6 +13,8 @@ from pyredis_cluster.execution.acl.users import Users, list_plain_passwords
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
+_HELLO_CHANNEL: Final = "__sentinel__:hello"
+
 CLIENTS: Final = ("GET", "SET", "INFO", "CLUSTER SLOTS", "CLUSTER NODES", "CLUSTER INFO")
 """Commands that a client needs if it connects in one of the ways that `up` prints."""
 REPLICAS: Final = ("PING", "REPLCONF", "PSYNC")
@@ -25,8 +27,8 @@ SENTINELS: Final = (
     "SLAVEOF",
     "CONFIG REWRITE",
     "CLIENT KILL",
-    "SUBSCRIBE __sentinel__:hello",
-    "PUBLISH __sentinel__:hello",
+    f"SUBSCRIBE {_HELLO_CHANNEL}",
+    f"PUBLISH {_HELLO_CHANNEL}",
 )
 """Commands that a sentinel sends to the servers that it watches."""
 
@@ -106,8 +108,19 @@ class Accounts:
         """Like `choose`, but the nodes that `needed_by` names, such as "sentinels", need all `commands`."""
         login = self.choose(commands, user)
         if self.are_loaded and not self.allows(login, commands):
-            raise missing_user_error(needed_by, commands)
+            raise self.explain_refusal(login, commands, needed_by)
         return login
+
+    def explain_refusal(self, login: Login, commands: Sequence[str], needed_by: str) -> LoginError:
+        """Return the error for nodes, such as "replicas", whose best `login` may not run all `commands`."""
+        message = f"The {needed_by} need a user who may run {', '.join(commands)}."
+        refused = [command for command in commands if not self.allows(login, [command])]
+        if len(refused) == len(commands):
+            return LoginError(f"{message} Define such an ACL user with a plain-text password.")
+        message += f" The user `{login.user or 'default'}` may not run {', '.join(refused)}."
+        if any(command.endswith(_HELLO_CHANNEL) for command in refused):
+            message += f" From Redis 7.0 on, a user needs the rule `&{_HELLO_CHANNEL}` for that channel."
+        return LoginError(message)
 
     def allows(self, login: Login, commands: Sequence[str]) -> bool:
         """Whether this login is accepted, and may run all `commands`."""
@@ -169,14 +182,6 @@ class Accounts:
             if user.accepts(password):
                 return password.decode("utf-8", "surrogateescape")
         return None
-
-
-def missing_user_error(needed_by: str, commands: Sequence[str]) -> LoginError:
-    """Return the error for nodes, such as "replicas", that have no user who may run their `commands`."""
-    return LoginError(
-        f"The {needed_by} need a user who may run {', '.join(commands)}. Define such an ACL user with a"
-        " plain-text password."
-    )
 
 
 def load_users(config: Config) -> Users:

@@ -112,7 +112,7 @@ class NodeConfiguration:
         if not content:
             return inherited
         if overrides.has_version and (names := list_refused_names(content, inherited.version)):
-            raise refuse_rewritten_file(names, inherited)
+            raise refuse_rewritten_file(names, inherited, is_kept=self.is_kept)
         config = self._load(overrides, self._make_own_layer(content, inherited))
         if not self.is_kept:
             _drop_deleted_users(config, content)

@@ -16,7 +16,6 @@ from pyredis_cluster.deployment.configuration.login import (
     Accounts,
     Login,
     LoginError,
-    missing_user_error,
     read_accounts,
 )
 
@@ -64,7 +63,7 @@ def _choose_replica_login(config: Config, has_replicas: bool) -> Login:
         raise LoginError(f"{describe_line(config.origins['masteruser'])}: there is no such user")
     login = accounts.choose(REPLICAS, user)
     if not may_sync(config, accounts, login):
-        raise missing_user_error("replicas", REPLICAS)
+        raise accounts.explain_refusal(login, REPLICAS, "replicas")
     return login.for_node()
 
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Sequence, Set
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.config.directives import names_in_files
+from pyredis_cluster.config.directives import find, names_in_files
 from pyredis_cluster.config.layers import LineKey, drop_lines, list_keys, split_line
 from pyredis_cluster.config.rewrite import rewritten
 from pyredis_cluster.protocol.words import split_words
@@ -93,9 +93,11 @@ def remove_lines(content: bytes, keys: Set[LineKey]) -> bytes:
 
 def list_refused_names(content: bytes, version: Version) -> list[str]:
     """Return the directives for which `version` would refuse a real server's file in place of this one."""
-    lines = [line for line in content.split(b"\n") if line.startswith(_NEWER_NAMES)]
-    names = [name.decode("utf-8", "replace") for line in lines for name in _parse_newer_names(line)]
-    return [name for name in names if name not in names_in_files(version)]
+    names = []
+    for line in content.split(b"\n"):
+        names += _parse_newer_names(line) if line.startswith(_NEWER_NAMES) else split_line(line)[:1]
+    directives = {name.decode().lower() for name in names if find(name) is not None}
+    return sorted(directives - names_in_files(version).keys())
 
 
 def _format_newer_names(names: Sequence[bytes]) -> list[bytes]:

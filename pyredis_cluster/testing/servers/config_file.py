@@ -24,7 +24,6 @@ from pyredis_cluster.deployment.configuration.login import (
     SENTINELS,
     Login,
     LoginError,
-    missing_user_error,
     read_accounts,
 )
 from pyredis_cluster.deployment.configuration.node_configuration import FileReport, NodeConfiguration
@@ -135,7 +134,7 @@ class SharedFile:
         self._require_commands("sentinels", "INFO")
         accounts = read_accounts(self._config)
         if accounts.are_loaded and not accounts.allows(login, ["INFO"]):
-            raise missing_user_error("sentinels", SENTINELS)
+            raise accounts.explain_refusal(login, SENTINELS, "sentinels")
 
     def _require_commands(self, needed_by: str, *commands: str) -> None:
         """Raise ValueError if the file renames one of the `commands` that these nodes send at their start."""
@@ -147,7 +146,7 @@ class SharedFile:
         """Return `error` with the place where the users are defined, and the `argument` that helps."""
         line = self._find_line("aclfile")
         place = describe_line(line) if line else self._path
-        return LoginError(f"{place}: {error} Or pass {argument}")
+        return LoginError(f"{place}: {error} To choose the login yourself, pass {argument}")
 
     def format_for_sentinels(self) -> bytes:
         """Return the lines that the sentinels get, besides `bind`."""
