@@ -100,6 +100,8 @@ CLEAR = {
     | {"2/nodes.conf": IMPORTING, "2/dump.rdb": STALE},
     "abandoned import": {"1/nodes.conf": FORMER, "1/dump.rdb": BOTH}
     | {"2/nodes.conf": IMPORTING, "2/dump.rdb": dump(key("{a}deleted"))},
+    "two primaries of up": {"cluster.json": b'{"primaries": 1}', "1/redis.conf": b"", "2/redis.conf": b""}
+    | {"1/dump.rdb": BOTH, "2/dump.rdb": STALE},
 }
 UNCLEAR = {
     "copy beside dump.rdb": ({"dump.rdb": BOTH, "old.rdb": dump(key("deleted"))}, "which data files"),
@@ -114,11 +116,6 @@ UNCLEAR = {
     "AOF despite redis.conf": (AOF | {"dump.rdb": STALE, "redis.conf": b"appendonly no"}, "two versions"),
     "only replicas": (
         {"1/dump.rdb": BOTH, "1/r.conf": REPLICA_OF, "2/dump.rdb": dump(), "2/r.conf": REPLICA_OF},
-        "two versions",
-    ),
-    "two primaries of up": (
-        {"cluster.json": b'{"primaries": 1}', "1/redis.conf": b"", "2/redis.conf": b""}
-        | {"1/dump.rdb": dump(key("a")), "2/dump.rdb": dump(key("b"))},
         "two versions",
     ),
     "copy of a node": (

@@ -47,11 +47,11 @@ def choose_servers(
         return _choose_in_cluster(root, cluster) | {server: Role() for server in others if server.data_files}
     record = others[0].up_record
     if record is None or len({server.folder.parent for server in others}) > 1:
-        return _choose_outside_cluster(root, others, find_primaries(root, others, monitors), Role())
+        return _choose_outside_cluster(root, others, find_primaries(root, others, monitors))
     shards = find_shards_of_up(others, find_newest_monitors(monitors).get(record.master_name), record)
     _use_newest_dumps(shards, skip_reasons)
-    # The servers of `up` are one shard. If two are primaries, they must have the same data.
-    return _choose_outside_cluster(root, others, shards, Role(record.master_name))
+    # The servers of `up` are one shard. If the files name several primaries, the first one counts.
+    return _choose_outside_cluster(root, others, list(shards)[:1])
 
 
 def _use_newest_dumps(shards: Shards, skip_reasons: dict[Path, str]) -> None:
@@ -122,9 +122,9 @@ def _get_ids(conf: NodesConf) -> set[str]:
 
 
 def _choose_outside_cluster(
-    root: Path, servers: Sequence[SavedServer], primaries: Iterable[SavedServer], role: Role
+    root: Path, servers: Sequence[SavedServer], primaries: Iterable[SavedServer]
 ) -> dict[SavedServer, Role]:
-    if chosen := {server: role for server in primaries if server.data_files}:
+    if chosen := {server: Role() for server in primaries if server.data_files}:
         return chosen
     replicas = [server for server in servers if server.data_files and server.primary_address]
     if not replicas:
