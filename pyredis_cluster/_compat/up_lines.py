@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from importlib import import_module
 from typing import Any
 
@@ -14,7 +13,7 @@ def fixed_lines(node: Any) -> list[bytes]:
     return [
         b"port %d" % plain_port,
         b"tls-port %d" % tls_port,
-        b"dir " + quote_word(os.fsencode(node.directory)),
+        b"dir " + quote_word(str(node.directory).encode(errors="surrogateescape")),
         *(name + b' ""' for name in (b"pidfile", b"logfile", b"unixsocket")),
         b"daemonize no",
         b"supervised no",
