@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.execution.clients.line import TOTALS_SINCE
@@ -39,6 +40,8 @@ class Clients:
         self._state = server.state
         self._log = server.log
         self.connections: dict[ClientConnection, None] = {}
+        self.on_connect: Callable[[], None] | None = None
+        """Called for each new client, before its first request."""
         self.admission = Admission(server.state, server.log)
         self.output_limits = OutputLimits(server.state, server.log, describe)
         self.keepalive_s = 0
@@ -64,6 +67,8 @@ class Clients:
 
     def connected(self, connection: ClientConnection, session: Session, transport: asyncio.Transport) -> None:
         """Register a new client, and store its address and other data about the connection."""
+        if self.on_connect is not None:
+            self.on_connect()
         self.connections[connection] = None
         peer, own = transport.get_extra_info("peername"), transport.get_extra_info("sockname")
         sock = transport.get_extra_info("socket")

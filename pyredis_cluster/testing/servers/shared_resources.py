@@ -131,6 +131,18 @@ class SharedResources:
             server.log.failure("A command was interrupted. Exiting, because its data may be damaged", error)
             server.stopping.fail()
 
+    def suspend_timers(self) -> None:
+        """Run no timers of the servers until `resume_timers`. Their clock goes on. Not for virtual time."""
+        assert self.movable is not None
+        self.movable.suspend_timers(True)
+
+    def resume_timers(self) -> None:
+        """Run the timers again. No server takes the silence of the others for a failure."""
+        assert self.movable is not None
+        for server in self.servers:
+            server.clock_moved()
+        self.movable.suspend_timers(False)
+
     def set_time_back(self) -> None:
         """Set the servers' time back to that of the event loop. Call this only while no server runs."""
         if self.movable is not None:
