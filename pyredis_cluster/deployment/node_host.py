@@ -64,6 +64,10 @@ class NodeHost(ABC, Generic[MemberT]):
     def release_added_nodes(self) -> None:
         """Release the ports from `new_node` and `reserve_port`, which no node has after a reset."""
 
+    def begin_again(self, nodes: Sequence[MemberT]) -> None:
+        """Begin a new timeline. This runs at the end of each reset of `nodes`."""
+        self.timeline.begin()
+
     def describe_user_folder(self, nodes: Sequence[MemberT]) -> UserFolder | None:
         """Return what `nodes` have in a folder of the user, or None without one. Raises OSError."""
         return None

@@ -132,6 +132,7 @@ class ServerState:
         host: Host,
         clock: Clock,
         random: Random,
+        background_random: Random | None = None,
     ) -> None:
         self.config = config
         self.host = host
@@ -143,6 +144,9 @@ class ServerState:
         """The time for timeouts and statistics. `keyspace.now_ms` is the time of the data."""
         self.monotonic_ns = clock.monotonic_ns
         self.random = random
+        """The generator for commands, and for the evictions that they cause."""
+        self.background_random = background_random or random
+        """The generator for IDs, and for work that depends on timing, such as gossip and elections."""
         cluster_enabled = config.flag("cluster-enabled")
         self.version = config.version
         self.keyspace = Keyspace(
@@ -166,7 +170,7 @@ class ServerState:
         self.peak_memory_ms = 0
         """The Unix time at which `peak_memory` was measured."""
         self.latency = LatencyMonitor(self.keyspace)
-        self.replication = ReplicationState(random)
+        self.replication = ReplicationState(self.background_random)
         self.replication_roles: ReplicationRoles | None = None
         self.persistence: Snapshots | None = None
         """The snapshot file; None if nothing is saved."""
@@ -249,7 +253,7 @@ class ServerState:
         self._resumed: list[Session] = []
         self._next_session_id = 1
         self._session_class = _session_class(self.version)
-        self.run_id = f"{random.getrandbits(160):040x}"
+        self.run_id = f"{self.background_random.getrandbits(160):040x}"
         self.update_time()
         self.started_ms = self.now_ms
         self.users = Users(config, self.table.commands, self.sessions)
@@ -263,7 +267,10 @@ class ServerState:
             config.on_change(name, self._renew_slow_threshold)
         self._renew_slow_threshold()
         self.expiry = ExpiryCycle(
-            self.keyspace, clock.monotonic_ns, lambda ms: self.latency.note(b"expire-cycle", ms)
+            self.keyspace,
+            clock.monotonic_ns,
+            lambda ms: self.latency.note(b"expire-cycle", ms),
+            self.background_random,
         )
         self.local_expiry = LocalExpiry(self.keyspace, self.settle_alone)
         self.eviction = Eviction(self)

@@ -13,6 +13,7 @@ from heapq import heappop
 
 from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.keyspace import Keyspace
+from pyredis_cluster.system import Random
 
 _KEYS_PER_LOOK = 16
 """Number of keys between two checks of the time limit. Reading the clock costs as much as expiring a few."""
@@ -33,8 +34,13 @@ class ExpiryCycle:
         keyspace: Keyspace,
         monotonic_ns: Callable[[], int],
         note_latency: Callable[[int], None] = lambda ms: None,
+        random: Random | None = None,
     ) -> None:
-        """`note_latency` is called with the milliseconds for which each cycle, or step of one, has run."""
+        """`note_latency` is called with the milliseconds for which each cycle, or step of one, has run.
+
+        `random` draws the samples for the statistics. The default is the generator of the keyspace.
+        """
+        self._random = random or keyspace.random
         self._note_latency = note_latency
         self._keyspace = keyspace
         self._monotonic_ns = monotonic_ns
@@ -139,7 +145,7 @@ class ExpiryCycle:
         sampled = due = 0
         for db in keyspace.databases:
             for _ in range(_SAMPLES if db.deadlines else 0):
-                when_ms, key = keyspace.random.choice(db.deadlines)
+                when_ms, key = self._random.choice(db.deadlines)
                 if db.expires.get(key) == when_ms:
                     sampled += 1
                     due += when_ms < keyspace.now_ms

@@ -71,6 +71,7 @@ class Server:
     """A server in an event loop. It is also the `Host` that commands use to reach the process.
 
     Servers of one event loop can share a `Network`. Without `network`, the server creates its own.
+    Commands draw from `command_random` if it is given. All other work draws from `random_source`.
     Faults can be injected if `may_fail` or `enable-fault-command` is set.
     Set `is_disposable` if the initial `dir` will be deleted: its files are then never synced.
     """
@@ -84,6 +85,7 @@ class Server:
         log: Log | None = None,
         clock: Clock | None = None,
         random_source: Random | None = None,
+        command_random: Random | None = None,
         disk: Disk | None = None,
         programs: Programs | None = None,
         may_fail: bool = False,
@@ -93,7 +95,7 @@ class Server:
         self.config = config
         clock = clock or SystemClock()
         self.log = log or Log(clock, write_nowhere)
-        self._secret_random = random_source or random.SystemRandom()
+        self._secret_random = command_random or random_source or random.SystemRandom()
         random_source = random_source or random.Random()
         self.network = network or Network(loop)
         self._faulty_network: FaultyNetwork | None = None
@@ -113,7 +115,9 @@ class Server:
         self._stalls = Stalls(loop, self._loop_stalled)
         self.cron = Cron(self.call_later, lambda: self.state.now_ms, clock.monotonic_ns)
         self.stopping = Stopping(self)
-        self.state = ServerState(commands_of(config), config, self, clock, random_source)
+        self.state = ServerState(
+            commands_of(config), config, self, clock, command_random or random_source, random_source
+        )
         if self._faulty_network is not None and self._faulty_disk is not None:
             self.state.faults = _faults(self.state, self._faulty_network, self._faulty_disk)
         self.clients = Clients(self)

@@ -253,7 +253,7 @@ def _change_repl_id(call: Call, argv: list[bytes]) -> Reply:
     """CHANGE-REPL-ID: `OK`. This server gets a new replication id."""
     server = call.server
     server.host.log.notice("Changing replication IDs after receiving DEBUG change-repl-id")
-    server.replication.change_id(server.random)
+    server.replication.change_id(server.background_random)
     return OK
 
 

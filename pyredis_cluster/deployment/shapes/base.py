@@ -347,7 +347,7 @@ class Deployment(ABC, Generic[MemberT]):
             await self._start_all(self._rewind_clock_and_launch, forget=True)
             await self._load_initial_data()
             await self._remember_initial_state()
-            self.node_host.timeline.begin()
+            self.node_host.begin_again(self.nodes)
 
     async def _undo_changes_keeping_files(self) -> None:
         """Restart a changed `Server` with `dir` as it was. Its files rule out a start from scratch."""
@@ -384,7 +384,7 @@ class Deployment(ABC, Generic[MemberT]):
             return False  # The data comes from a primary outside the deployment.
         await self._clear_used_shards(group_into_shards(self.nodes, fingerprints))
         self.node_host.release_added_nodes()
-        self.node_host.timeline.begin()
+        self.node_host.begin_again(self.nodes)
         return True
 
     async def _clear_used_shards(self, shards: Sequence[Shard]) -> None:

@@ -96,7 +96,7 @@ class ClusterDriver(Cluster):
         try:
             self.core = ClusterCore(
                 self.settings,
-                state.random,
+                state.background_random,
                 now_ms=lambda: state.now_ms,
                 config=self._file.read(),
                 keys_in_slot=state.keyspace.count_keys_in_slot,

@@ -114,7 +114,7 @@ class FullSync:
             options = replace(options, functions=())
         self._state.deliver_effects()
         self._set_up(output, self._state.replication.offset)
-        mark = b"%040x" % self._state.random.getrandbits(160)
+        mark = b"%040x" % self._state.background_random.getrandbits(160)
         data = rdb_without_keys(self._state.keyspace, options)
         output.send(b"$EOF:%b\r\n%b%b" % (mark, data, mark))
         self._came_online(output, starts_on_ack=True)
@@ -196,7 +196,7 @@ class FullSync:
             elif self._state.checks_rdb_version:
                 self._refuse_old_format(outputs, *unstorable)
                 return
-        mark = b"%040x" % self._state.random.getrandbits(160)
+        mark = b"%040x" % self._state.background_random.getrandbits(160)
         self._log.notice(f"Background RDB transfer started by pid {os.getpid()}")
         transfer = self._diskless = DisklessTransfer(
             self._jobs, outputs, mark, self._log, lambda: self._state.now_ms

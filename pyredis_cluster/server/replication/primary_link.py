@@ -271,7 +271,7 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
         assert self._connection is not None or effect.is_full
         if effect.is_full:
             if position.offset == NO_OFFSET:
-                replication.change_id(state.random)
+                replication.change_id(state.background_random)
             else:
                 replication.adopt(position.replid, position.offset)
         elif effect.replid:

@@ -217,7 +217,7 @@ class Replicas(interface.Replicas):
         """Create the backlog, which makes partial syncs possible from now on."""
         replication = self._state.replication
         if not is_replica(self._state):
-            replication.change_id(self._state.random)
+            replication.change_id(self._state.background_random)
         self._stream.keep()
         self._log.notice(
             f"Replication backlog created, my new replication IDs are '{replication.replid}' and "

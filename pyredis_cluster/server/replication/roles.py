@@ -168,7 +168,7 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
             return
         side.unfollow(self._now_s())
         self._link.carry_out()
-        replication.shift_id(self._state.random)
+        replication.shift_id(self._state.background_random)
         self._log.notice(
             f"Setting secondary replication ID to {replication.second_replid}, valid up to offset: "
             f"{replication.second_offset}. New replication ID is {replication.replid}"

@@ -151,7 +151,7 @@ class ReplicationStream:
         replica may use it for a partial sync.
         """
         self._state.deliver_effects()
-        self._state.replication.change_id(self._state.random)
+        self._state.replication.change_id(self._state.background_random)
         self._state.replication.drop_backlog()
         self.attach_or_detach()
 

@@ -64,7 +64,7 @@ class SentinelDriver(Sentinel):
             self.core = loaded_core(
                 config,
                 self._settings,
-                server.state.random,
+                server.state.background_random,
                 log,
                 now_ms=lambda: server.state.now_ms,
                 resolve=Resolver(server.network).resolve,

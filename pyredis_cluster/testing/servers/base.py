@@ -40,6 +40,7 @@ from pyredis_cluster.testing.servers.node import (
     SharedResources,
     build_start_config,
     check_changes,
+    get_command_random,
 )
 from pyredis_cluster.testing.servers.node_files import UserFiles
 from pyredis_cluster.testing.settings import refuse_file_as_seed
@@ -73,6 +74,7 @@ class _TestProcessHost(NodeHost[_NodeT]):
         self.timeline, self.random = surroundings.timeline, surroundings.random
         self.clock, self.movable = surroundings.time, surroundings.movable
         self._log = surroundings.log
+        self._seeds = surroundings.seeds
         self._new_node = new_node
         self._reserve_port = reserve_port
         self._added_ports = added_ports
@@ -93,6 +95,10 @@ class _TestProcessHost(NodeHost[_NodeT]):
 
     def release_added_nodes(self) -> None:
         self._added_ports.close()
+
+    def begin_again(self, nodes: Sequence[_NodeT]) -> None:
+        super().begin_again(nodes)
+        self._seeds.begin_again(map(get_command_random, nodes))
 
     async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
         """Run `start`. If it times out, raise a TimeoutError that quotes the latest warnings in the logs."""

@@ -23,6 +23,7 @@ from pyredis_cluster.testing.clients.open_clients import OpenClients
 from pyredis_cluster.testing.direct.loop import BorrowableLoop
 from pyredis_cluster.testing.direct.network import DirectNetwork
 from pyredis_cluster.testing.loops import is_program_loop
+from pyredis_cluster.testing.servers.seeds import Seeds
 from pyredis_cluster.testing.simulation.programs import NoPrograms
 
 if TYPE_CHECKING:
@@ -60,8 +61,10 @@ class SharedResources:
         """The lines of `config_file` that apply to sentinels."""
         self.notes: Sequence[str] = ()
         """Lines for the log of each server."""
-        self.random = random.Random(seed)
-        self.is_seeded = seed is not None
+        self.seeds = Seeds(seed)
+        self.random = random.Random(self.seeds.current)
+        self.uses_loop_seed = seed is None and is_program_loop(loop)
+        """Whether all random choices follow from the seed of virtual time, instead of `seeds`."""
         self.servers: list[RunningServer] = []
         """The servers that were started. Stopped servers may have been removed from the list."""
         self.programs: Programs | None = None
@@ -75,7 +78,7 @@ class SharedResources:
             self.servers = loop.servers
             self.programs = NoPrograms()
             self.time = Clock(loop, self.clock, self.servers)
-            if seed is None:
+            if self.uses_loop_seed:
                 self.random = loop.random
         else:
             self.movable = movable = MovableLoop(loop)
