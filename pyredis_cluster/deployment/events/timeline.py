@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import deque
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import (
     command_text,
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 _EVENTS_KEPT: Final = 1000
+_STALLS_KEPT: Final = 10
 _MOST_CHARACTERS: Final = 300
 _MERGED_KINDS: Final = frozenset({"error_reply", "replicated_command_refused"})
 _HANDSHAKE_ERROR: Final = re.compile(r"'(?:MAINT_NOTIFICATIONS|SETINFO)'\. Try CLIENT HELP", re.IGNORECASE)
@@ -60,6 +61,13 @@ class Event:
         return f"<Event {str(self).strip()}>"
 
 
+class Stall(NamedTuple):
+    """A time in which the servers' process did not run. `end_s` is on the scale of `Event.time_s`."""
+
+    end_s: float
+    duration_s: float
+
+
 class Timeline:
     """The latest events of all servers, in order. `now_s` returns the time of the servers."""
 
@@ -69,14 +77,21 @@ class Timeline:
         self._recent_errors: dict[tuple[str, str], Event] = {}
         """The errors since the last other event, by node and key. A repetition only raises their count."""
         self.events: deque[Event] = deque(maxlen=_EVENTS_KEPT)
+        self.stalls: deque[Stall] = deque(maxlen=_STALLS_KEPT)
+        """The latest long stalls. They are not events, so that they cannot break assertions about these."""
         self.listeners: list[Callable[[Event], object]] = []
         """Functions that are called with each new event, but not for a repetition."""
 
     def begin(self) -> None:
-        """Delete all events, and measure the time of later events from now."""
+        """Delete all events and stalls, and measure the time of later events from now."""
         self._begun_s = self._now_s()
         self._recent_errors.clear()
         self.events.clear()
+        self.stalls.clear()
+
+    def add_stall(self, duration_s: float) -> None:
+        """Note a stall that has just ended."""
+        self.stalls.append(Stall(self._now_s() - self._begun_s, duration_s))
 
     def add(self, node: str, kind: str, /, **fields: str | float) -> None:
         """Add an event of the server at the address `node`. `diagnosis/event_kinds.py` lists the kinds.

@@ -117,6 +117,7 @@ class FakeServer:
         if directives.get("aclfile"):
             directives = self._with_acl_file(directives)
         self._server = Server(config=_DIRECTIVES | directives, **options)
+        self._server.is_reported = False
         self._servers.start(self)
         self._address = {"host": self._server.nodes[0].host, "port": self._server.nodes[0].port}
         self._time = self._server.surroundings.movable

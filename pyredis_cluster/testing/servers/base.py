@@ -33,6 +33,7 @@ from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.server.errors import InitialDataError, StartError
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import is_program_loop, running_loop
+from pyredis_cluster.testing.servers.history import History
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 from pyredis_cluster.testing.servers.node import (
     WARNING_MARK,
@@ -194,6 +195,9 @@ class ServerGroup(ABC, Generic[_NodeT]):
         """The Unix time from which the TTLs of the initial data count; None for the time of the start."""
         self.load_summary = ""
         """How many keys were read from the files in `load`, and how many had expired, as a sentence."""
+        self.is_reported = True
+        """Whether the report of a failed test shows these servers if that test has started them."""
+        self._has_block_failed = False
         self._tls = tls
         self._sources = NodeConfiguration(profile=profile, is_hosted=profile is not None)
         self._config_file: SharedFile | None = None
@@ -317,9 +321,47 @@ class ServerGroup(ABC, Generic[_NodeT]):
                 self._tear_down()
                 raise
             else:
+                if self.is_reported:
+                    self._begin_history()
                 for callback in EVERYWHERE.on_start:
                     callback(self)
                 return
+
+    def _begin_history(self) -> None:
+        EVERYWHERE.recent.note_start(self)
+        if not is_program_loop(self.surroundings.loop):
+            self.surroundings.stall_watch.start()
+
+    def _end_history(self) -> None:
+        if self._surroundings is not None:
+            self._surroundings.stall_watch.stop()
+            # These errors would hide that of the test. An import fails if all open files are used up.
+            with contextlib.suppress(OSError, RuntimeError):
+                EVERYWHERE.recent.note_stop(self, after_error=self._has_block_failed)
+
+    def copy_history(self, *, with_problems: bool = True) -> History:
+        """Return what the report of a failed test shows. Raises RuntimeError if the servers do not run.
+
+        O(nodes²) `with_problems`.
+        """
+        surroundings = self.surroundings
+        loop = surroundings.loop
+        return History(
+            kind=type(self).__name__,
+            problems=self._list_problems() if with_problems else [],
+            events=self.events,
+            log=list(surroundings.log),
+            stalls=list(surroundings.timeline.stalls),
+            seed=None if surroundings.uses_loop_seed else surroundings.seeds.current,
+            virtual_time_seed=loop.seed if is_program_loop(loop) else None,
+        )
+
+    def _list_problems(self) -> list[str]:
+        # Imported here, because only tests that fail need it.
+        from pyredis_cluster.deployment.surveying import describe_problems
+
+        is_managed = self.deployment.has_managed_failover
+        return at_once(describe_problems(self.nodes, has_managed_failover=is_managed))
 
     def _create_deployment(self, resources: SharedResources) -> None:
         """Create the nodes, any endpoint, and the handler of the FAULT command, without starting them."""
@@ -371,12 +413,21 @@ class ServerGroup(ABC, Generic[_NodeT]):
 
     async def stop(self) -> None:
         """Stop all servers without saving anything."""
-        self._tear_down()
+        try:
+            self._end_history()
+        finally:
+            self._tear_down()
         # Let closed sockets and cancelled tasks finish before the test goes on.
         await asyncio.tasks.sleep(0)
 
-    def __exit__(self, *error: object) -> None:
+    async def __aexit__(self, error_type: object = None, *details: object) -> None:
+        """Stop the servers."""
+        self._has_block_failed = error_type is not None
+        await self.stop()
+
+    def __exit__(self, error_type: object = None, *details: object) -> None:
         """Close the idle connections of the test's clients, and stop the servers in the background thread."""
+        self._has_block_failed = error_type is not None
         try:
             if self._surroundings is not None:
                 self._surroundings.clients.disconnect()

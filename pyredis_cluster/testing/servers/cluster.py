@@ -200,9 +200,6 @@ class Cluster(ServerGroup[ClusterNode]):
         await self.start()
         return self
 
-    async def __aexit__(self, *error: object) -> None:
-        await self.stop()
-
     def __enter__(self) -> BlockingCluster:
         SHARED.start(self)
         return BlockingCluster(self, SHARED)

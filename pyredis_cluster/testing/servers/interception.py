@@ -9,6 +9,7 @@ from weakref import WeakSet
 
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import current_loop
+from pyredis_cluster.testing.servers.history import RecentGroups
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
@@ -33,6 +34,8 @@ class Interception:
 
     def __init__(self) -> None:
         self.groups: WeakSet[ServerGroup[Any]] = WeakSet()
+        self.recent = RecentGroups()
+        """The groups that the current test has started, for its report."""
         self.on_start: list[Callable[[ServerGroup[Any]], None]] = []
         """Callbacks for each group that starts. They get the group, and run in its event loop."""
         self.interceptors: tuple[Interceptor, ...] = ()

@@ -305,9 +305,6 @@ class SentinelGroup(ServerGroup[Node]):
         await self.start()
         return self
 
-    async def __aexit__(self, *error: object) -> None:
-        await self.stop()
-
     def __enter__(self) -> BlockingSentinelGroup:
         SHARED.start(self)
         return BlockingSentinelGroup(self, SHARED)

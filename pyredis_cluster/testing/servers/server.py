@@ -174,9 +174,6 @@ class Server(ServerGroup[ServerNode]):
         await self.start()
         return self.nodes[0]
 
-    async def __aexit__(self, *error: object) -> None:
-        await self.stop()
-
     def __enter__(self) -> BlockingServer:
         SHARED.start(self)
         return BlockingServer(self.nodes[0], SHARED)

@@ -24,6 +24,7 @@ from pyredis_cluster.testing.direct.loop import BorrowableLoop
 from pyredis_cluster.testing.direct.network import DirectNetwork
 from pyredis_cluster.testing.loops import is_program_loop
 from pyredis_cluster.testing.servers.seeds import Seeds
+from pyredis_cluster.testing.servers.stall_watch import StallWatch
 from pyredis_cluster.testing.simulation.programs import NoPrograms
 
 if TYPE_CHECKING:
@@ -104,6 +105,7 @@ class SharedResources:
         self.command_replies: dict[object, dict[str, Any]] = {}
         """The reply to COMMAND, as each kind of cluster client has parsed it."""
         self.timeline = Timeline(self.loop.time)
+        self.stall_watch = StallWatch(loop, self.timeline.add_stall)
 
     @property
     def is_time_moved(self) -> bool:
@@ -138,6 +140,7 @@ class SharedResources:
         """Run no timers of the servers until `resume_timers`. Their clock goes on. Not for virtual time."""
         assert self.movable is not None
         self.movable.suspend_timers(True)
+        self.stall_watch.stop()
 
     def resume_timers(self) -> None:
         """Run the timers again. No server takes the silence of the others for a failure."""
@@ -145,6 +148,7 @@ class SharedResources:
         for server in self.servers:
             server.clock_moved()
         self.movable.suspend_timers(False)
+        self.stall_watch.start()
 
     def set_time_back(self) -> None:
         """Set the servers' time back to that of the event loop. Call this only while no server runs."""
@@ -153,6 +157,7 @@ class SharedResources:
 
     def close(self) -> None:
         """Close the network and reset the servers' time. Call this after all servers have ended."""
+        self.stall_watch.stop()
         self.network.close()
         self._shared_ports.close()
         self.set_time_back()

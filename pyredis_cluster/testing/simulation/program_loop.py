@@ -91,6 +91,7 @@ class ProgramLoop(VirtualLoop):
         # handler would instead store the first exception and raise it when the program ends.
         self.set_exception_handler(None)
         self.limit_s = limit_s
+        self.seed = seed
         self.random = random.Random(seed)
         self.world = NetworkWorld(self, random.Random(self.random.getrandbits(64)))
         self.network = self.world.host(_HOST)

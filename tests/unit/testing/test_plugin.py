@@ -134,8 +134,10 @@ def test_the_report_of_a_failed_test_shows_the_events_log_and_state_of_its_clust
         ["*- Cluster events -*", "*BUSY later*", "*- Cluster log -*", "*Ready to accept connections*"]
     )
     result.stdout.fnmatch_lines(["*- Cluster state -*", "No failover: 1 of 3 primaries can vote*"])
-    # Nothing happened on `redis_server` during its test, so the report has no section about it.
-    result.stdout.no_fnmatch_line("*- Server *")
+    # Nothing happened on `redis_server` during its test, so the report has only its seed.
+    result.stdout.no_fnmatch_line("*- Server events -*")
+    result.stdout.no_fnmatch_line("*- Server log -*")
+    result.stdout.fnmatch_lines(["*- Server seed -*", "seed=* repeats *"])
     assert result.stdout.str().count("Ready to accept connections") == 2
     result.stdout.fnmatch_lines(["*test_fails_with_its_own*", "*- Cluster events -*", "*TRYAGAIN later*"])
 

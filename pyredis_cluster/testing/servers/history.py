@@ -1,0 +1,57 @@
+"""What has happened on a group of servers, kept for the report of a test that fails after they stop."""
+
+from __future__ import annotations
+
+from collections import deque
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakKeyDictionary
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.events.timeline import Event, Stall
+    from pyredis_cluster.testing.servers.base import ServerGroup
+
+_STOPPED_GROUPS_KEPT: Final = 5
+
+
+@dataclass(slots=True, frozen=True)
+class History:
+    """A copy of a group's events and log. It refers to no server, and so keeps none alive."""
+
+    kind: str
+    """The name of the group's class, such as `Cluster`."""
+    problems: list[str]
+    events: list[Event]
+    log: list[str]
+    stalls: list[Stall]
+    seed: int | None
+    """The seed of the group; None if it uses that of virtual time."""
+    virtual_time_seed: int | None
+    """None in real time."""
+
+
+class RecentGroups:
+    """The groups that have started since `clear`, which the pytest plugin calls before each test."""
+
+    def __init__(self) -> None:
+        self.running: WeakKeyDictionary[ServerGroup[Any], None] = WeakKeyDictionary()
+        """The groups that still run, in the order of their starts."""
+        self.stopped: deque[History] = deque(maxlen=_STOPPED_GROUPS_KEPT)
+
+    def note_start(self, group: ServerGroup[Any]) -> None:
+        """Add a group that has started."""
+        self.running[group] = None
+
+    def note_stop(self, group: ServerGroup[Any], *, after_error: bool) -> None:
+        """Keep the history of a group that is about to stop, if it is a recent one.
+
+        Only `after_error` is its state diagnosed, which would slow down tests that pass.
+        """
+        if group in self.running:
+            self.running.pop(group, None)
+            self.stopped.append(group.copy_history(with_problems=after_error))
+
+    def clear(self) -> None:
+        """Forget all groups."""
+        self.running.clear()
+        self.stopped.clear()
