@@ -225,7 +225,9 @@ class LocalNode(ABC):
         if self.is_up:
             raise StateError(f"the server on {self.address} is already running")
         configuration = self._configure()
-        server = self._server = self._latest = self._new_server(configuration)
+        server = self._new_server(configuration)
+        self._drop_server()  # The previous server may have ended by itself, as after SHUTDOWN.
+        self._server = self._latest = server
         self._cancel_restart()
         self._is_prepared = True
         server.handover = self._handover
@@ -316,7 +318,7 @@ class LocalNode(ABC):
             self._before_kill()
             self.server.stopping.kill()
             self._record_event("killed")
-        self._server = None
+        self._drop_server()
 
     @final
     def stop(self, *, save: bool | None = None) -> None:
@@ -327,7 +329,14 @@ class LocalNode(ABC):
         self._cancel_restart()
         if self.is_up:
             self.server.shutdown(save=save, now=True, force=True)
-        self._server = None
+        self._drop_server()
+
+    def _drop_server(self) -> None:
+        """Let go of the server, and free its data unless the next start takes that over."""
+        server, self._server = self._server, None
+        # A server whose SHUTDOWN still waits for its replicas has yet to save its data.
+        if server is not None and server.stopped.is_set() and self._handover is None:
+            server.free_data()
 
     async def restart(self) -> None:
         """Stop the server if it runs, and start it again. Raises StartError if it cannot start."""

@@ -671,6 +671,17 @@ class Server:
         if self._faulty_network is not None:
             self._faulty_network.release()
 
+    def free_data(self) -> None:
+        """Free the keys and the backlog of a stopped server. Keys stay if a lazy snapshot may read them.
+
+        The server is full of reference cycles, so its data would otherwise wait for a full collection.
+        """
+        if (backlog := self.state.replication.backlog) is not None:
+            backlog.resize(0)  # A closing connection to a slow replica may still read the rest.
+        if self.state.keyspace.undo_log is None:
+            for database in self.state.keyspace.databases:
+                database.clear()
+
 
 def _faulty(network: Network, random_source: Random) -> FaultyNetwork:
     # Imported here, because most servers never inject faults.
