@@ -7,7 +7,7 @@ interrupts server code and sends a Redis command, it waits forever for the reply
 2. A pause cannot protect the servers' thread, which allocates objects even as it waits for events. So a
    collection that begins there finds nothing: all objects are frozen until it ends.
 3. Unfreezing moves all objects to the oldest generation. A full collection in a new thread frees the garbage
-   among them later.
+   among them: at once if the process has grown (see `growth`), and otherwise after a while.
 """
 
 from __future__ import annotations
@@ -22,14 +22,15 @@ from time import thread_time
 from typing import Final
 
 from pyredis_cluster.server import real_time
+from pyredis_cluster.testing.growth import Growth
 
 _IS_SUPPORTED: Final = hasattr(gc, "freeze")  # PyPy has another collector.
 _MAX_FROZEN_BY_PYTHON: Final = 1000
 """Python 3.12 freezes about 400 objects by itself. A call of `gc.freeze` freezes many thousands."""
 _MIN_INTERVAL_S: Final = 1
-"""The shortest time between our full collections."""
+"""The shortest time between our full collections, unless the process grows."""
 _MAX_TIME_SHARE: Final = 0.02
-"""The share of time that our full collections may take. They stop all threads."""
+"""The share of time that our full collections may take, unless the process grows. They stop all threads."""
 
 
 class _PerThreadCallback(real_time.ThreadLocal):
@@ -50,7 +51,10 @@ class FinalizerGuard:
         self._has_frozen = False
         self._user_has_frozen = False
         """Cached until the next full collection, because counting frozen objects is O(n)."""
-        self._is_collection_scheduled = False
+        self._growth = Growth()
+        self._is_check_scheduled = False
+        self._is_collecting = False
+        self._collection_timer: asyncio.TimerHandle | None = None
         self._next_collection_s = real_time.monotonic() + _MIN_INTERVAL_S
         self._join_collector: Callable[[], object] = lambda: None
 
@@ -71,7 +75,9 @@ class FinalizerGuard:
     @contextlib.contextmanager
     def protect_thread(self, loop: asyncio.AbstractEventLoop) -> Iterator[None]:
         """During the block, collections find no garbage if they begin in this thread, which runs `loop`."""
-        self._is_collection_scheduled = False
+        self._is_check_scheduled = False
+        self._is_collecting = False
+        self._collection_timer = None
         self._user_has_frozen = False
         self._join_collector = lambda: None  # After a fork, the last collector is the parent's thread.
         callback = _PerThreadCallback()
@@ -88,7 +94,7 @@ class FinalizerGuard:
     def _skip_collection(self, loop: asyncio.AbstractEventLoop, phase: str, _info: dict[str, int]) -> None:
         """Freeze all objects during a collection, unless that would end with unfreezing the user's."""
         if phase == "start":
-            self._schedule_collection(loop)
+            self._schedule_check(loop)
             if self._user_has_frozen or gc.get_freeze_count() > _MAX_FROZEN_BY_PYTHON:
                 self._user_has_frozen = True
             else:
@@ -98,14 +104,28 @@ class FinalizerGuard:
             self._has_frozen = False
             gc.unfreeze()
 
-    def _schedule_collection(self, loop: asyncio.AbstractEventLoop) -> None:
-        if not self._is_collection_scheduled:
-            self._is_collection_scheduled = True
+    def _schedule_check(self, loop: asyncio.AbstractEventLoop) -> None:
+        if not self._is_check_scheduled:
+            self._is_check_scheduled = True
             # The collection may have interrupted the loop while it was changing its timers.
-            loop.call_soon_threadsafe(loop.call_at, self._next_collection_s, self._start_collector)
+            loop.call_soon_threadsafe(self._plan_collection, loop)
+
+    def _plan_collection(self, loop: asyncio.AbstractEventLoop) -> None:
+        """Make up for a skipped collection: now if the process has grown, and otherwise later."""
+        self._is_check_scheduled = False
+        if self._is_collecting:
+            return
+        if self._growth.is_large():
+            self._start_collector()
+        elif self._collection_timer is None:
+            self._collection_timer = loop.call_at(self._next_collection_s, self._start_collector)
 
     def _start_collector(self) -> None:
         """Collect in a new thread, because the test's threads may all be waiting."""
+        if self._collection_timer is not None:
+            self._collection_timer.cancel()
+            self._collection_timer = None
+        self._is_collecting = True
         self._join_collector = real_time.start_thread(self._collect, "pyredis-cluster collector")
 
     def _collect(self) -> None:
@@ -115,5 +135,6 @@ class FinalizerGuard:
             gc.collect()
         interval_s = max(_MIN_INTERVAL_S, (thread_time() - start_s) / _MAX_TIME_SHARE)
         self._next_collection_s = real_time.monotonic() + interval_s
+        self._growth.reset()
         self._user_has_frozen = False
-        self._is_collection_scheduled = False
+        self._is_collecting = False

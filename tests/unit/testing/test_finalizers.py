@@ -204,3 +204,28 @@ assert os.wait()[1] == 0
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
 def test_a_forked_child_does_not_inherit_the_pause_of_the_collector():
     run_program(FORK_DURING_A_PAUSE)
+
+
+@pytest.mark.level(2)
+def test_growth_starts_a_full_collection_long_before_its_timer(thread):
+    freed = threading.Event()
+
+    def litter():
+        cycle = Cycle()
+        cycle.content = [[] for _ in range(sys.getallocatedblocks() // 2 + 300_000)]
+        weakref.finalize(cycle, thread.call, freed.set)
+
+    def skip_collection():
+        thread.call(gc.collect)
+        return freed.is_set()
+
+    gc.set_threshold(10**9)
+    thread.call(litter)
+    wait_until(skip_collection)
+
+
+@pytest.mark.level(2)
+def test_a_skipped_collection_waits_for_the_timer_if_nothing_grows(thread):
+    gc.disable()
+    thread.call(gc.collect)
+    assert thread.call(lambda: thread._finalizers._collection_timer) is not None
