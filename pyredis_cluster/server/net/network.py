@@ -16,8 +16,9 @@ from pyredis_cluster.server.net.accepting import accept_with
 from pyredis_cluster.server.net.inheritance import not_inherited
 from pyredis_cluster.server.net.local_links import LocalAccepting, LocalLinks
 from pyredis_cluster.server.net.proactor import adapted
+from pyredis_cluster.server.net.refusals import Refusals
 from pyredis_cluster.server.net.sockets import tcp_socket
-from pyredis_cluster.server.real_time import start_thread
+from pyredis_cluster.server.real_time import monotonic, start_thread
 
 CLIENT: Final = "client"
 BUS: Final = "bus"
@@ -64,6 +65,7 @@ class Network:
         self.loop = loop
         self.open_socket: Callable[[str, int, int], socket.socket] = tcp_socket
         """Returns a listening socket for an address, a port and a backlog."""
+        self.refusals = Refusals(monotonic)
         self._links = LocalLinks(loop)
 
     def on(self, wire: str) -> Network:
@@ -80,6 +82,7 @@ class Network:
 
         `failed` is called with errors of accepting, at most once a second.
         """
+        self.refusals.forget()
         not_inherited(listener).setblocking(False)
         return accept_with(self.loop, listener, functools.partial(self._serve, adapted(factory)), failed)
 
@@ -134,7 +137,8 @@ class Network:
             return
         factory = adapted(factory)
         origin = (source, 0) if source else None
-        transport, _ = await self.loop.create_connection(factory, host, port, local_addr=origin)
+        with self.refusals.attempt(host, port):
+            transport, _ = await self.loop.create_connection(factory, host, port, local_addr=origin)
         if (sock := getattr(transport, "_sock", None)) is not None:
             not_inherited(sock)
 

@@ -30,6 +30,7 @@ from pyredis_cluster.deployment.own_addresses import list_exposed
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.deployment.waiting import at_once
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.errors import InitialDataError, StartError
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import is_program_loop, running_loop
@@ -476,6 +477,10 @@ class ServerGroup(ABC, Generic[_NodeT]):
             return loop.free_ports(count)
         reservation = PortReservation(count, with_bus=self._with_bus)
         reservations.callback(reservation.close)
+        bus_ports = [port + BUS_PORT_OFFSET for port in reservation.ports if self._with_bus]
+        reservations.enter_context(
+            self.surroundings.network.refusals.reserving(reservation.ports + bus_ports)
+        )
         return reservation.ports
 
     def _tear_down(self) -> None:

@@ -94,6 +94,8 @@ class SharedResources:
             self.loop = self.network.loop = movable.for_servers
             self.clock = MovableClock(movable)
             self.time = Clock(movable, self.clock, self.servers)
+            # The test may just have started another program on the port of a stopped node.
+            movable.on_move.append(self.network.refusals.forget)
         self.log: deque[str] = deque(maxlen=MAX_LOG_LINES)
         """The latest lines of the logs of all servers. Each line begins with the port of its server."""
         self.certificates: Certificates | None = None
