@@ -21,7 +21,7 @@ jobs:
           - redis-suite redis-py known-bugs databases strace
           - clients applications
           - backups sequences durability
-          - repairs rehearsals
+          - repairs rehearsals clock
     uses: ./.github/workflows/script.yml
     with:
       script: full ${{ matrix.parts }}

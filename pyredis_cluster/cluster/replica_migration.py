@@ -19,6 +19,14 @@ _MIN_ORPHANED_MS: Final = 5000
 _GONE: Final = wire.FAIL | wire.NOADDR
 
 
+def may_migrate(state: ClusterState) -> bool:
+    """Whether this replica has a sibling, while another primary is orphaned. O(nodes)."""
+    mine = state.myself.primary
+    if mine is None or len(mine.replicas) < 2 or not state.settings.allow_replica_migration or not state.ok:
+        return False
+    return any(node.slot_count and _is_orphaned(node) for node in state.nodes.values())
+
+
 def consider_migration(state: ClusterState) -> None:
     """Make this replica follow an orphaned primary if it is the one that should move. O(nodes).
 
@@ -28,13 +36,11 @@ def consider_migration(state: ClusterState) -> None:
     Source: clusterHandleSlaveMigration, and its conditions in clusterCron.
     """
     mine = state.myself.primary
-    if mine is None or len(mine.replicas) < 2 or not state.settings.allow_replica_migration or not state.ok:
+    if mine is None or not may_migrate(state):
         return
     nodes = state.nodes.values()
     primaries = [node for node in nodes if node.flags & (wire.PRIMARY | _GONE) == wire.PRIMARY]
-    if not any(node.slot_count and _is_orphaned(node) for node in primaries):
-        return
-    most = max(map(_count_working, primaries))
+    most = max(map(_count_working, primaries), default=0)
     if most < 2 or mine not in primaries or _count_working(mine) != most:
         return
     answering = sum(1 for replica in mine.replicas if not replica.flags & (wire.FAIL | wire.PFAIL))

@@ -192,6 +192,13 @@ def are_replicas_listed(states: Sequence[NodeState]) -> bool:
     return all(ids.isdisjoint(state.hidden_ids) for state in states)
 
 
+def know_strangers(states: Sequence[NodeState]) -> bool:
+    """Return whether any of these nodes has a peer or a replica that is not among them, or is meeting one."""
+    names = {state.name for state in states}
+    ports = {state.announced_port for state in states}
+    return any(state.known_peers - names or state.replica_ports - ports for state in states)
+
+
 def are_caught_up(states: Sequence[NodeState | ReplicationProgress]) -> bool:
     """Return whether each replica has applied all writes of its primary."""
     offsets = {state.port: state.offset for state in states}

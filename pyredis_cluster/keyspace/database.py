@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection, Iterator, Sequence
 from heapq import heapify, heappush
 from itertools import chain, islice
@@ -250,6 +251,10 @@ class Database:
         """The keys that have expired or may have expired fields, and are not deleted yet."""
         now_ms = self.keyspace.now_ms
         return {key for key in due_in(self.deadlines, now_ms) if self.expires.get(key, now_ms) < now_ms}
+
+    def next_deadline_ms(self) -> float:
+        """The earliest time at which anything in this database may expire, or infinity. O(1)."""
+        return self.deadlines[0][0] if self.deadlines else math.inf
 
     def expire_due_fields(self, has_time: Callable[[], bool], after_each: Callable[[], None]) -> bool:
         """Hook for deleting expired hash fields. Returns whether all of them were deleted.

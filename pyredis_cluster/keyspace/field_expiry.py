@@ -144,6 +144,11 @@ class TimedDatabase(Database):
         hashes = due_in(self.field_deadlines, self.keyspace.now_ms)
         return super().due_keys().union(key for key in hashes if key in self.due_ms)
 
+    def next_deadline_ms(self) -> float:
+        """The earliest time at which a key or a field may expire, or infinity. O(1)."""
+        keys_ms = super().next_deadline_ms()
+        return min(keys_ms, self.field_deadlines[0][0]) if self.field_deadlines else keys_ms
+
     def expire_due_fields(self, has_time: Callable[[], bool], after_each: Callable[[], None]) -> bool:
         """Delete the expired fields of all hashes. Calls `after_each` after each batch.
 

@@ -180,7 +180,8 @@ class Server:
         self.cron.every(SAMPLE_INTERVAL_MS, self.state.metrics.sample)
         self.cron.every(1000, self.state.table.limit_histograms)
         self.cron.every(0, self.state.run_expiry_cycle)
-        self.cron.every(0, IdleTimeout(self.state, self.log).check_next)
+        self.idle_timeout = IdleTimeout(self.state, self.log)
+        self.cron.every(0, self.idle_timeout.check_next)
         self.cron.every(0, self.clients.output_limits.check_all)
         self.cron.every(0, self.state.buffer_cron.run)
         self.cron.every(0, self.client_eviction.check_all)
@@ -496,6 +497,7 @@ class Server:
         self.state.update_time()
         now_ms = self.state.now_ms
         skipped_ms = now_ms if skipped_ms is None else skipped_ms
+        self.idle_timeout.clock_moved(now_ms, skipped_ms)
         self.replicas.clock_moved(now_ms, skipped_ms)
         self.replication_roles.clock_moved(now_ms, skipped_ms)
         if self.cluster is not None:

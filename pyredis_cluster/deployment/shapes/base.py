@@ -41,8 +41,10 @@ from pyredis_cluster.deployment.partitions import cut, forget_cuts, join_side
 from pyredis_cluster.deployment.readiness import (
     Obstacle,
     are_caught_up,
+    are_replicas_listed,
     exclude_removed_nodes,
     find_obstacles,
+    know_strangers,
 )
 from pyredis_cluster.deployment.settling.conditions import EarlierWrites
 from pyredis_cluster.deployment.settling.settler import Settler
@@ -251,6 +253,14 @@ class Deployment(ABC, Generic[MemberT]):
         async with self._explaining_timeouts():
             await self._settler.wait_for(find_all, Deadline(limit_s), self._READY, hurries_in_outage=False)
         await self.move_endpoint()
+
+    async def is_at_rest(self) -> bool:
+        """Return whether all nodes are up, ready and among themselves, and no other task is changing them."""
+        if len(self.running) < len(self.nodes) or self._operations.keys() - {asyncio.current_task()}:
+            return False
+        states = await collect_states(self.nodes)
+        is_ready = not any(self._find_obstacles(states)) and are_replicas_listed(states)
+        return is_ready and are_caught_up(states) and not know_strangers(states)
 
     def _find_obstacles(self, states: Sequence[NodeState]) -> Iterator[Obstacle]:
         return find_obstacles(states)

@@ -4,22 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Final, Protocol
-
-from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.system import Clock as ServerClock
 
-_MIN_STEPWISE_S: Final = 30.0
-"""`advance` runs every timer for at least this long before it begins to jump ahead."""
-_TIMEOUT_MARGIN_S: Final = 10.0
-_FINAL_STEPWISE_S: Final = 15.0
-"""`advance` also runs every timer in this many seconds before the end."""
-_BETWEEN_JUMPS_S: Final = 1.0
-_MOST_JUMPS: Final = 10_000
 _EXPIRY_MARGIN_S: Final = 0.001
 """Extra time that `advance` adds to a running clock, as a key expires only 1 ms after its expiry time."""
 
@@ -56,18 +47,30 @@ class MovableTime(Protocol):
         """Let time pass again."""
 
 
+async def _is_never_at_rest() -> bool:
+    return False
+
+
 class Clock:
     """The clock that the servers of a test use for expiry, timeouts and elections.
 
     The test itself and its clients keep the real time.
     """
 
-    def __init__(self, time: MovableTime, clock: ServerClock, servers: Iterable[Server]) -> None:
+    def __init__(
+        self,
+        time: MovableTime,
+        clock: ServerClock,
+        servers: Iterable[Server],
+        is_at_rest: Callable[[], Awaitable[bool]] = _is_never_at_rest,
+    ) -> None:
         """Create a clock for `servers`, the collection of the servers that use it.
 
         The caller may add more servers to this collection later. Servers that have ended are ignored.
+        `is_at_rest` tells whether the servers are complete and agree, so that `advance` may jump early.
         """
         self._time = time
+        self._is_at_rest = is_at_rest
         self._unix_ns: Callable[[], int] = getattr(clock, "data_unix_ns", clock.unix_ns)
         self._servers = servers
 
@@ -92,15 +95,17 @@ class Clock:
     ) -> None:
         """Move the servers' time forward. Returns after all timers due in that period have fired.
 
-        `seconds`, `minutes`, `hours` and `days` are added up. The first 30 seconds (or more, if a timeout of
-        the servers is longer) and the last 15 pass step by step. In between, time jumps to each timer that
-        was set more than a second ahead, such as the timeout of a blocked client or the end of a pause. The
-        jumps leave out the regular work that servers do many times a second. No node is considered failed
-        because of the jump.
+        `seconds`, `minutes`, `hours` and `days` are added up. Time passes step by step while anything is
+        under way, such as a failover or a fault. While the servers are quiet, it jumps to the next event,
+        such as a save point or the timeout of a blocked client. The jumps leave out the heartbeats, and no
+        node is considered failed because of them.
 
         Raises ValueError for a negative or infinite time, and RuntimeError while another call moves the time,
         or if more than 10,000 jumps are needed.
         """
+        # Imported here, because most tests never move the clock.
+        from pyredis_cluster.deployment.time.advancing import Advance
+
         delay_s = seconds + 60 * (minutes + 60 * (hours + 24 * days))
         if not 0 <= delay_s < math.inf:
             raise ValueError(
@@ -109,23 +114,7 @@ class Clock:
         time = self._time
         margin_s = 0 if time.is_stopped else _EXPIRY_MARGIN_S
         with time.moving():
-            end_s = time.time() + delay_s + margin_s
-            await time.pass_until(min(end_s, time.time() + self._compute_stepwise_s()))
-            jumps = 0
-            while end_s - time.time() > _FINAL_STEPWISE_S + _BETWEEN_JUMPS_S:
-                if jumps == _MOST_JUMPS:
-                    raise StateError(
-                        f"the clock stopped advancing after {delay_s - (end_s - time.time()):.0f} s, because"
-                        " a short timer keeps repeating; advance in smaller steps"
-                    )
-                jumps += 1
-                latest_target_s = end_s - _FINAL_STEPWISE_S - _BETWEEN_JUMPS_S
-                target_s = min(time.next_long_timer_s(), latest_target_s)
-                time.jump(max(time.time(), target_s))
-                for server in self._list_running_servers():
-                    server.clock_moved()
-                await time.pass_until(time.time() + _BETWEEN_JUMPS_S)
-            await time.pass_until(end_s)
+            await Advance(time, delay_s + margin_s, self._list_running_servers, self._is_at_rest).run()
 
     async def leap(self, seconds: float) -> None:
         """Jump `seconds` ahead in one step, skipping the periodic work that servers would do in between.
@@ -141,20 +130,3 @@ class Clock:
 
     def _list_running_servers(self) -> list[Server]:
         return [server for server in self._servers if not server.stopped.is_set()]
-
-    def _compute_stepwise_s(self) -> float:
-        """Return for how many seconds `advance` runs every timer before it starts to skip time.
-
-        This is long enough for full syncs and failovers to finish with the servers' configured timeouts.
-        """
-        longest_s = _MIN_STEPWISE_S
-        for server in self._list_running_servers():
-            config = server.config
-            if server.replicas or server.replication_roles.primary is not None:
-                longest_s = max(longest_s, config.integer("repl-timeout") + _TIMEOUT_MARGIN_S)
-            if server.cluster is not None:
-                longest_s = max(longest_s, 4 * config.integer("cluster-node-timeout") / 1000)
-            if server.sentinel is not None:
-                for master in server.sentinel.core.state.masters.values():
-                    longest_s = max(longest_s, 3 * master.down_after_ms / 1000 + _TIMEOUT_MARGIN_S)
-        return longest_s

@@ -6,6 +6,7 @@ of Redis 7.2.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
@@ -19,6 +20,7 @@ from pyredis_cluster.execution.clients.gate_bits import (
 from pyredis_cluster.execution.clients.rotation import Rotation
 from pyredis_cluster.execution.messages.pubsub import is_subscribed
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.system import after_skip
 from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
@@ -112,6 +114,11 @@ class OutputLimits:
         # same data again at once with a partial sync.
         return max(hard_bytes, self._state.config.integer("repl-backlog-size"))
 
+    @property
+    def is_any_exceeded(self) -> bool:
+        """Whether a client is above its soft limit, and will be closed if it stays there."""
+        return bool(self._over)
+
     def check(self, connection: ClientConnection, session: Session, pending_bytes: int) -> bool:
         """Close a client if its `pending_bytes` of unsent output exceed a limit.
 
@@ -184,13 +191,34 @@ class IdleTimeout:
         for session in self._rotation.next_of(
             self._state.sessions.values(), self._state.config.integer("hz")
         ):
-            is_exempt = (
-                session.is_closing
-                or session.is_monitor
-                or session.obeys
-                or session.gate & (GATE_BLOCKED | GATE_POSTPONED | GATE_REPLICA)
-                or is_subscribed(session)
-            )
-            if not is_exempt and now_s - session.last_interaction_ms // 1000 > timeout_s:
+            if not _is_exempt(session) and now_s - session.last_interaction_ms // 1000 > timeout_s:
                 self._log.verbose("Closing idle client")
                 session.close(after_flush=False)
+
+    def next_closing_ms(self) -> float:
+        """When the next client will have been idle for too long, or infinity. O(clients)."""
+        timeout_s = self._state.config.integer("timeout")
+        sessions = self._state.sessions.values() if timeout_s else ()
+        idle = [session for session in sessions if not _is_exempt(session) and not _is_sentinel(session)]
+        last_s = min((session.last_interaction_ms // 1000 for session in idle), default=math.inf)
+        return 1000 * (last_s + timeout_s + 1)
+
+    def clock_moved(self, now_ms: int, skipped_ms: int) -> None:
+        """Do not count a time in which no server ran against sentinels, which would have sent PINGs."""
+        if self._state.config.integer("timeout"):
+            for session in filter(_is_sentinel, self._state.sessions.values()):
+                session.last_interaction_ms = after_skip(session.last_interaction_ms, skipped_ms, now_ms)
+
+
+def _is_exempt(session: Session) -> bool:
+    return bool(
+        session.is_closing
+        or session.is_monitor
+        or session.obeys
+        or session.gate & (GATE_BLOCKED | GATE_POSTPONED | GATE_REPLICA)
+        or is_subscribed(session)
+    )
+
+
+def _is_sentinel(session: Session) -> bool:
+    return session.name.startswith(b"sentinel-") and session.name.endswith(b"-cmd")

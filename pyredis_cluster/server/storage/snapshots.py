@@ -5,6 +5,7 @@ Source: rdbSave, rdbSaveBackground, backgroundSaveDoneHandler and serverCron of 
 
 from __future__ import annotations
 
+import math
 import os
 import time
 from collections.abc import Callable, Sequence
@@ -358,6 +359,12 @@ class Snapshots(interface.Snapshots):
             not self.last_save_ok and config.flag("stop-writes-on-bgsave-error") and bool(config.save_points)
         )
         self._server.state.write_stops.set_snapshot_error(_MISCONFIGURED if stops else None)
+
+    def next_save_point_ms(self) -> float:
+        """When the changes so far will reach a save point, or infinity."""
+        points = self._server.config.save_points
+        delays_s = [point.seconds for point in points if self.changes_since_save >= point.changes]
+        return 1000 * (self.last_save_s + min(delays_s, default=math.inf) + 1)
 
     def _save_if_due(self, now_ms: int) -> None:
         server = self._server

@@ -42,11 +42,10 @@ class BlockingClock(RemoteClock):
     ) -> None:
         """Move the servers' time forward. Returns after all timers due in that period have fired.
 
-        `seconds`, `minutes`, `hours` and `days` are added up. The first 30 seconds (or more, if a timeout of
-        the servers is longer) and the last 15 pass step by step. In between, time jumps to each timer that
-        was set more than a second ahead, such as the timeout of a blocked client or the end of a pause. The
-        jumps leave out the regular work that servers do many times a second. No node is considered failed
-        because of the jump.
+        `seconds`, `minutes`, `hours` and `days` are added up. Time passes step by step while anything is
+        under way, such as a failover or a fault. While the servers are quiet, it jumps to the next event,
+        such as a save point or the timeout of a blocked client. The jumps leave out the heartbeats, and no
+        node is considered failed because of them.
 
         Raises ValueError for a negative or infinite time, and RuntimeError while another call moves the time,
         or if more than 10,000 jumps are needed.

@@ -78,7 +78,7 @@ class SharedResources:
             self.clock: ServerClock = loop.clock
             self.servers = loop.servers
             self.programs = NoPrograms()
-            self.time = Clock(loop, self.clock, self.servers)
+            self.time = Clock(loop, self.clock, self.servers, self._is_at_rest)
             if self.uses_loop_seed:
                 self.random = loop.random
         else:
@@ -93,7 +93,7 @@ class SharedResources:
             # Network faults, such as latency, also use the servers' clock.
             self.loop = self.network.loop = movable.for_servers
             self.clock = MovableClock(movable)
-            self.time = Clock(movable, self.clock, self.servers)
+            self.time = Clock(movable, self.clock, self.servers, self._is_at_rest)
             # The test may just have started another program on the port of a stopped node.
             movable.on_move.append(self.network.refusals.forget)
         self.log: deque[str] = deque(maxlen=MAX_LOG_LINES)
@@ -113,6 +113,16 @@ class SharedResources:
     def is_time_moved(self) -> bool:
         """Whether the servers' time differs from the event loop's, because a test has moved their clock."""
         return self.movable is not None and self.movable.was_moved
+
+    async def _is_at_rest(self) -> bool:
+        """Whether the deployment is at rest, and nothing else depends on its time."""
+        if self.deployment is None:
+            return False
+        if self.movable is None:  # All servers and tasks share the virtual time.
+            running = [server for server in self.servers if not server.stopped.is_set()]
+            if len(running) > len(self.deployment.nodes) or len(asyncio.all_tasks()) > 1:
+                return False
+        return await self.deployment.is_at_rest()
 
     def claim_ports(self, config: Config, previous: Config | None = None) -> None:
         """Check the ports of a new server, except those that it had in its `previous` configuration.

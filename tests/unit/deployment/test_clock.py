@@ -106,7 +106,7 @@ class TestServer:
     async def test_advancing_the_clock_raises_if_a_repeating_timer_would_fire_too_often(
         self, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr("pyredis_cluster.deployment.time.clock._MOST_JUMPS", 5)
+        monkeypatch.setattr("pyredis_cluster.deployment.time.advancing._MOST_TIMER_STOPS", 5)
         async with Server() as server:
 
             def again() -> None:

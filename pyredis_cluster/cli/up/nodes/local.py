@@ -69,7 +69,9 @@ class LocalFleet(Fleet):
         self.movable = MovableLoop(loop)
         self._network.loop = self.movable.for_servers
         self._server_clock = MovableClock(self.movable)
-        self.clock = Clock(self.movable, self._server_clock, self._servers)
+        self.clock = Clock(
+            self.movable, self._server_clock, self._servers, lambda: self.deployment.is_at_rest()
+        )
 
     def set_interceptors(self, interceptors: tuple[Interceptor, ...]) -> None:
         """Let `interceptors` see the client requests on all nodes, including nodes that start later.
