@@ -29,7 +29,7 @@ _MAX_FROZEN_BY_PYTHON: Final = 1000
 """Python 3.12 freezes about 400 objects by itself. A call of `gc.freeze` freezes many thousands."""
 _MIN_INTERVAL_S: Final = 1
 """The shortest time between our full collections, unless the process grows."""
-_MAX_TIME_SHARE: Final = 0.02
+_MAX_TIME_SHARE: Final = 0.005
 """The share of time that our full collections may take, unless the process grows. They stop all threads."""
 
 
