@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
@@ -67,15 +67,17 @@ def is_held_up(server: Server) -> bool:
     return is_stopped or server.cron.is_paused or server.state.pauses.is_active
 
 
+def pings_too_rarely(servers: Sequence[Server]) -> bool:
+    """Return whether a healthy replica may time out between two PINGs of a primary."""
+    periods_s = [server.config.integer("repl-ping-replica-period") for server in servers if server.replicas]
+    replicas = [server for server in servers if server.replication_roles.primary is not None]
+    return any(max(periods_s, default=0) > replica.config.integer("repl-timeout") for replica in replicas)
+
+
 def _has_fault(server: Server) -> bool:
-    """Whether a fault is active, or a setting makes links fail between healthy servers."""
-    faults, config = server.state.faults, server.config
-    if faults is not None and faults.active:
-        return True
-    if server.cluster is not None and server.cluster.bus.ignored_type != -1:
-        return True
-    pings_too_rarely = config.integer("repl-ping-replica-period") > config.integer("repl-timeout")
-    return pings_too_rarely and bool(server.replicas)
+    faults = server.state.faults
+    drops_messages = server.cluster is not None and server.cluster.bus.ignored_type != -1
+    return drops_messages or (faults is not None and bool(faults.active))
 
 
 def _has_work(server: Server) -> bool:

@@ -11,7 +11,13 @@ import math
 from collections.abc import Awaitable, Callable, Hashable
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.deployment.time.activity import Activity, compute_settling_s, find_activities, is_held_up
+from pyredis_cluster.deployment.time.activity import (
+    Activity,
+    compute_settling_s,
+    find_activities,
+    is_held_up,
+    pings_too_rarely,
+)
 from pyredis_cluster.deployment.time.due_work import (
     find_expiry_delay_ms,
     find_other_delays_ms,
@@ -77,6 +83,8 @@ class Advance:
         """Return whether the servers are quiet. If something new is under way, give it time to settle."""
         servers = self._list_current_servers()
         activities = {activity for server in servers for activity in find_activities(server)}
+        if pings_too_rarely(servers):
+            activities.add(Activity.FAULT)
         if not activities and not await self._is_at_rest():
             activities.add(Activity.DISAGREEMENT)
         if not activities:

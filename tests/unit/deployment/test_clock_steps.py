@@ -32,6 +32,13 @@ async def test_a_fault_is_played_step_by_step_until_nothing_new_can_follow():
         assert 45 <= await count_steps(server, 365 * 24 * HOUR_S) < 60
 
 
+async def test_a_replica_times_out_if_its_primary_pings_too_rarely():
+    async with SentinelGroup(replicas=1, sentinels=0) as group:
+        group.replicas[0].run("CONFIG", "SET", "repl-timeout", 5)
+        await group.clock.advance(seconds=40)
+        assert sum("timeout" in line for line in group.replicas[0].log) >= 3
+
+
 async def test_a_replica_of_another_deployment_is_given_steps():
     async with Server() as primary, Server() as replica:
         replica.run("REPLICAOF", primary.host, primary.port)
