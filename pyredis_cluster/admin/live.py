@@ -113,7 +113,7 @@ class LiveCluster(Topology):
         """
         if database:
             requests = [("SELECT", database), *requests, ("SELECT", 0)]
-        replies = _without_errors(self.call_all(node, requests))
+        replies = without_errors(self.call_all(node, requests))
         return replies[1:-1] if database else replies
 
     def views(self) -> list[list[Node]]:
@@ -137,7 +137,7 @@ class LiveCluster(Topology):
         for node, result in zip(primaries, results, strict=True):
             if isinstance(result, UnreachableError):
                 raise result
-            text, count = _without_errors(result)
+            text, count = without_errors(result)
             view = SlotView(text_of(text), slot)
             newer = _itself(view.myself(), node.address)
             if newer.is_replica or view.primary_ids() & replica_ids:
@@ -171,7 +171,7 @@ class LiveCluster(Topology):
             link.close()
 
 
-def _without_errors(replies: list[Reply]) -> list[Reply]:
+def without_errors(replies: list[Reply]) -> list[Reply]:
     """Return the replies, or raise the first ReplyError among them."""
     for reply in replies:
         if isinstance(reply, ReplyError):

@@ -12,7 +12,7 @@ from typing import TypeAlias
 
 from pyredis_cluster.admin.errors import ReplyError
 from pyredis_cluster.admin.link import Reply, Word
-from pyredis_cluster.admin.live import LiveCluster
+from pyredis_cluster.admin.live import LiveCluster, without_errors
 from pyredis_cluster.admin.topology import Node
 
 Requests: TypeAlias = Sequence[Sequence[Word]]
@@ -56,7 +56,4 @@ class Transactions:
         replies = received
         if self.are_allowed(node) and isinstance(received[-1], list):
             replies = received[-1]
-        for reply in replies:
-            if isinstance(reply, ReplyError):
-                raise reply
-        return replies
+        return without_errors(replies)
