@@ -55,7 +55,7 @@ def has_aof(config: Config) -> bool:
 
 def is_aof_unfinished(server: Server) -> bool:
     """Whether a running server is still writing its first AOF. Any AOF on its disk is an outdated one."""
-    return server.append_only.is_enabled and not server.append_only.has_all_data
+    return not server.can_keep_all_data
 
 
 def is_aof_newest(config: Config) -> bool:
