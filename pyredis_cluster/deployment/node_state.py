@@ -97,6 +97,8 @@ class NodeState:
     is_tilted: bool = False
     is_failing_over: bool = False
     """Whether this sentinel leads a failover, or is trying to."""
+    unheard_ports: set[int] = field(default_factory=set)
+    """The replicas of which this sentinel has no INFO, to which it has no link, or that it considers down."""
 
     @property
     def address(self) -> str:
@@ -269,6 +271,8 @@ def _add_cluster_fields(state: NodeState, cluster: ClusterState) -> None:
 
 
 def _add_sentinel_fields(state: NodeState, sentinel: SentinelState) -> None:
+    from pyredis_cluster.sentinel.instance import DOWN  # only where there are sentinels
+
     state.epoch = sentinel.current_epoch
     state.is_tilted = sentinel.is_tilted
     state.voter_ports.add(state.port)
@@ -279,6 +283,9 @@ def _add_sentinel_fields(state: NodeState, sentinel: SentinelState) -> None:
             state.known_peers.add(server.address.port)
             if server.run_id is not None and not server.link.is_disconnected:
                 state.connected_ids.add(server.run_id.decode())
+        for replica in master.replicas.values():
+            if not replica.info_ms or replica.link.is_disconnected or replica.flags & DOWN:
+                state.unheard_ports.add(replica.address.port)
     state.known_peers |= state.voter_ports
 
 

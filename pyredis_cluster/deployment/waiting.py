@@ -48,6 +48,11 @@ class Deadline:
         self._limit_s = limit_s
         self._start_s = now_s()
 
+    @property
+    def remaining_s(self) -> float:
+        """The seconds until the limit, or 0 if it has passed."""
+        return max(self._start_s + self._limit_s - now_s(), 0)
+
     async def wait_until(self, holds: Callable[[], bool | Awaitable[bool]], what: str) -> None:
         """Poll until `holds()`, which may be a coroutine function, is true. Raises TimeoutError.
 

@@ -16,6 +16,7 @@ from pyredis_cluster.sentinel.instance import (
     RECONF_DONE,
     RECONF_INPROG,
     RECONF_SENT,
+    Awaited,
     DataInstance,
     FailoverState,
     Instance,
@@ -61,6 +62,25 @@ def _awaits_reply(instance: Instance) -> bool:
     """Whether a command is unanswered. `pending_commands` drifts if only one of the connections closes."""
     connection = instance.link.command
     return connection is not None and bool(connection.awaited)
+
+
+def outdate_info(state: SentinelState, ports: Container[object]) -> None:
+    """Treat the last INFO of each reachable replica as too old. It is not promoted until it sends another."""
+    for master in state.masters.values():
+        for replica in master.replicas.values():
+            if replica.address.port in ports:
+                replica.info_ms = 0
+                _ignore_awaited_info(replica)
+
+
+def _ignore_awaited_info(replica: Replica) -> None:
+    """Ignore the INFO replies that are on their way, since they may predate a change of the replica."""
+    connection = replica.link.command
+    if connection is None:
+        return
+    for index, awaited in enumerate(connection.awaited):
+        if awaited.expected == "info":
+            connection.awaited[index] = Awaited("nothing", replica)
 
 
 def disqualify_unreachable(state: SentinelState, master: Master, ports: Container[object]) -> None:

@@ -129,11 +129,11 @@ async def _hurry_obstacles(obstacles: Sequence[Obstacle], reachable: dict[_Membe
 def _find_hopeless_replicas(sentinel: NodeState, states: Sequence[NodeState]) -> set[PeerName]:
     """Return the replicas that follow the primary that `sentinel` names, but cannot sync with it.
 
-    During a failover, the sentinel would wait for them until `failover-timeout`. Empty for other nodes.
+    Empty unless the node leads a failover, in which it would wait for them until `failover-timeout`.
     """
-    named_ports = {primary.port for primary in sentinel.watched or ()}
-    if not named_ports:
+    if not sentinel.is_failing_over:
         return set()
+    named_ports = {primary.port for primary in sentinel.watched or ()}
     return {
         replica.name
         for replica in find_incompatible_replicas(states)
