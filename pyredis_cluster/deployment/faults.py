@@ -94,7 +94,7 @@ class NodeFaults:
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._begin_reply_fault(Action.ERROR, message, **requests)
+        return self._begin_reply_fault(Action.ERROR, requests, message)
 
     def moved(self, address: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply to requests with MOVED to `address` (`host:port`), whoever owns the slot.
@@ -105,7 +105,7 @@ class NodeFaults:
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._begin_reply_fault(Action.MOVED, address, **requests)
+        return self._begin_reply_fault(Action.MOVED, requests, address)
 
     def ask(self, address: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply to requests with ASK to `address` (`host:port`), whoever owns the slot.
@@ -116,7 +116,7 @@ class NodeFaults:
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._begin_reply_fault(Action.ASK, address, **requests)
+        return self._begin_reply_fault(Action.ASK, requests, address)
 
     def cut(self, **requests: Unpack[Requests]) -> int:
         """Make the server run a request, send half of the reply, and close the connection.
@@ -127,7 +127,7 @@ class NodeFaults:
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._begin_reply_fault(Action.CUT, **requests)
+        return self._begin_reply_fault(Action.CUT, requests)
 
     def silence(self, **requests: Unpack[Requests]) -> int:
         """Make the server run a request, but send neither this reply nor any later one on the connection.
@@ -138,7 +138,7 @@ class NodeFaults:
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._begin_reply_fault(Action.SILENCE, **requests)
+        return self._begin_reply_fault(Action.SILENCE, requests)
 
     def close(self, **requests: Unpack[Requests]) -> int:
         """Make the server close the connection when a request arrives, without running the request.
@@ -149,9 +149,26 @@ class NodeFaults:
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._begin_reply_fault(Action.CLOSE, **requests)
+        return self._begin_reply_fault(Action.CLOSE, requests)
 
-    def _begin_reply_fault(self, action: Action, argument: str = "", **requests: Unpack[Requests]) -> int:
+    def delay(self, seconds: float, **requests: Unpack[Requests]) -> int:
+        """Make the server run a request at once, but send its reply `seconds` later, on the servers' clock.
+
+        Later replies and messages on that connection follow it in order. Other connections do not wait.
+
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
+        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
+        one with the given `probability`, and ends after `times` hits.
+
+        Returns the number of the fault. Raises ValueError for impossible values.
+        """
+        if not 0 < seconds < math.inf:
+            raise ValueError(f"`seconds` must be a finite number above 0, not {seconds}")
+        return self._begin_reply_fault(Action.DELAY, requests, delay_ms=1000 * seconds)
+
+    def _begin_reply_fault(
+        self, action: Action, requests: Requests, argument: str = "", delay_ms: float = 0.0
+    ) -> int:
         """Validate the options, start a fault that changes replies, and return its number."""
         unknown = requests.keys() - Requests.__annotations__.keys()
         if unknown:
@@ -172,7 +189,9 @@ class NodeFaults:
         after = requests.get("after", 0)
         if after < 0:
             raise ValueError(f"`after` must be at least 0, not {after}")
-        fault = ReplyFault(action, argument.encode(), names, pattern, slots, times, probability, after)
+        fault = ReplyFault(
+            action, argument.encode(), names, pattern, slots, times, probability, after, delay_ms
+        )
         return self._begin_fault(fault)
 
     def wire(self, *, wires: str | Iterable[str] = (), **trouble: Unpack[Trouble]) -> int:
@@ -320,7 +339,8 @@ class NodeFaults:
     def heal(self, number: int | None = None) -> None:
         """End the fault with this `number`, or all faults if it is None. An unknown number is ignored.
 
-        Connections that `silence` has silenced stay silent until all faults are ended, which closes them.
+        Replies that `delay` holds back are sent. Connections that `silence` has silenced stay silent until
+        all faults are ended, which closes them.
         """
         self._call(self._faults.heal_all if number is None else lambda: self._faults.heal(number))
 

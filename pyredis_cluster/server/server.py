@@ -707,7 +707,7 @@ def _faults(state: ServerState, network: FaultyNetwork, disk: FaultyDisk) -> Fau
         return None if state.cluster is None else state.cluster.bus_port_of(host, port)
 
     network.bus_port_of = bus_port_of
-    return Faults(state, partial(WireFault, network), network.drop, partial(DiskFullFault, disk))
+    return Faults(state, partial(WireFault, network), network.drop, partial(DiskFullFault, disk), network)
 
 
 def commands_of(config: Config) -> Mapping[bytes, Command]:

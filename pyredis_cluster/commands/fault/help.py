@@ -4,7 +4,7 @@ from typing import Final
 
 HELP: Final = """
 REPLY <action> [<option> <value>]...
-    Answer some requests wrongly, in part, or not at all. Actions are:
+    Answer some requests wrongly, in part, late, or not at all. Actions are:
     * ERROR <message>, MOVED <address>, ASK <address>
       Do not run the request; reply with that error.
     * CUT
@@ -13,6 +13,8 @@ REPLY <action> [<option> <value>]...
       Run it, and send no reply, nor any more on that connection until HEAL closes it.
     * CLOSE
       Do not run it; close the connection.
+    * DELAY <milliseconds>
+      Run it, and send the reply that much later. Later replies on that connection follow it.
     Options are:
     * COMMAND <name>
       Requests of that command, and of others that are named so.

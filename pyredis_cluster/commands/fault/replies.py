@@ -40,6 +40,7 @@ _BAD_TIMES = CommandError("ERR TIMES takes a number from 1")
 _BAD_AFTER = CommandError("ERR AFTER takes a number from 0")
 _BAD_PROBABILITY = CommandError("ERR PROBABILITY takes a number above 0, at most 1")
 _BAD_AMOUNT = CommandError("ERR an amount is a number above 0")
+_BAD_DELAY = CommandError("ERR DELAY takes a number of milliseconds above 0")
 _BAD_ADDRESS = CommandError("ERR an address is <host>:<port>")
 _BAD_DURATION = CommandError("ERR the duration is a whole number of milliseconds, or 0 for no end")
 _BAD_CLIENT = CommandError("ERR ID takes the number that CLIENT ID returns")
@@ -64,14 +65,15 @@ fault.container("FAULT", since=SINCE, summary="A container for commands that cau
     flags=FLAGS,
     since=SINCE,
     syntax=(
-        "action=<ERROR message | MOVED address | ASK address | CUT | SILENCE | CLOSE> [COMMAND name ...]"
-        " [KEY pattern] [SLOT start-slot end-slot] [AFTER count] [TIMES count] [PROBABILITY probability]"
+        "action=<ERROR message | MOVED address | ASK address | CUT | SILENCE | CLOSE | DELAY milliseconds>"
+        " [COMMAND name ...] [KEY pattern] [SLOT start-slot end-slot] [AFTER count] [TIMES count]"
+        " [PROBABILITY probability]"
     ),
-    summary="Gives wrong, incomplete or no replies to some requests.",
+    summary="Gives wrong, incomplete, late or no replies to some requests.",
 )
 def fault_reply(call: Call, argv: list[bytes]) -> Reply:
-    """FAULT REPLY <ERROR message | MOVED address | ASK address | CUT | SILENCE | CLOSE> [COMMAND name]...
-    [KEY pattern] [SLOT start end] [AFTER count] [TIMES count] [PROBABILITY probability]
+    """FAULT REPLY <ERROR message | MOVED address | ASK address | CUT | SILENCE | CLOSE | DELAY ms>
+    [COMMAND name]... [KEY pattern] [SLOT start end] [AFTER count] [TIMES count] [PROBABILITY probability]
 
     Makes this server answer matching requests with the given fault. Replies with the id of the fault, for
     FAULT HEAL. Raises an error, and does nothing, if an argument is invalid.
@@ -85,6 +87,8 @@ def fault_reply(call: Call, argv: list[bytes]) -> Reply:
         made.argument = _next(words)
         if action is not Action.ERROR:
             parse_address(made.argument)
+    elif action is Action.DELAY:
+        made.delay_ms = _amount(_next(words), _BAD_DELAY)
     for option in words:
         _take_option(made, option.upper(), words)
     return faults_of(call).begin(made)
@@ -175,10 +179,10 @@ def fault_diskfull(call: Call, argv: list[bytes]) -> Reply:
     return faults_of(call).fill_disk()
 
 
-def _amount(word: bytes) -> float:
-    amount = floating(word, _BAD_AMOUNT)
+def _amount(word: bytes, error: CommandError = _BAD_AMOUNT) -> float:
+    amount = floating(word, error)
     if not 0 < amount < _MOST:
-        raise _BAD_AMOUNT
+        raise error
     return amount
 
 

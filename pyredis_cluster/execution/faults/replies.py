@@ -1,4 +1,4 @@
-"""Faults that a test causes with the command FAULT, such as wrong, cut or missing replies.
+"""Faults that a test causes with the command FAULT, such as wrong, cut, late or missing replies.
 
 Only servers with `enable-fault-command` can have faults. Requests are only checked while there is a fault.
 """
@@ -11,7 +11,12 @@ from enum import Enum
 from typing import TYPE_CHECKING, Protocol
 
 from pyredis_cluster.execution import gate
-from pyredis_cluster.execution.clients.gate_bits import GATE_FAULTS, GATE_SILENCED
+from pyredis_cluster.execution.clients.gate_bits import (
+    GATE_BLOCKED,
+    GATE_FAULTS,
+    GATE_POSTPONED,
+    GATE_SILENCED,
+)
 from pyredis_cluster.execution.faults.wire import Address, WireTrouble, address_text
 from pyredis_cluster.execution.table import key_positions
 from pyredis_cluster.protocol.errors import CommandError
@@ -56,6 +61,16 @@ class Fault(Protocol):
         """The fields of FAULT LIST for this fault."""
 
 
+class OutputDelays(Protocol):
+    """Holds back the output to single clients, on the servers' clock."""
+
+    def delay_output(self, client: Connection, delay_ms: float, fault_number: int) -> None:
+        """Send the next output to `client` after `delay_ms`. Later output waits behind it."""
+
+    def end_delays(self, fault_number: int) -> None:
+        """Send the output that waits because of this fault."""
+
+
 class Action(Enum):
     """What a fault does to a request."""
 
@@ -71,6 +86,8 @@ class Action(Enum):
     """Run the request, but send neither its reply nor any later one. `heal_all` closes the connection."""
     CLOSE = "close"
     """Close the connection instead of running the request."""
+    DELAY = "delay"
+    """Run the request, and send its reply late. Later requests run at once, but their replies follow it."""
 
 
 @dataclass(slots=True)
@@ -80,8 +97,8 @@ class ReplyFault(Fault):
     `argument` is the message of ERROR, or the address of MOVED and ASK. `commands` are lower-case names
     (`get`, `config`, `config|set`), empty for all. If `key` or `slots` is given, the fault only applies to
     requests with a key that matches the glob pattern `key` and is in one of the slots. The fault lets
-    `after` more of these requests pass first, and ends after it has occurred `times` times. Delayed replies
-    (BLPOP) are not changed.
+    `after` more of these requests pass first, and ends after it has occurred `times` times. Only DELAY,
+    which waits for `delay_ms`, also affects the reply of a command that has blocked, such as BLPOP.
     """
 
     action: Action
@@ -92,6 +109,7 @@ class ReplyFault(Fault):
     times: int | None = None
     probability: float = 1.0
     after: int = 0
+    delay_ms: float = 0.0
     hits: int = field(default=0, init=False)
 
     def begin(self) -> None:
@@ -104,6 +122,8 @@ class ReplyFault(Fault):
         fields: dict[bytes, bytes | int | float] = {b"reply": self.action.value.encode()}
         if self.argument:
             fields[b"argument"] = self.argument
+        if self.delay_ms:
+            fields[b"delay-ms"] = self.delay_ms
         if self.commands:
             fields[b"commands"] = " ".join(sorted(self.commands)).encode()
         if self.key is not None:
@@ -210,7 +230,7 @@ class Faults:
 
     `wire_fault` creates a network fault, which disturbs the server's connections. It takes a `WireTrouble`,
     and optionally the `Connection` of the client that it names, or else of the one that asks for it.
-    `disk_fault` creates a fault that makes the disk full.
+    `disk_fault` creates a fault that makes the disk full. `delays` holds back the replies for DELAY.
     """
 
     def __init__(
@@ -219,10 +239,14 @@ class Faults:
         wire_fault: Callable[..., Fault],
         drop_connections: Callable[[str], int],
         disk_fault: Callable[[], Fault],
+        delays: OutputDelays,
     ) -> None:
         self._server = server
         self.wire_fault = wire_fault
         self._disk_fault = disk_fault
+        self._delays = delays
+        self._delaying: set[int] = set()
+        """The faults that may still delay a reply. One that has ended after `times` hits stays in here."""
         self._filling_disk: set[int] = set()
         self._made = 0
         self.active: dict[int, Fault] = {}
@@ -281,7 +305,13 @@ class Faults:
             self.heal(number)
 
     def heal(self, number: int) -> bool:
-        """End a fault. Returns whether there was one with this number."""
+        """End a fault, and send the replies that it has delayed. Returns whether it was still active."""
+        if number in self._delaying:
+            self._delaying.remove(number)
+            self._delays.end_delays(number)
+        return self._end(number)
+
+    def _end(self, number: int) -> bool:
         fault = self.active.pop(number, None)
         if fault is None:
             return False
@@ -298,30 +328,33 @@ class Faults:
     def heal_all(self) -> int:
         """End all faults. Returns how many there were.
 
-        Connections that get no more replies because of the fault SILENCE are closed.
+        Connections that get no more replies because of the fault SILENCE are closed. Delayed replies are
+        sent.
         """
         for session in self._silenced:
             if not session.is_closing:
                 session.close(after_flush=False)
         self._silenced.clear()
-        return sum(self.heal(number) for number in list(self.active))
+        return sum(self.heal(number) for number in sorted({*self.active, *self._delaying}))
 
     def _update_gate(self) -> None:
         is_asked = any(isinstance(fault, RequestFault) for fault in self.active.values())
         self._server.set_gate(GATE_FAULTS, is_asked)
 
     def execute(self, session: Session, argv: list[bytes]) -> None:
-        """Run a request. If a fault applies to it, reply wrongly or close the connection instead."""
+        """Run a request. If a fault applies to it, reply wrongly or late, or close the connection."""
         entry = self._server.table.find(argv)
         name = entry.command.name.lower() if entry is not None else argv[0].decode("latin-1").lower()
         keys = [argv[at] for at in key_positions(entry, argv)] if entry is not None else []
-        fault = self._choose(name, keys)
+        number, fault = self._choose(name, keys)
         if fault is None:
             session.execute_checked(argv)
         elif isinstance(fault, TopologyFault):
             fault.execute(session, argv)
         elif fault.action is Action.CLOSE:
             session.close(after_flush=False)
+        elif fault.action is Action.DELAY:
+            self._execute_and_delay(session, argv, fault.delay_ms, number)
         elif fault.action is Action.CUT or fault.action is Action.SILENCE:
             before = len(session.out)
             session.execute_checked(argv)
@@ -337,13 +370,33 @@ class Faults:
             slot = key_slot(keys[0]) if keys else 0
             session.reply(gate.reject(session, entry, argv, fault.error(slot)))
 
-    def _choose(self, name: str, keys: list[bytes]) -> RequestFault | None:
-        """Choose the fault for a request with this command and these keys, and count it; None for no fault.
+    def _execute_and_delay(self, session: Session, argv: list[bytes], delay_ms: float, number: int) -> None:
+        """Run a request. Its reply is delayed from the moment at which it would be sent."""
+        position = len(session.out)
+        self._delaying.add(number)
+        session.execute_checked(argv)
+        blocked = session.blocked
+
+        def delay() -> None:
+            if number not in self._delaying:
+                return
+            if blocked is not None and session.blocked is blocked:  # This output is a push, not the reply.
+                session.connection.call_before_output(0, delay)
+            else:
+                self._delays.delay_output(session.connection, delay_ms, number)
+
+        # After CLIENT REPLY OFF or SKIP, the next output belongs to another request.
+        replies_later = session.gate & (GATE_BLOCKED | GATE_POSTPONED) and not session.is_silent
+        if len(session.out) > position or replies_later:
+            session.connection.call_before_output(position, delay)
+
+    def _choose(self, name: str, keys: list[bytes]) -> tuple[int, RequestFault | None]:
+        """Choose and count the fault for a request. Returns its number and the fault, or 0 and None.
 
         If several faults apply, the first one whose `probability` lets it happen now is chosen.
         """
         if name.partition("|")[0] == _NEVER:
-            return None
+            return 0, None
         for number, fault in self.active.items():
             if not isinstance(fault, RequestFault) or not fault.concerns(name, keys):
                 continue
@@ -354,6 +407,6 @@ class Faults:
                 continue
             fault.hits += 1
             if fault.hits == fault.times:
-                self.heal(number)
-            return fault
-        return None
+                self._end(number)
+            return number, fault
+        return 0, None

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
-
-if TYPE_CHECKING:
-    pass
+from collections.abc import Callable
+from typing import Protocol
 
 
 class Connection(Protocol):
@@ -21,6 +19,13 @@ class Connection(Protocol):
 
     def flush(self) -> None:
         """Send the contents of the session's `out` list."""
+
+    def call_before_output(self, position: int, callback: Callable[[], None]) -> None:
+        """Call `callback` between sending the first `position` items of the session's `out`, and the next.
+
+        A connection without a socket never calls it.
+        """
+        return
 
     def resume(self) -> None:
         """Pass received requests to the session again: it is no longer blocked, paused or frozen."""

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
 
 Group = dict["Session", list[bytes]]
+"""The items of each `Session.out`. They are not joined, because `call_before_output` counts them."""
 
 
 class DelayedReplies:
@@ -51,7 +52,7 @@ class DelayedReplies:
             return False
         out = session.out
         if out:
-            self._open.setdefault(session, []).append(b"".join(out))
+            self._open.setdefault(session, []).extend(out)
             out.clear()
             return True
         return session in self._open or session in self._closed or self._is_forever
@@ -90,7 +91,7 @@ class DelayedReplies:
     def _send(self, session: Session, wires: list[bytes]) -> None:
         out = session.out
         if out:
-            self._open.setdefault(session, []).append(b"".join(out))
+            self._open.setdefault(session, []).extend(out)
             out.clear()
         out.extend(wires)
         self._is_releasing = True

@@ -99,7 +99,11 @@ class ClientConnection(PacedProtocol):
         self._parser = RequestParser(joins_quotes=server.state.refusals.joins_quotes)
         self._parse: Callable[[bytes], list[Request]] = self._parser.parse
         self._is_writable = True
-        """Whether replies may be sent at once: the send buffer is not full, and the server is not frozen."""
+        """Whether replies may be sent at once: the send buffer is not full, the server is not frozen, and
+        there are no `_marks`.
+        """
+        self._marks: list[tuple[int, Callable[[], None]]] = []
+        """The positions in the session's `out` and the callbacks that `call_before_output` was given."""
         self._is_taking = True
         """Whether the send buffer is not full."""
         self._is_continuing = False
@@ -302,6 +306,7 @@ class ClientConnection(PacedProtocol):
         if session.out:
             # Write even if the send buffer is full. The transport keeps the data, and the size of its buffer
             # is checked against the output limits.
+            pieces = session.out.copy() if self._marks else None
             wire = b"".join(session.out)
             session.out.clear()
             session.last_interaction_ms = self._state.now_ms
@@ -310,9 +315,31 @@ class ClientConnection(PacedProtocol):
             waiting = self._transport.get_write_buffer_size() + len(wire)
             if waiting >= LEAST_REPLY_BUFFER_BYTES and not self._takes_large_output(session, wire):
                 return
-            send(self._transport, wire)
+            if pieces is None:
+                send(self._transport, wire)
+            else:
+                self._send_in_parts(pieces)
         if self._close_after_flush:
             self._transport.close()
+
+    def call_before_output(self, position: int, callback: Callable[[], None]) -> None:
+        self._marks.append((position, callback))
+        self._is_writable = False
+
+    def _send_in_parts(self, pieces: list[bytes]) -> None:
+        """Send output, and call the callback of each mark at its position. Keep the marks of later output."""
+        marks, self._marks = self._marks, []
+        start = 0
+        for position, callback in marks:
+            if position >= len(pieces):
+                self._marks.append((position - len(pieces), callback))
+                continue
+            if position > start:
+                send(self._transport, b"".join(pieces[start:position]))
+                start = position
+            callback()
+        send(self._transport, b"".join(pieces[start:]))
+        self._is_writable = self._is_taking and not self._marks
 
     def _takes_large_output(self, session: Session, wire: bytes) -> bool:
         """Whether the output `wire` may be sent.
@@ -417,7 +444,7 @@ class ClientConnection(PacedProtocol):
         session = self.session
         if session is None:
             return
-        self._is_writable = self._is_taking and not session.gate & GATE_FROZEN
+        self._is_writable = self._is_taking and not session.gate & GATE_FROZEN and not self._marks
         self.flush()
         while session.pending and not session.gate & GATE_HOLD:
             try:

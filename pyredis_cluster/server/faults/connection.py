@@ -7,6 +7,7 @@ delays.
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -48,7 +49,7 @@ class _Lane:
         return not self._queue
 
     def set(self, troubles: list[WireTrouble], *, is_blocked: bool) -> None:
-        """Replace the active faults. If none is left, all waiting data is delivered immediately."""
+        """Replace the active faults. If none is left, only a `pause` still delays the waiting data."""
         self.is_blocked = is_blocked
         self.latency_ms = sum(trouble.latency_ms for trouble in troubles)
         self.jitter_ms = sum(trouble.jitter_ms for trouble in troubles)
@@ -75,6 +76,19 @@ class _Lane:
         self._queue.append((due_s, item))
         self._pass_on()
 
+    def pause(self, delay_ms: float, fault_number: int) -> None:
+        """Hold back all that is queued from now on, until `delay_ms` and the latency have passed."""
+        end_s = self._loop.time() + (delay_ms + self.latency_ms) / 1000
+        self._queue.append((end_s, _Pause(end_s, fault_number)))
+        self._pass_on()
+
+    def end_pauses(self, fault_number: int | None) -> None:
+        """End the pauses of one fault, or of all if `fault_number` is None."""
+        for _, item in self._queue:
+            if isinstance(item, _Pause) and fault_number in (None, item.fault_number):
+                item.end_s = -math.inf
+        self._pass_on()
+
     def _pass_on(self) -> None:
         """Deliver the data and events whose delay is over, and set a timer for the rest."""
         if self._timer is not None:
@@ -82,6 +96,8 @@ class _Lane:
             self._timer = None
         while self._queue and not self.is_blocked:
             due_s, item = self._queue[0]
+            if isinstance(item, _Pause):
+                due_s = item.end_s
             if due_s > self._loop.time():
                 self._timer = self._loop.call_at(due_s, self._pass_on)
                 return
@@ -97,7 +113,8 @@ class _Lane:
                 self.waiting_bytes -= len(item)
             else:
                 self._queue.popleft()
-            self._deliver(item)
+            if not isinstance(item, _Pause):
+                self._deliver(item)
 
     def clear(self) -> None:
         """Discard all data that waits for its delivery."""
@@ -106,6 +123,14 @@ class _Lane:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
+
+
+class _Pause:
+    """Makes the data behind it in a queue wait until `end_s`, for the fault with the given number."""
+
+    def __init__(self, end_s: float, fault_number: int) -> None:
+        self.end_s = end_s
+        self.fault_number = fault_number
 
 
 class _End:
@@ -157,6 +182,15 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         self._in.set(inward, is_blocked=any(trouble.blocks_in for trouble in troubles))
         self._out.set(outward, is_blocked=any(trouble.blocks_out for trouble in troubles))
         self._update_reading()
+
+    def delay_output(self, delay_ms: float, fault_number: int) -> None:
+        """Send the next output after `delay_ms`. Later output waits behind it."""
+        if not self.is_closing():
+            self._out.pause(delay_ms, fault_number)
+
+    def end_delays(self, fault_number: int | None = None) -> None:
+        """Undo `delay_output` for one fault, or for all."""
+        self._out.end_pauses(fault_number)
 
     def _update_socket(self) -> None:
         if self._real is not None and not self._is_lost:

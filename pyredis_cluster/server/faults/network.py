@@ -11,13 +11,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.execution.faults.replies import Fault
+from pyredis_cluster.execution.faults.replies import Fault, OutputDelays
 from pyredis_cluster.execution.faults.wire import WireTrouble
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.faults.connection import FaultyConnection
 from pyredis_cluster.server.faults.packets import CAN_DROP, drop_packets
-from pyredis_cluster.server.net.network import Accepting, Network, ProtocolFactory, is_same_host
+from pyredis_cluster.server.net.network import CLIENT, Accepting, Network, ProtocolFactory, is_same_host
 
 if TYPE_CHECKING:
     import socket
@@ -83,7 +83,7 @@ def faulty_connection_of(client: Connection | None) -> FaultyConnection | None:
     return transport.get_extra_info("faulty_connection") if transport is not None else None
 
 
-class FaultyNetwork(Network):
+class FaultyNetwork(Network, OutputDelays):
     """Adds faults to the connections of one server. The sockets belong to the network `shared`."""
 
     def __init__(self, shared: Network, random: Random, *, wire: str = "") -> None:
@@ -127,10 +127,22 @@ class FaultyNetwork(Network):
 
     def drop(self, wire: str) -> int:
         """Close all connections of kind `wire`, such as `bus`. Return how many there were."""
-        connections = list(self._wires[wire]._connections) if wire in self._wires else []
+        connections = self._list_connections(wire)
         for connection in connections:
             connection.abort()
         return len(connections)
+
+    def _list_connections(self, wire: str) -> list[FaultyConnection]:
+        return list(self._wires[wire]._connections) if wire in self._wires else []
+
+    def delay_output(self, client: Connection, delay_ms: float, fault_number: int) -> None:
+        connection = faulty_connection_of(client)
+        if connection is not None:
+            connection.delay_output(delay_ms, fault_number)
+
+    def end_delays(self, fault_number: int) -> None:
+        for connection in self._list_connections(CLIENT):
+            connection.end_delays(fault_number)
 
     def release(self) -> None:
         """Close all connections and drop waiting data, as the server has ended."""
@@ -172,6 +184,7 @@ class FaultyNetwork(Network):
     def adopt(self, connection: FaultyConnection) -> None:
         """Take over an accepted connection from the network of another server."""
         connection.change_owner(self._forget)
+        connection.end_delays()
         connection.update(self.troubles_of(None))
         self._connections[connection] = None
 
