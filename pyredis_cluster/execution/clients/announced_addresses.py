@@ -58,7 +58,7 @@ def replication_announced_to(client: Client, config: Config) -> AnnouncedAddress
     Sentinels find the replicas in INFO, so they must get the addresses that the nodes use for each other.
     """
     announced = announced_to(client, config)
-    if config.flag("cluster-enabled") or client.name.startswith(b"sentinel-"):
+    if config.flag("cluster-enabled") or client.is_sentinel:
         return UNCHANGED
     # A sentinel's connection has no name if CLIENT SETNAME was refused, for instance during a busy script.
     if _host_of(client.address) in announced.own_hosts:

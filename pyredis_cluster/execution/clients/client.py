@@ -169,6 +169,11 @@ class Client:
         """Whether CLIENT REPLY currently suppresses replies."""
         return self.reply_off or self.skip_replies == 1
 
+    @property
+    def is_sentinel(self) -> bool:
+        """Whether the client has the name that a sentinel gives to one of its two connections."""
+        return self.name.startswith(b"sentinel-") and self.name.endswith((b"-cmd", b"-pubsub"))
+
     def _end_skip(self) -> None:
         if self.skip_replies == 1 and not self.gate & (GATE_BLOCKED | GATE_POSTPONED):
             self.skip_replies = 0

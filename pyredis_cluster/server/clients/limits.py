@@ -199,15 +199,16 @@ class IdleTimeout:
         """When the next client will have been idle for too long, or infinity. O(clients)."""
         timeout_s = self._state.config.integer("timeout")
         sessions = self._state.sessions.values() if timeout_s else ()
-        idle = [session for session in sessions if not _is_exempt(session) and not _is_sentinel(session)]
+        idle = [session for session in sessions if not _is_exempt(session) and not session.is_sentinel]
         last_s = min((session.last_interaction_ms // 1000 for session in idle), default=math.inf)
         return 1000 * (last_s + timeout_s + 1)
 
     def clock_moved(self, now_ms: int, skipped_ms: int) -> None:
         """Do not count a time in which no server ran against sentinels, which would have sent PINGs."""
         if self._state.config.integer("timeout"):
-            for session in filter(_is_sentinel, self._state.sessions.values()):
-                session.last_interaction_ms = after_skip(session.last_interaction_ms, skipped_ms, now_ms)
+            for session in self._state.sessions.values():
+                if session.is_sentinel:
+                    session.last_interaction_ms = after_skip(session.last_interaction_ms, skipped_ms, now_ms)
 
 
 def _is_exempt(session: Session) -> bool:
@@ -218,7 +219,3 @@ def _is_exempt(session: Session) -> bool:
         or session.gate & (GATE_BLOCKED | GATE_POSTPONED | GATE_REPLICA)
         or is_subscribed(session)
     )
-
-
-def _is_sentinel(session: Session) -> bool:
-    return session.name.startswith(b"sentinel-") and session.name.endswith(b"-cmd")
