@@ -21,8 +21,7 @@ import click
 
 from benchmarks.contenders import real_named
 from benchmarks.side_by_side import runs_option
-from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
-from tests.support.cluster_programs import form, id_of, text_of
+from tests.support.cluster_programs import form, id_of, tags_by_slot, text_of
 from tests.support.dataset import run_all
 from tests.support.servers import Program, RunningServer, start_server
 
@@ -48,16 +47,6 @@ _DAMAGES = (
 )
 
 
-@functools.cache
-def _tags_by_slot() -> dict[int, int]:
-    tags: dict[int, int] = {}
-    numbers = itertools.count()
-    while len(tags) < SLOT_COUNT:
-        number = next(numbers)
-        tags[key_slot(b"%d" % number)] = number
-    return tags
-
-
 def _run(server: RunningServer, commands: Sequence[Sequence[object]]) -> list[bytes]:
     with server.connect(timeout_s=_TIMEOUT_S) as client:
         replies = run_all(client, [[str(word).encode() for word in command] for command in commands])
@@ -81,7 +70,7 @@ def _open_slots(source: RunningServer, target: RunningServer, slot_count: int, d
     _run(target, [("CLUSTER", "SETSLOT", slot, "IMPORTING", source_id) for slot in range(slot_count)])
     commands: list[Sequence[object]] = []
     for slot in range(slot_count):
-        keys = [f"{{{_tags_by_slot()[slot]}}}{number}" for number in range(damage.key_count)]
+        keys = [f"{tags_by_slot()[slot]}{number}" for number in range(damage.key_count)]
         commands += [("SET", key, "value") for key in keys]
         commands.append(("CLUSTER", "SETSLOT", slot, "MIGRATING", target_id))
         if moved := keys[: damage.moved_count]:

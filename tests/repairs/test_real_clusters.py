@@ -21,9 +21,9 @@ from pyredis_cluster.admin.moving import MoveOptions
 from pyredis_cluster.protocol.slots import key_slot
 from tests.repairs.states import State
 from tests.repairs.trial import WARNING, Trial, WatchedLink
-from tests.repairs.trios import real_trio, simulated_trio, tags_by_slot
+from tests.repairs.trios import real_trio, simulated_trio
 from tests.support.administration import ours
-from tests.support.cluster_programs import client, form, id_of, running, until, views
+from tests.support.cluster_programs import client, form, id_of, running, tags_by_slot, until, views
 from tests.support.seed import SEED
 from tests.unit.admin.nodes import RememberingConsole
 

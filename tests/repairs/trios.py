@@ -3,24 +3,18 @@
 import asyncio
 import time
 from contextlib import closing, contextmanager
-from functools import cache
 
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.errors import ReplyError
 from pyredis_cluster.admin.link import NOBODY, Link, NodeLink
 from pyredis_cluster.protocol.request import hiredis
-from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
+from pyredis_cluster.protocol.slots import SLOT_COUNT
 from pyredis_cluster.testing.simulation.world import SimulatedWorld
 from tests.repairs.states import NODES
-from tests.support.cluster_programs import running
+from tests.support.cluster_programs import running, tags_by_slot
 from tests.support.wire import encode
 
 PING_INTERVAL_MS = 100
-
-
-@cache
-def tags_by_slot():
-    return {key_slot(b"%d" % number): f"{{{number}}}" for number in range(110_000)}
 
 
 class Trio:

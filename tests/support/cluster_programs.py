@@ -7,10 +7,12 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
+from functools import cache
 
 import hiredis
 import redis
 
+from pyredis_cluster.protocol.slots import key_slot
 from tests.support.clusters import NodeView, parse_nodes
 from tests.support.nodes import started
 from tests.support.servers import RunningServer
@@ -149,3 +151,9 @@ def redis_cli(*words: str, stdin: str | None = None, limit_s: float = 180.0) -> 
     )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
+
+
+@cache
+def tags_by_slot() -> dict[int, str]:
+    """A hash tag, with its braces, for each slot."""
+    return {key_slot(b"%d" % number): f"{{{number}}}" for number in range(110_000)}
