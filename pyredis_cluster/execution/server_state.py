@@ -605,7 +605,7 @@ class ServerState:
     def run_expiry_cycle(self, now_ms: int) -> None:
         """Remove expired keys and fields of hashes. Must be called `hz` times per second."""
         keyspace = self.keyspace
-        if keyspace.active_expire_enabled and keyspace.expires_on_access and not keyspace.expiry_paused:
+        if keyspace.expires_actively:
             self.expiry.run(self.expiry_budget_ns, self.settle_alone)
         elif keyspace.active_expire_enabled and self.local_expiry:
             self.local_expiry.expire_due()

@@ -93,9 +93,7 @@ class ExpiryCycle:
 
     def _may_continue(self) -> bool:
         """Whether time is left, and no command since the last step has turned expiry off."""
-        keyspace = self._keyspace
-        is_on = keyspace.active_expire_enabled and keyspace.expires_on_access and not keyspace.expiry_paused
-        return is_on and not self.is_held and self._left_ns > 0
+        return self._keyspace.expires_actively and not self.is_held and self._left_ns > 0
 
     def _expire_for(self, duration_ns: int, after_each: Callable[[], None]) -> bool:
         """Delete expired keys and fields for about this long at most. Returns whether none are left."""

@@ -177,6 +177,11 @@ class Keyspace:
         self.databases = [database_class(self, index) for index in range(databases)]
 
     @property
+    def expires_actively(self) -> bool:
+        """Whether the expiry cycle may delete keys now."""
+        return self.active_expire_enabled and self.expires_on_access and not self.expiry_paused
+
+    @property
     def drops_fields_before_ms(self) -> int:
         """The cutoff time for dropping expired hash fields when RDB data is loaded; 0 keeps all fields.
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 def find_expiry_delay_ms(server: Server) -> float:
     """Return when the expiry cycle may next delete a key or a field of a hash."""
     keyspace = server.state.keyspace
-    if not keyspace.active_expire_enabled or not keyspace.expires_on_access or keyspace.expiry_paused:
+    if not keyspace.expires_actively:
         return math.inf
     return min((db.next_deadline_ms() for db in keyspace.databases), default=math.inf) - keyspace.now_ms
 
