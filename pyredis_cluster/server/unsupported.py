@@ -34,8 +34,12 @@ def check_supported(config: Config, log: Log) -> None:
 
 def list_missing_modules(config: Config) -> list[bytes]:
     """Return the paths in the `loadmodule` lines for which the server refuses to start."""
-    missing = [path for path, *_ in config.modules if not _is_built_in(config, path)]
-    return [path for path in missing if file_name(path) not in _IN_STOCK_FILES or is_valkey(config.version)]
+    return [path for path, *_ in config.modules if _is_missing(config, path)]
+
+
+def _is_missing(config: Config, path: bytes) -> bool:
+    is_tolerated = file_name(path) in _IN_STOCK_FILES and not is_valkey(config.version)
+    return not is_tolerated and not _is_built_in(config, path)
 
 
 def _is_built_in(config: Config, path: bytes) -> bool:
@@ -44,7 +48,7 @@ def _is_built_in(config: Config, path: bytes) -> bool:
 
 def _check_module(config: Config, log: Log, path: bytes) -> None:
     name = path.decode("utf-8", "replace")
-    if path in list_missing_modules(config):
+    if _is_missing(config, path):
         log.warning(f"Module {name} failed to load: this server does not load modules")
         log.warning(f"Can't load module from {name}: server aborting")
         raise StartError
