@@ -90,8 +90,9 @@ class Stopping:
     def kill(self, exit_code: int = 1) -> None:
         """End immediately without saving, like a killed process. Sets the attribute `exit_code`.
 
-        Replicas still receive every write that was confirmed to a client. When Redis is killed, it has
-        already passed both the reply and the write to the operating system, which delivers them.
+        Every write that was confirmed to a client is first sent to the replicas, because a killed Redis has
+        already passed both the reply and the write to the operating system. A paused replica may still miss
+        these writes.
         """
         if not self.stopped.is_set():
             for callback in self.on_kill:
