@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.tls.certificates import Certificates
 
 FIELDS: Final = (
-    *("url", "host", "port", "nodes", "username", "password"),
+    *("url", "host", "port", "nodes", "username", "password", "control_url"),
     *("sentinels", "master_name", "sentinel_password", "tls_ca", "tls_cert", "tls_key"),
 )
 """The names that a template may have in braces. The standard variable for `url` is `REDIS_URL`, and so on."""
@@ -38,6 +38,7 @@ class Endpoints:
     certificates: Certificates | None = None
     endpoint: tuple[str, int] | None = None
     sentinel_password: str = ""
+    control_url: str = ""
 
     def fields(self) -> dict[str, str]:
         """Return the value for each name in `FIELDS`. A field that does not apply is empty."""
@@ -47,10 +48,11 @@ class Endpoints:
             "url": url_of(host, port, self.username, self.password, tls=certificates is not None),
             "host": host,
             "port": str(port),
-            "nodes": ",".join([_format_address(*address) for address in self.nodes]),
+            "nodes": ",".join([format_address(*address) for address in self.nodes]),
             "username": self.username,
             "password": self.password,
-            "sentinels": ",".join([_format_address(*address) for address in self.sentinels]),
+            "control_url": self.control_url,
+            "sentinels": ",".join([format_address(*address) for address in self.sentinels]),
             "master_name": self.master_name,
             "sentinel_password": self.sentinel_password,
             "tls_ca": certificates.ca if certificates else "",
@@ -109,8 +111,9 @@ def url_of(host: str, port: int, user: str = "", password: str = "", *, tls: boo
     """Build the URL of a server, such as `redis://user:password@host:port`."""
     user, password = [quote(word, safe="", errors="surrogateescape") for word in (user, password)]
     credentials = f"{user}:{password}@" if user or password else ""
-    return f"{'rediss' if tls else 'redis'}://{credentials}{_format_address(host, port)}"
+    return f"{'rediss' if tls else 'redis'}://{credentials}{format_address(host, port)}"
 
 
-def _format_address(host: str, port: int) -> str:
+def format_address(host: str, port: int) -> str:
+    """Return `host:port`, with an IPv6 address in brackets."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

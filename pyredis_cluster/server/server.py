@@ -116,7 +116,7 @@ class Server:
         self.cron = Cron(self.call_later, lambda: self.state.now_ms, clock.monotonic_ns)
         self.stopping = Stopping(self)
         self.state = ServerState(
-            commands_of(config), config, self, clock, command_random or random_source, random_source
+            self._choose_commands(), config, self, clock, command_random or random_source, random_source
         )
         if self._faulty_network is not None and self._faulty_disk is not None:
             self.state.faults = _faults(self.state, self._faulty_network, self._faulty_disk)
@@ -187,6 +187,9 @@ class Server:
         self.cron.every(0, self.client_eviction.check_all)
         self.replicas = Replicas(self)
         self.replication_roles = ReplicationRoles(self)
+
+    def _choose_commands(self) -> Mapping[bytes, Command]:
+        return commands_of(self.config)
 
     @property
     def stopped(self) -> asyncio.Event:

@@ -203,7 +203,7 @@ def test_reset_keeps_login_and_database_over_tls(version: str) -> None:
         assert client.execute_command("FAULT", "RESET") == b"OK"
         assert client.set("key", "value")
         assert (client.client_info()["addr"], client.client_info()["db"]) == (address, 3)
-        with pytest.raises(redis.ResponseError, match="cluster support disabled"):
+        with pytest.raises(redis.ResponseError, match="only be moved in a cluster"):
             client.execute_command("FAULT", "MIGRATE", "KEY", "key")
 
 

@@ -29,9 +29,26 @@ async def test_nodes_are_killed_and_started() -> None:
             down = b"-ERR the node on port %d is running\r\n" % other.port
             assert await client.call("FAULT", "NODE", other.port, "START") == down
         async with peer(other.port) as served:
+            assert await served.call("FAULT", "NODE", other.port, "RESTART") == b"+OK\r\n"
+            assert await served.call("PING") == b"+PONG\r\n"
+            assert await served.call("FAULT", "NODE", other.port, "KILL") == b"+OK\r\n"
             with pytest.raises(ConnectionClosedError):
-                await served.call("FAULT", "NODE", other.port, "RESTART")
-        await until(lambda: other.is_up, LIMIT_S, "it has started again")
+                await served.call("PING")
+        assert not other.is_up
+
+
+def test_the_clients_of_a_handle_get_a_reply_when_they_kill_their_own_server() -> None:
+    with Server(config=ENABLED) as server:
+        assert server.client(retry=None).execute_command("FAULT", "NODE", server.port, "KILL") == b"OK"
+        server.start()
+        assert server.run("FAULT", "NODE", server.port, "KILL") == b"OK"
+        assert not server.is_up
+
+
+async def test_a_fault_that_names_the_callers_own_node_spares_the_caller() -> None:
+    async with Server(config=ENABLED) as server, peer(server.port) as client:
+        assert await client.call("FAULT", "NODE", server.address, "WIRE", "BLOCK", "BOTH") == b":1\r\n"
+        assert await client.call("FAULT", "NODE", server.address, "HEAL", 1) == b":1\r\n"
 
 
 async def test_nodes_are_paused() -> None:
@@ -68,6 +85,11 @@ async def test_partitions() -> None:
     [
         ("NODE 1 KILL", "there is no node on port 1 in this deployment"),
         ("NODE here KILL", "a node is named by its port"),
+        ("NODE localhost: KILL", "a node is named by its port"),
+        ("NODE {port} WIRE", "wrong number of arguments for 'fault|wire'"),
+        ("NODE {port} WIRE LATENCY soon", "an amount is a number"),
+        ("NODE 1 DISKFULL", "there is no node on port 1"),
+        ("NODES KEY", "syntax error"),
         ("NODE {port} STOP NOW", "syntax error"),
         ("NODE {port} KILL now", "syntax error"),
         ("NODE {port} PAUSE 0", "PAUSE takes milliseconds"),

@@ -1,8 +1,12 @@
-"""The same operations on a deployment, through Python and through FAULT. Nodes are named by their ports."""
+"""The same operations on a deployment, through Python, FAULT and the control address.
+
+Nodes are named by their ports.
+"""
 
 import asyncio
 import contextlib
 import inspect
+from urllib.parse import urlsplit
 
 from tests.support.wire import RawClient, parse
 
@@ -122,6 +126,20 @@ class ByFault:
 
     def events(self):
         return b"\n".join(self.fault("EVENTS")).decode()
+
+
+class ByControl(ByFault):
+    """Sends FAULT to the control address at `url`."""
+
+    def __init__(self, ports, url):
+        super().__init__(ports)
+        self.url = url
+
+    def fault(self, *words):
+        url = urlsplit(self.url)
+        with RawClient(url.port, timeout_s=90) as client:
+            decode_reply(client.call("AUTH", url.username, url.password))
+            return decode_reply(client.call("FAULT", *words))
 
 
 class ByPython:

@@ -1,4 +1,4 @@
-"""One life cycle for each shape: through Python and through FAULT, in one process and in several."""
+"""One life cycle for each shape: through Python, FAULT and the control address, in one process or several."""
 
 import contextlib
 import typing
@@ -8,10 +8,10 @@ import pytest
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.deployment.control.operations import FaultOperations
 from pyredis_cluster.execution.interfaces.control import Operation
-from tests.deployment.drivers import ByFault, ByPython, RefusedError, ask
+from tests.deployment.drivers import ByControl, ByFault, ByPython, RefusedError, ask
 from tests.support.program import wait_until
-from tests.support.up import up_with_faults
-from tests.support.wire import ConnectionClosedError, RawClient
+from tests.support.up import up_with_control
+from tests.support.wire import RawClient
 
 pytestmark = pytest.mark.level(2)
 
@@ -23,7 +23,8 @@ SHAPES = {
     "cluster": (Cluster, {"primaries": 2}, "--primaries 2"),
 }
 """In all but the first, the third node is a replica of the first one, which has the key `b`."""
-WAYS = ["python", "fault", *(pytest.param(way, marks=pytest.mark.level(3)) for way in ("up", "processes"))]
+WAYS_OF_UP = ["up", "processes", "control", "control-processes"]
+WAYS = ["python", "fault", *(pytest.param(way, marks=pytest.mark.level(3)) for way in WAYS_OF_UP)]
 SLOT_OF_B = 3300
 
 
@@ -64,11 +65,11 @@ def running(tmp_path_factory):
             drivers[shape, way] = driver if way == "python" else ByFault(driver.ports)
         else:
             words = words.split()
-            if way == "processes":
+            if way.endswith("processes"):
                 words.append("--processes")
             words += [word for name, value in CONFIG.items() for word in (f"--{name}", value)]
-            _, ports = stack.enter_context(up_with_faults(tmp_path_factory.mktemp("up"), *words))
-            drivers[shape, way] = ByFault(ports)
+            _, ports, url = stack.enter_context(up_with_control(tmp_path_factory.mktemp("up"), *words))
+            drivers[shape, way] = ByControl(ports, url) if way.startswith("control") else ByFault(ports)
         return drivers[shape, way]
 
     with contextlib.ExitStack() as stack:
@@ -134,18 +135,14 @@ def test_a_graceful_restart_keeps_the_data(nodes):
     first = nodes.ports[0]
     write(nodes, "kept")
     ask(first, "CONFIG", "SET", "save", "3600 1")
-    with (
-        contextlib.suppress(ConnectionClosedError) if isinstance(nodes, ByFault) else contextlib.nullcontext()
-    ):
-        nodes.restart(first)  # There is no reply from a node that ends.
-    wait_until(lambda: not is_down(first))
+    nodes.restart(first)
     nodes.wait()
     assert ask(first, "GET", "b") == b"kept"
     assert "is stopped" in nodes.events()
 
 
 def test_a_frozen_clock_moves_only_when_advanced_and_processes_mode_refuses_to_advance(nodes, way):
-    if way == "processes":
+    if way.endswith("processes"):
         with pytest.raises(RefusedError, match="with --processes"):
             nodes.advance(1)
         return
@@ -156,14 +153,22 @@ def test_a_frozen_clock_moves_only_when_advanced_and_processes_mode_refuses_to_a
     nodes.freeze(False)
 
 
+def test_a_reset_brings_the_nodes_back_after_all_were_killed(nodes, way):
+    if way in ("fault", "up", "processes"):
+        pytest.skip("FAULT needs a running node")
+    write(nodes, "lost")
+    for port in nodes.ports:
+        nodes.kill(port)
+    assert all(map(is_down, nodes.ports))
+    nodes.reset()
+    assert not any(map(is_down, nodes.ports))
+    assert ask(nodes.ports[0], "GET", "b") is None
+
+
 @shapes("server")
 def test_a_replaced_single_server_keeps_its_port_and_data(nodes):
     write(nodes, "kept")
-    if isinstance(nodes, ByPython):
-        assert nodes.replace(nodes.ports[0]) == nodes.ports[0]
-    else:
-        with contextlib.suppress(ConnectionClosedError):  # It closes the connection that asked, too.
-            nodes.replace(nodes.ports[0])
+    assert nodes.replace(nodes.ports[0]) == nodes.ports[0]
     assert ask(nodes.ports[0], "GET", "b") == b"kept"
 
 
@@ -229,6 +234,40 @@ def test_an_added_replica_syncs_and_can_be_removed_but_its_primary_cannot(nodes,
     nodes.wait()
     if shape == "cluster":
         assert b":%d@" % added not in ask(nodes.ports[1], "CLUSTER", "NODES")
+
+
+@several
+@pytest.mark.parametrize("ending", ["kill", "stop", "remove", "reset"])
+def test_a_node_that_is_asked_to_end_itself_replies_and_is_down(nodes, ending):
+    added = nodes.add(nodes.ports[0])
+    itself = ByFault([added])
+    match ending:
+        case "kill" | "remove":
+            getattr(itself, ending)(added)
+        case "stop":
+            itself.stop(added, save=False)
+        case "reset":
+            itself.reset()
+    assert is_down(added)
+    if ending in ("kill", "stop"):
+        nodes.start(added)
+        assert not is_down(added)
+
+
+@shapes("cluster")
+def test_a_cluster_node_that_is_asked_to_replace_itself_replies_with_its_successor(nodes):
+    second = nodes.ports[1]
+    assert role(ByFault([second]).replace(second)) == b"master"
+    assert is_down(second)
+
+
+def test_a_node_that_is_asked_to_restart_itself_does_so_once_and_keeps_the_caller(nodes):
+    first = nodes.ports[0]
+    with RawClient(first, timeout_s=90) as client:
+        for action in ("RESTART", "REBOOT"):
+            assert client.call("FAULT", "NODE", first, action) == b"+OK\r\n"
+        assert client.call("PING") == b"+PONG\r\n"
+    assert nodes.events().count(f"{first} starts") == 2
 
 
 @shapes("cluster")

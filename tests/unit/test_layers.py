@@ -26,6 +26,7 @@ EXECUTION_CORE = {
     *("declarations.group", "declarations.help", "declarations.versions", "declarations.wrappers"),
     *("interfaces.client_eviction", "interfaces.cluster", "interfaces.interceptor", "interfaces.replicas"),
     *(
+        "interfaces.control",
         "interfaces.replication_roles",
         "interfaces.sentinel",
         "interfaces.service",

@@ -41,7 +41,10 @@ class Suite:
     @property
     def environment(self) -> dict[str, str]:
         """The command's environment: that of this process, plus variables such as REDIS_URL."""
-        endpoints = client_endpoints(self.nodes.options, self.nodes.fleet.reports)
+        fleet = self.nodes.fleet
+        endpoints = replace(
+            client_endpoints(self.nodes.options, fleet.reports), control_url=fleet.control_url
+        )
         return endpoints.environment(os.environ, self.templates)
 
 

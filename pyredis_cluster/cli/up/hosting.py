@@ -84,12 +84,20 @@ class PreparedNodes:
             *notes,
         ]
         return format_table(
-            self.present_options, reports, all_notes, end=end, web=page_url, problems=problems
+            self.present_options,
+            reports,
+            all_notes,
+            end=end,
+            web=page_url,
+            problems=problems,
+            control_url=self.fleet.control_url,
         )
 
     def format_json(self, reports: Sequence[NodeReport], problems: Sequence[str], page_url: str) -> str:
         """Return the line that `up --json` prints."""
-        return format_json(self.present_options, reports, page_url, problems, self.load_notes)
+        return format_json(
+            self.present_options, reports, page_url, problems, self.load_notes, self.fleet.control_url
+        )
 
     async def start(self) -> None:
         """Start all nodes, and wait until they are ready or the user has stopped them.

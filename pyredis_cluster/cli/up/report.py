@@ -124,6 +124,7 @@ def format_json(
     web: str = "",
     problems: Sequence[str] = (),
     load_notes: Sequence[str] = (),
+    control_url: str = "",
 ) -> str:
     """Return the line of JSON that `up --json` prints after the start.
 
@@ -170,6 +171,8 @@ def format_json(
             "sentinels": sentinels,
             "sentinel_password": _sentinel_password(reports) or None,
         }
+    if control_url:
+        result["control_url"] = control_url
     if web:
         result["web"] = web
     if load_notes:
@@ -218,6 +221,7 @@ def format_table(
     end: str = "Ctrl-C",
     web: str = "",
     problems: Sequence[str] = (),
+    control_url: str = "",
 ) -> str:
     """Return the text that `up` prints after the start: the nodes, commands to connect, and `notes`.
 
@@ -232,7 +236,8 @@ def format_table(
         if report not in members:
             parts += [f"  {options.host}:{report.port} runs alone: it is no longer part of the cluster.", ""]
     parts += _connection_examples(options, members, _client_login(members))
-    parts += ["", f"  {'page':<14}{web}"] if web else []
+    if urls := [f"  {name:<14}{url}" for name, url in (("control", control_url), ("page", web)) if url]:
+        parts += ["", *urls]
     parts += ["", *notes, f"{end} ends it."]
     return "\n".join(parts)
 

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from pyredis_cluster.commands.cluster.container import cluster_node
-from pyredis_cluster.commands.fault.performing import parse_port, perform
+from pyredis_cluster.commands.fault.performing import parse_node, perform
 from pyredis_cluster.commands.fault.replies import FLAGS, SINCE, fault, parse_slot_range
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
@@ -91,11 +90,11 @@ def fault_wait(call: Call, argv: list[bytes]) -> Reply:
     arity=-4,
     flags=FLAGS,
     since=SINCE,
-    syntax="slots=<KEY name | range=(SLOT start-slot end-slot)> [TO port] [HALF | PART share] [ATOMIC]",
+    syntax="slots=<KEY name | range=(SLOT start-slot end-slot)> [TO node] [HALF | PART share] [ATOMIC]",
     summary="Moves slots to another primary, wholly or half-way.",
 )
 def fault_migrate(call: Call, argv: list[bytes]) -> Reply:
-    """FAULT MIGRATE <KEY key | SLOT start end> [TO port] [HALF | PART share] [ATOMIC]
+    """FAULT MIGRATE <KEY key | SLOT start end> [TO node] [HALF | PART share] [ATOMIC]
 
     Moves the slots with their keys, and replies with the port of their target. That is by default the target
     of an unfinished migration of the first slot, or else the primary after its owner. With HALF or PART,
@@ -119,10 +118,9 @@ def fault_migrate(call: Call, argv: list[bytes]) -> Reply:
         elif option.upper() == b"ATOMIC":
             atomic = True
         elif option.upper() == b"TO":
-            port = parse_port(next(words, b""))
+            port = parse_node(next(words, b""))
         else:
             raise SYNTAX_ERROR
-    cluster_node(call)
     return perform(call, argv, "migrate", range(first, last + 1), port, part, atomic)
 
 

@@ -75,8 +75,12 @@ HEAL ALL
     End all faults and pauses of all nodes.
 DROP (CLIENT|BUS|REPLICATION|SENTINEL)
     Close all connections of that kind, once.
-NODE <port> <action>
-    Act on a node of the same deployment. Actions are:
+NODES [KEY <key>]
+    List the nodes of the deployment, or those of that key with the primary first.
+NODE <node> <action>
+    Act on a node, which is named by its port or as <host>:<port>. Actions are:
+    * REPLY, TOPOLOGY, WIRE, BLACKHOLE, DISKFULL, NOTIFY, LIST, HEAL, DROP
+      Run that subcommand there, with its arguments.
     * KILL
       End at once, with nothing saved.
     * STOP [SAVE|NOSAVE]
@@ -105,11 +109,11 @@ NODE <port> <action>
       Start without the data files and nodes.conf.
     * LOADING <milliseconds>
       Stay in the loading state for that long.
-ADD [REPLICAOF <port>] [<option> ...]
+ADD [REPLICAOF <node>] [<option> ...]
     Start another node, and return its port. Accepts a version, CONFIG and UNSET.
-FAILOVER [<port> [FORCE]]
-    Let a replica take over, in a cluster the one on that port; reply afterwards.
-PARTITION <port> [<port> ...] [FROM <port> [<port> ...]] [ONEWAY]
+FAILOVER [<node> [FORCE]]
+    Let a replica take over, in a cluster the one that is named; reply afterwards.
+PARTITION <node> [<node> ...] [FROM <node> [<node> ...]] [ONEWAY]
     Let nothing pass between these nodes and the others, or not to the others.
 CLOCK (ADVANCE <milliseconds>|FREEZE|UNFREEZE)
     Move the time of all nodes, and reply when all that was due has happened; or
@@ -122,7 +126,7 @@ RESTORE <name>
     Return to that copy. This connection stays open.
 WAIT [<milliseconds>]
     Reply when the running nodes agree, serve all slots, and are in sync.
-MIGRATE (KEY <key>|SLOT <first> <last>) [TO <port>] [HALF|PART <share>] [ATOMIC]
+MIGRATE (KEY <key>|SLOT <first> <last>) [TO <node>] [HALF|PART <share>] [ATOMIC]
     Move slots to that primary, or to the next one. With HALF or PART, stop when
     that share of their keys has moved.
 EVENTS [FIELDS]

@@ -1,10 +1,10 @@
-"""Keeps the connection of one client open while its server is killed and another one is started."""
+"""Keeps the connection of one client open while its server ends, and perhaps another one is started."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.protocol.reply import NO_REPLY
+from pyredis_cluster.protocol.reply import NO_REPLY, encode
 from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.faults.connection import FaultyConnection
 from pyredis_cluster.server.faults.network import FaultyNetwork, faulty_connection_of
@@ -17,10 +17,10 @@ if TYPE_CHECKING:
 
 
 class KeptConnection:
-    """Keeps a client connected across a server restart, so that it can get the reply to its FAULT command.
+    """Keeps a client connected when its server ends, so that it can get the reply to its FAULT command.
 
-    If `server` is killed, the connection of `session` stays open until `release` attaches it to the new
-    server. Both servers must have faults enabled.
+    If `server` is killed or stopped, the connection of `session` stays open until `release`. The server and
+    its successor must have faults enabled.
     """
 
     def __init__(self, server: Server, session: Session) -> None:
@@ -29,9 +29,10 @@ class KeptConnection:
         self._detached: tuple[ClientConnection, FaultyConnection] | None = None
         self._pending_requests: list[list[bytes]] = []
         server.stopping.on_kill.append(self._detach_from_server)
+        server.stopping.on_stop.append(self._detach_from_server)
 
     def _detach_from_server(self) -> None:
-        """Detach the connection from the server that is being killed, and save its pending requests."""
+        """Detach the connection from the server that is ending, and save its pending requests."""
         connection = self._session.connection
         if self._session.is_closing or not isinstance(connection, ClientConnection):
             return
@@ -43,17 +44,23 @@ class KeptConnection:
         self._detached = connection, faulty
 
     def release(self, successor: Server | None, reply: Reply) -> None:
-        """Stop watching for a kill. If the server was killed, attach the client to `successor` and reply.
+        """Stop watching the server. If it has ended, reply, and attach the client to `successor`.
 
-        The client keeps its protocol, user, name and database. It is disconnected instead if `successor` is
-        None or `reply` is NO_REPLY. If the server was not killed, nothing is sent here.
+        The client keeps its protocol, user, name and database. Without a successor, it is disconnected after
+        the reply. If the server has not ended, nothing is sent here.
         """
         self._server.stopping.on_kill.remove(self._detach_from_server)
+        self._server.stopping.on_stop.remove(self._detach_from_server)
         if self._detached is None:
             return
         connection, faulty = self._detached
-        if successor is None or reply is NO_REPLY or faulty.is_closing():
+        if reply is NO_REPLY or faulty.is_closing():
             faulty.abort()
+            return
+        if successor is None:
+            faulty.update([])
+            faulty.write(encode(reply, self._session.resp))
+            faulty.close()
             return
         network = successor.network.on(CLIENT)
         assert isinstance(network, FaultyNetwork)

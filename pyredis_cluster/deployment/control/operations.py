@@ -10,7 +10,9 @@ from typing import TYPE_CHECKING, Any
 from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
 from pyredis_cluster.deployment.configuration.directives import with_version
 from pyredis_cluster.deployment.node import LocalNode, Member, stop
+from pyredis_cluster.execution.interfaces.connection import NoConnection
 from pyredis_cluster.execution.interfaces.control import Operation, StartOptions, replacement_reply
+from pyredis_cluster.execution.session import Session
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.server.errors import MissingError, StartError, StateError, UnsupportedError
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.shapes.base import Deployment
     from pyredis_cluster.deployment.time.clock import Clock
     from pyredis_cluster.execution.maintenance.replacement import Schedule
+    from pyredis_cluster.protocol.reply import Reply
 
 _FAILOVER_LIMIT_S = 60.0
 _CANCELLED_BY_RESET = ("add", "fail_over", "migrate", "remove", "replace")
@@ -116,6 +119,14 @@ class FaultOperations:
     async def _resume(self, port: int) -> None:
         await self._find_node(port).call(LocalNode.resume)
 
+    async def _node_fault(self, port: int, request: list[bytes]) -> Reply:
+        return await self._find_node(port).call(_run_node_fault, request)
+
+    async def _nodes(self, key: bytes | None) -> list[dict[bytes, object]]:
+        from pyredis_cluster.deployment.control.listing import list_nodes
+
+        return await list_nodes(self._deployment, key)
+
     async def _replace(self, port: int, schedule: Schedule) -> dict[bytes, int]:
         successor, closed_count = await self._deployment.replace_node(self._find_node(port), schedule)
         return replacement_reply(successor.port, closed_count)
@@ -208,6 +219,20 @@ class FaultOperations:
         """Return the events of all nodes: as maps if `has_fields` is true, or else as lines of text."""
         events = self._deployment.node_host.timeline.events
         return [_event_to_map(event) if has_fields else str(event).encode() for event in events]
+
+
+def _run_node_fault(node: LocalNode, request: list[bytes]) -> Reply:
+    """Run a subcommand of FAULT on a node, even if that is paused or a sentinel. It counts as no client."""
+    from pyredis_cluster.commands.fault import notify  # noqa: F401
+    from pyredis_cluster.commands.fault.nodes import run_node_fault
+
+    state = node.server.state
+    if state.faults is None:
+        raise UnsupportedError(f"fault injection is disabled on {node.address}")
+    state.update_time()
+    reply = run_node_fault(Session(state, NoConnection(), 0).call, request)
+    state.flush_outboxes()
+    return reply
 
 
 def _to_changes(options: StartOptions | None) -> NodeChanges:

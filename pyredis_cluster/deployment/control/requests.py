@@ -4,17 +4,30 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine, Iterable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.deployment.waiting import at_once
+from pyredis_cluster.execution.interfaces.connection import NoConnection
 from pyredis_cluster.execution.interfaces.control import Control, Operation
-from pyredis_cluster.execution.session import Session
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.node import LocalNode
-    from pyredis_cluster.execution.clients.client import Client
+    from pyredis_cluster.execution.session import Session
+
+Perform = Callable[[Operation, Sequence[object]], Coroutine[Any, Any, Reply]]
+
+_IMMEDIATE: Final = frozenset({"kill", "pause", "resume", "node_fault", "partition", "heal", "freeze"})
+"""The operations that never wait if all nodes run in this process."""
+_ENDING_ALL: Final = frozenset({"reset", "restore"})
+_ENDING_ONE: Final = frozenset({"kill", "stop", "kill_and_start", "restart", "remove", "replace"})
+"""The operations that end the server on the port in their first argument."""
+
+
+def may_end_server(port: int, operation: Operation, arguments: Sequence[object]) -> bool:
+    """Return whether an operation may kill or stop the server on `port`."""
+    return operation in _ENDING_ALL or (operation in _ENDING_ONE and arguments[0] == port)
 
 
 class ControlRequests(Control):
@@ -27,16 +40,27 @@ class ControlRequests(Control):
 
     def __init__(
         self,
-        perform: Callable[[Operation, Sequence[object]], Coroutine[Any, Any, Reply]],
+        perform: Perform,
         nodes: Callable[[], Iterable[LocalNode]],
         *,
         is_local: bool,
     ) -> None:
         self._perform = perform
         self._nodes = nodes
-        self.is_local = is_local
+        self._is_local = is_local
         self.tasks: set[asyncio.Task[Reply]] = set()
         """The operations that are under way."""
+        self.tasks_with_kept_clients: set[asyncio.Task[Reply]] = set()
+        """Those among them whose clients still get a reply if their server ends."""
+
+    def is_immediate(self, asking: Session, operation: Operation, arguments: Sequence[object]) -> bool:
+        """Return whether the operation never waits, and the reply does not have to outlive the server."""
+        if not (self._is_local and operation in _IMMEDIATE):
+            return False
+        # Neither a transaction nor `node.run` can wait.
+        if asking.deny_blocking or isinstance(asking.connection, NoConnection):
+            return True
+        return self._find_ending_node(asking, operation, arguments) is None
 
     def perform(self, operation: Operation, arguments: Sequence[object]) -> Reply:
         """Run an operation that never has to wait, and return its reply."""
@@ -44,17 +68,18 @@ class ControlRequests(Control):
 
     def begin(
         self,
-        asking: Client,
+        asking: Session,
         operation: Operation,
         arguments: Sequence[object],
         done: Callable[[Reply], object],
     ) -> None:
         """Start an operation for the client `asking`, and call `done` with the reply when it is complete."""
-        # These two operations may restart the server to which the client is connected.
-        release = self._keep_connected(asking) if operation in ("reset", "restore") else None
+        node = self._find_ending_node(asking, operation, arguments)
+        release = None if node is None else self._keep_connected(node, asking, operation)
 
         def send_reply(task: asyncio.Task[Reply]) -> None:
             self.tasks.discard(task)
+            self.tasks_with_kept_clients.discard(task)
             if task.cancelled():
                 return
             reply: Reply = NO_REPLY
@@ -67,6 +92,8 @@ class ControlRequests(Control):
 
         task = asyncio.ensure_future(self._run_operation(operation, arguments))
         self.tasks.add(task)
+        if release is not None:
+            self.tasks_with_kept_clients.add(task)
         task.add_done_callback(send_reply)
 
     async def _run_operation(self, operation: Operation, arguments: Sequence[object]) -> Reply:
@@ -77,21 +104,27 @@ class ControlRequests(Control):
             return error.drop_frames()
         return OK if result is None else result
 
-    def _keep_connected(self, client: Client) -> Callable[[Reply], None]:
-        """Keep a client connected while its server restarts. Return a function that sends it the reply."""
+    def _find_ending_node(
+        self, asking: Session, operation: Operation, arguments: Sequence[object]
+    ) -> LocalNode | None:
+        """Return the node to which a client is connected, if the operation may end its server."""
+        for node in self._nodes():
+            if node.is_up and node.server.state is asking.server:
+                return node if may_end_server(node.port, operation, arguments) else None
+        return None
+
+    def _keep_connected(
+        self, node: LocalNode, client: Session, operation: Operation
+    ) -> Callable[[Reply], None]:
+        """Keep a client connected while its server ends. Return a function that sends it the reply."""
         from pyredis_cluster.deployment.control.kept_connection import KeptConnection
 
-        assert isinstance(client, Session)
-        node = next(
-            candidate
-            for candidate in self._nodes()
-            if candidate.is_up and candidate.server.state is client.server
-        )
         kept = KeptConnection(node.server, client)
 
         def release(reply: Reply) -> None:
-            # A node that was added after the start is gone now. Its client then moves to the first node.
-            running = [candidate for candidate in (node, *self._nodes()) if candidate.is_up]
+            # A reset removes the nodes that were added. Their clients then move to the first node.
+            others = self._nodes() if operation in _ENDING_ALL else ()
+            running = [candidate for candidate in (node, *others) if candidate.is_up]
             kept.release(running[0].server if running else None, reply)
 
         return release

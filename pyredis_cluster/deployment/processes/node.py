@@ -7,7 +7,7 @@ import contextlib
 import os
 import signal
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import IO, Any, Final, NamedTuple, TypeVar
 
 from pyredis_cluster.deployment.cuts import Cuts
@@ -62,6 +62,9 @@ class ProcessNode:
         self._subject = subject
         self._on_exit = ended
         self._is_killed = False
+        self._waiting_clients = 0
+        self.has_outlived_server = False
+        """Whether the server has ended, and its process has stayed behind to reply to a client."""
         self.exit_code = 0
         """The exit code of the last process that has ended; negative for a signal."""
         self._launch_process()
@@ -69,7 +72,7 @@ class ProcessNode:
     def _launch_process(self) -> None:
         """Start a new process for the node, and open the channel to it."""
         process = self._process = self._launch()
-        self._is_killed = False
+        self._is_killed = self.has_outlived_server = False
 
         def wait_and_describe_exit() -> str:
             self.exit_code = process.wait()
@@ -89,8 +92,24 @@ class ProcessNode:
 
     @property
     def is_up(self) -> bool:
-        """Whether the process runs."""
+        """Whether the process runs, and its server has not been ended."""
+        return self._has_process and not self.has_outlived_server
+
+    @property
+    def _has_process(self) -> bool:
         return not self._channel.ended.done()
+
+    @contextlib.contextmanager
+    def keeping_process(self) -> Iterator[None]:
+        """Kill, stop and start only the server during the block, because its process owes a client a reply.
+
+        If the server is down after that reply, the process exits by itself.
+        """
+        self._waiting_clients += 1
+        try:
+            yield
+        finally:
+            self._waiting_clients -= 1
 
     @property
     def end_text(self) -> str:
@@ -103,18 +122,27 @@ class ProcessNode:
         `LocalNode.kill` kills the process itself. Starting a node that is down launches a new process. A
         process that a signal has suspended is resumed first.
         """
-        if function is LocalNode.kill:
+        if function is LocalNode.kill and not self._is_process_kept:
             self.kill()
             return await self._wait_for_exit()
-        if not self.is_up and function in _NEED_PROCESS:
+        if function in _NEED_PROCESS and not (self.is_up or self._is_process_kept):
+            await self._wait_for_exit()
             return await self._call_in_new_process(function, *arguments)
         if self.is_up and sys.platform != "win32":
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self.pid, signal.SIGCONT)
         result = await self._channel.call(function, *arguments)
-        if function is stop:
-            return await self._wait_for_exit()
+        if function in _NEED_PROCESS:
+            self.has_outlived_server = False
+        elif function in (LocalNode.kill, stop):
+            if not self._is_process_kept:
+                return await self._wait_for_exit()
+            self.has_outlived_server = True
         return result
+
+    @property
+    def _is_process_kept(self) -> bool:
+        return self._waiting_clients > 0 and self._has_process
 
     async def _call_in_new_process(self, function: Callable[..., Any], *arguments: Any) -> Any:
         """Launch a process and call `function`. If that fails, the node stays down."""
@@ -136,14 +164,14 @@ class ProcessNode:
 
     def kill(self) -> None:
         """Kill the process if it runs."""
-        if self.is_up:
+        if self._has_process:
             self._is_killed = True
             with contextlib.suppress(ProcessLookupError):
                 self._process.kill()
 
     @property
     def has_ended(self) -> bool:
-        """Whether the process has ended."""
+        """Whether the process or its server has ended."""
         return not self.is_up
 
     async def wait_until_ended(self) -> int:

@@ -4,23 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final, Literal, Protocol
+from typing import TYPE_CHECKING, Literal, Protocol
 
 from pyredis_cluster.protocol.reply import Reply
 
 if TYPE_CHECKING:
-    from pyredis_cluster.execution.clients.client import Client
+    from pyredis_cluster.execution.session import Session
 
 Operation = Literal[
     "kill", "stop", "start", "kill_and_start", "restart", "pause", "resume",
     "add", "remove", "replace", "fail_over", "migrate",
-    "partition", "heal", "advance", "freeze",
-    "reset", "snapshot", "restore", "wait", "events",
+    "node_fault", "partition", "heal", "advance", "freeze",
+    "reset", "snapshot", "restore", "wait", "events", "nodes",
 ]  # fmt: skip
 """`deployment/control/operations.py` has the arguments and the reply of each."""
-
-IMMEDIATE: Final[frozenset[Operation]] = frozenset({"kill", "pause", "resume", "partition", "heal", "freeze"})
-"""The operations that never wait if all nodes run in this process."""
 
 
 @dataclass(slots=True)
@@ -39,23 +36,23 @@ class StartOptions:
 class Control(Protocol):
     """The deployment to which a server belongs."""
 
-    is_local: bool
-    """Whether all nodes run in this process."""
+    def is_immediate(self, asking: Session, operation: Operation, arguments: Sequence[object]) -> bool:
+        """Whether `perform` can carry out the operation, so that the client need not wait."""
 
     def perform(self, operation: Operation, arguments: Sequence[object]) -> Reply:
         """Carry out an immediate operation on local nodes, and return the reply, which may be an error."""
 
     def begin(
         self,
-        asking: Client,
+        asking: Session,
         operation: Operation,
         arguments: Sequence[object],
         done: Callable[[Reply], object],
     ) -> None:
         """Begin an operation. `done` gets the reply, or NO_REPLY after a bug.
 
-        If a reset starts the server of `asking` again, the client moves to the new server, and gets the reply
-        there instead.
+        If the operation ends the server of `asking`, the client gets the reply without `done`. It then moves
+        to the next server of its node, or is disconnected if the node stays down.
         """
 
 

@@ -78,6 +78,13 @@ class Listeners:
             raise ListenError
         self.set_endpoint(self.endpoint_port)
 
+    def open_any_port(self, address: str) -> int:
+        """Listen on a port that the system chooses, instead of `open`. Return it. Raises OSError."""
+        backlog = self._config.integer("tcp-backlog")
+        accepting = self._network.listen(address, 0, backlog, self._factories["tcp"], self._failed)
+        self._open["tcp"] = [accepting]
+        return accepting.name[1]
+
     def set_endpoint(self, port: int) -> None:
         """Listen on a further port, or with 0 no longer. Without `port` it has TLS. Raises ListenError."""
         if port != self.endpoint_port or not self._endpoint:

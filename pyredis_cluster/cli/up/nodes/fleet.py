@@ -30,6 +30,7 @@ from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
 from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides, require_readable_files
 from pyredis_cluster.deployment.configuration.files import current_directory
 from pyredis_cluster.deployment.control.operations import FaultOperations, failures_as_replies
+from pyredis_cluster.deployment.control.requests import may_end_server
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import is_replica
 from pyredis_cluster.deployment.node_host import NodeHost
@@ -45,6 +46,7 @@ from pyredis_cluster.server.errors import StartError, StateError, UnsupportedErr
 from pyredis_cluster.server.storage.moving_directory import MovingDirectory, locate_in
 
 if TYPE_CHECKING:
+    from pyredis_cluster.deployment.control.server import ControlServer
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
     from pyredis_cluster.deployment.safety_copy import UserFolder
     from pyredis_cluster.deployment.shared_ports import SharedPorts, SocketName
@@ -115,6 +117,7 @@ class Fleet(NodeHost[Any]):
             self.deployment.endpoint = Endpoint(self, shape.port, shape.endpoint, down_after_ms / 1000)
         self._operations = FaultOperations(self.deployment)
         self._running_fault_operations = 0
+        self._control: ControlServer | None = None
 
     @abstractmethod
     def _create_node(self, plan: NodePlan) -> Any:
@@ -275,6 +278,14 @@ class Fleet(NodeHost[Any]):
         finally:
             self._running_fault_operations -= 1
 
+    async def perform_for_node(self, port: int, operation: Operation, arguments: Sequence[object]) -> Any:
+        """Like `perform`, for a client of the node on `port`. The node's process calls this remotely."""
+        with contextlib.ExitStack() as stack:
+            for node in self.deployment.running:
+                if node.port == port and may_end_server(port, operation, arguments):
+                    stack.enter_context(node.keeping_process())
+            return await self.perform(operation, arguments)
+
     def note(self, event: Event) -> None:
         """Add an event to the timeline. With --processes, each node's process calls this remotely."""
         self.timeline.add(event.node, event.kind, **event.fields)
@@ -309,6 +320,20 @@ class Fleet(NodeHost[Any]):
         self.timeline.begin()
         await self._update_reports()
         self._is_loading = False
+        if self._allows_faults(self.options, self._plans):
+            from pyredis_cluster.deployment.control.server import ControlServer
+
+            self._control = ControlServer(asyncio.get_running_loop(), self.perform, is_local=self.is_local)
+            await self._control.start()
+
+    @staticmethod
+    def _allows_faults(options: UpOptions, plans: Sequence[NodePlan]) -> bool:
+        return node_config(options, plans[0]).text("enable-fault-command") != "no"
+
+    @property
+    def control_url(self) -> str:
+        """The URL of the control address. Empty before the start, and if FAULT is disabled."""
+        return "" if self._control is None else self._control.url
 
     async def _read_initial_data(self) -> None:
         """Read the files of --load. The deployment distributes their data when it starts the nodes."""
@@ -392,7 +417,12 @@ class Fleet(NodeHost[Any]):
         self.keeps_running = False
         self.deployment.end()
         self.timeline.listeners.clear()
+        self._close_control()
         self._stop_all(signal_name, force)
+
+    def _close_control(self) -> None:
+        if self._control is not None:
+            self._control.stopping.kill()
 
     async def _groups_in_stop_order(self) -> list[list[Any]]:
         """Return the sentinels, primaries and replicas as three lists, in the order in which to stop them.
@@ -456,7 +486,9 @@ class Fleet(NodeHost[Any]):
 
     def _may_start_again(self) -> bool:
         """Return whether FAULT or the user may still start a node, although all have ended."""
-        is_awaiting = any(node.has_ended for node in self.awaited_nodes) and not self.deployment.running
+        is_controlled = self._control is not None and self._control.is_used
+        may_be_started = is_controlled or any(node.has_ended for node in self.awaited_nodes)
+        is_awaiting = may_be_started and not self.deployment.running
         return not self.is_stopped and (is_awaiting or self._running_fault_operations > 0)
 
     async def wait_until_stopped(self) -> int:
@@ -472,6 +504,7 @@ class Fleet(NodeHost[Any]):
             if all(node.has_ended for node in deployment.nodes):
                 break
         deployment.end()
+        self._close_control()
         self._end_progress()
         self._directory.close()
         self.project.close()

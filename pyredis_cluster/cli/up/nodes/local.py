@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.cli.garbage_collection import ShortCollections
 from pyredis_cluster.cli.preload import preload_soon
 from pyredis_cluster.cli.redis_server import limit_clients
-from pyredis_cluster.cli.up.config.layers import node_config
 from pyredis_cluster.cli.up.config.sentinels import write_group_files
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
@@ -53,7 +52,7 @@ class LocalFleet(Fleet):
         self._has_logged_limit = False
         if not options.shape.is_cluster:
             write_group_files(options, plans)
-        if node_config(options, plans[0]).text("enable-fault-command") != "no":
+        if self._allows_faults(options, plans):
             self._install_movable_clock(loop)
         super().__init__(options, plans, Timeline(self._network.loop.time), shared_ports)
         self._fault_requests = ControlRequests(self.perform, lambda: self.deployment.nodes, is_local=True)

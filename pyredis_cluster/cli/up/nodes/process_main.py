@@ -33,7 +33,7 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
     """Read the options from standard input, and run the node until it or `up` stops."""
     incoming, outgoing = open(0, "rb", closefd=False), open(1, "wb", closefd=False)  # noqa: ASYNC230, SIM115
     try:
-        options, plan, is_joining, descriptors = pickle.load(incoming)
+        options, plan, is_joining, descriptors, may_fail = pickle.load(incoming)
     except EOFError:
         return 0
 
@@ -41,7 +41,7 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
         limit_clients(config, log)
         is_disposable = options.directory is None
         server = choose_server_class(options)(
-            config, loop, network=network, log=log, is_disposable=is_disposable
+            config, loop, network=network, log=log, may_fail=may_fail, is_disposable=is_disposable
         )
         handle_signals(loop, log, stop)
         own_process(loop, server)
@@ -67,14 +67,25 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
     note_loan = partial(channel.tell, Fleet.note_loan, node.port)
     network.open_socket = partial(open_or_borrow, descriptors, note_loan)
     requests = ControlRequests(
-        lambda *request: channel.call(Fleet.perform, *request), lambda: [node], is_local=False
+        lambda *request: channel.call(Fleet.perform_for_node, node.port, *request),
+        lambda: [node],
+        is_local=False,
     )
-    ended = loop.create_task(node.wait_until_ended())
+    ended = loop.create_task(_wait_until_ended(node, requests))
     await asyncio.wait((ended, channel.ended), return_when=asyncio.FIRST_COMPLETED)
     # If `up` is gone, exit even if the data cannot be saved, because nobody can ask for another try.
     if ended.done() or stop():
         return await ended
     return 1
+
+
+async def _wait_until_ended(node: UpNode, requests: ControlRequests) -> int:
+    """Wait until the node has ended, and the client that caused it has its reply. Return the exit code."""
+    while True:
+        exit_code = await node.wait_until_ended()
+        if not requests.tasks_with_kept_clients:
+            return exit_code
+        await asyncio.wait(requests.tasks_with_kept_clients)
 
 
 def main() -> int:

@@ -43,6 +43,8 @@ class ProcessFleet(Fleet):
     ) -> None:
         self._loop = loop
         self._launched = dict(launched)
+        self._may_fail = self._allows_faults(options, plans)
+        """Whether faults can be injected. The configuration of a sentinel does not say so."""
         self._stop_task: asyncio.Future[None] | None = None
         self._crashed: set[ProcessNode] = set()
         """The nodes whose latest process exited with an error before `stop`. Kills by FAULT do not count."""
@@ -66,7 +68,7 @@ class ProcessFleet(Fleet):
         options, plan = relocate_paths(self.options, plan, self.locate)
         is_joining = not self._is_starting
         with contextlib.suppress(OSError):  # If the process has ended, its channel reports that.
-            process.requests.write(pickle.dumps((options, plan, is_joining, descriptors)))
+            process.requests.write(pickle.dumps((options, plan, is_joining, descriptors, self._may_fail)))
             process.requests.flush()
         return process
 
@@ -77,6 +79,8 @@ class ProcessFleet(Fleet):
         """
         self.shared_ports.end_loans(borrower=self.node_plans[node].port)
         self._crashed.discard(node)
+        if node.has_outlived_server:  # The server has reported its own end.
+            return
         if self.is_stopped:
             if self.is_kept and node.exit_code != 0:
                 self._report_loss(node)
