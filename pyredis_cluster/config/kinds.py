@@ -263,7 +263,7 @@ class Choice(Kind[str]):
 
     def parse(self, words: Sequence[bytes], current: str) -> str:
         word = words[0].decode("utf-8", "replace").lower() if words else ""
-        if word not in self.words:
+        if word not in self.words and word not in self._same:
             raise BadValue(_not_one_of(self.words))
         return self._same.get(word, word)
 

@@ -120,7 +120,9 @@ def test_a_missing_index(version, error):
     "line",
     [
         "FT.ALIASLIST i",
+        "CONFIG SET search-on-timeout return-strict",
         "CONFIG SET search-on-timeout return_strict",
+        "FT.CONFIG SET ON_TIMEOUT RETURN-STRICT",
         "FT.CONFIG SET ON_TIMEOUT RETURN_STRICT",
         "CONFIG SET search-_max-foreground-timeout-limit 0",
     ],
@@ -195,7 +197,7 @@ def test_indexall_is_shown_and_saved(ask_stack):
 
 def test_the_directives_of_8_10_load_from_a_file():
     values = {
-        "search-on-timeout": "return_strict",
+        "search-on-timeout": "return-strict",
         "search-_max-foreground-timeout-limit": "5",
         "search-bg-index-sleep-duration-us": "7",
     }

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 info = InfoAdditions()
 
-info.zeros("connected_slaves", "valkey-8.0.0", "replicas_waiting_psync")
+info.zeros("slave_repl_offset", "valkey-8.0.0", "replicas_repl_buffer_size", "replicas_repl_buffer_peak")
 info.zeros(
     "io_threaded_writes_processed",
     "valkey-8.0.0",
@@ -91,6 +91,15 @@ def _stale_hashes(server: ServerState) -> Fields:
 def _with_denied_databases(server: ServerState, fields: Fields) -> Fields:
     yield from fields
     yield "acl_access_denied_db", server.statistics.acl_denials[Reason.DATABASE]
+
+
+@info.edit("Replication", "valkey-8.0.0")
+def _with_channels(server: ServerState, fields: Fields) -> Fields:
+    # A full sync uses one connection here, so no replica has another type, or waits for its second one.
+    for name, value in fields:
+        if name == "master_failover_state":
+            yield "replicas_waiting_psync", 0
+        yield name, f"{value},type=replica" if name.removeprefix("slave").isdigit() else value
 
 
 @info.edit("CPU", "valkey-9.1.0")

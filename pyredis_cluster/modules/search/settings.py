@@ -275,7 +275,12 @@ ALIASES: Final = {
 }
 DIRECTIVES: Final[Declarations] = [
     *[each for option, each in OPTIONS.items() if option != b"GC_POLICY"],
-    changed("search-on-timeout", "8.10.0", kind=Choice("return", "return_strict", "fail")),
+    changed(
+        "search-on-timeout",
+        "8.10.0",
+        # Files that earlier releases of this package wrote may have the underscore.
+        kind=Choice("return", "return-strict", "fail", same={"return_strict": "return-strict"}),
+    ),
 ]
 
 _UNLIMITED: Final = (b"MAXSEARCHRESULTS", b"MAXAGGREGATERESULTS")
