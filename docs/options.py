@@ -34,6 +34,11 @@ VARIABLES = {
         "`up`, `down`, `logs`, `ps`, `node`, `status`",
         "Holds the files of [detached deployments](up.md#in-the-background).",
     ),
+    "PYREDIS_CLUSTER_SERVER_VERSION": (
+        "`pyredis-cluster` without a subcommand, `pyredis-sentinel`",
+        "The [version to emulate](../tasks/in-place-of-redis-server.md#choose-the-version), such as `8.6` or"
+        " `valkey-9.1`, unless an option or a file names one.",
+    ),
     "PYREDIS_CLUSTER_SHARED_PORTS": (
         "pytest",
         "Set for the workers of xdist: the fixed ports that they share.",

@@ -35,6 +35,7 @@ if sys.dont_write_bytecode:
 put_tools_on_path()
 # Keep the deployments of the tests out of the developer's `ps` and `down --all`.
 os.environ["PYREDIS_CLUSTER_HOME"] = str(_HERE.parent / ".pytest_cache" / "deployments")
+os.environ.pop("PYREDIS_CLUSTER_SERVER_VERSION", None)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -21,6 +21,7 @@ from pyredis_cluster.admin.tls import TlsOptions
 from pyredis_cluster.cli.taken_ports import listening_sockets, open_targets
 from pyredis_cluster.cli.up.background.selection import list_running
 from pyredis_cluster.cli.up.background.state_directory import list_foreground_directories
+from pyredis_cluster.cli.version_variable import defaults_from_environment
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.config.command_line import parse_command_line
 from pyredis_cluster.deployment.configuration.loading import load_config
@@ -106,7 +107,7 @@ class _ConnectionSettings(NamedTuple):
 
 def _settings_of_server(arguments: Sequence[str]) -> _ConnectionSettings:
     """Load the configuration of a single server, whose `arguments` are those of redis-server."""
-    config = load_config(parse_command_line(list(arguments)))
+    config = load_config(parse_command_line(list(arguments)), defaults=defaults_from_environment())
     login = Login()
     with contextlib.suppress(LoginError):  # The configuration has only a hash of the password.
         login = choose_login(config, _COMMANDS)

@@ -10,17 +10,19 @@ import sys
 import time
 from collections.abc import Callable, Coroutine, Sequence
 from types import FrameType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pyredis_cluster.cli.crash_report import report_crashes
 from pyredis_cluster.cli.garbage_collection import CAN_FREEZE, ShortCollections
 from pyredis_cluster.cli.preload import preload_soon
-from pyredis_cluster.cli.texts import HELP, NO_MEMORY_TEST, SYSTEM_IS_FINE, VERSION, version_line
+from pyredis_cluster.cli.texts import HELP, NO_MEMORY_TEST, SYSTEM_IS_FINE, version_line
+from pyredis_cluster.cli.version_variable import VersionVariableError, defaults_from_environment
 from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.config import Config
+from pyredis_cluster.config.errors import UnusedSettingsError
 from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError
 from pyredis_cluster.config.plain_text import odd_option
-from pyredis_cluster.deployment.configuration.loading import load_config
+from pyredis_cluster.deployment.configuration.loading import load_config, load_version
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.log import Log, write_to_stdout
 from pyredis_cluster.server.process import (
@@ -40,13 +42,25 @@ if TYPE_CHECKING:
 _Advise = Callable[[ConfigFileError], str]
 """Returns the lines to print after an error in the configuration."""
 
+_WAIT_FOR_DATA_S = 0.5
+"""How long `--daemonize yes` waits for the data. Redis loads a small file before a client can connect."""
+
+
+class _Process(NamedTuple):
+    """The parties that are told of a server's start and end."""
+
+    pid_file: PidFile | None
+    """Not yet written; None if none is wanted."""
+    supervisor: Supervisor
+    release_parent: Callable[[], None]
+    """Lets the command that has started a daemon return. May be called repeatedly, and without a daemon."""
+
 
 def run_redis_server(arguments: Sequence[str], program: str, advise: _Advise = lambda error: "") -> int:
     """Run a server, or print the version or the help. Returns the exit code."""
     command_line = parse_command_line(arguments, program=program)
     if command_line.show_version:
-        print(version_line(command_line.emulated) if command_line.emulated else VERSION)
-        return 0
+        return _show_version(command_line)
     if command_line.show_help:
         print(HELP, file=sys.stderr)
         return 1
@@ -70,6 +84,17 @@ def run_redis_server(arguments: Sequence[str], program: str, advise: _Advise = l
         time.sleep(restart_delays_s.pop())
 
 
+def _show_version(command_line: CommandLine) -> int:
+    """Print the version that a server with this command line would emulate. Return the exit code."""
+    try:
+        version = load_version(command_line, defaults=defaults_from_environment())
+    except (VersionVariableError, ConfigFileError) as error:
+        print(str(error).rstrip(), file=sys.stderr)
+        return 1
+    print(version_line(version))
+    return 0
+
+
 def _serve(
     command_line: CommandLine, program: str, start_again: Callable[[float], None], advise: _Advise
 ) -> int:
@@ -84,9 +109,12 @@ def _serve(
             _check_sentinel(config, log)
     except StartError:
         return 1
+    except VersionVariableError as error:
+        print(error, file=sys.stderr)
+        return 1
     except ConfigFileError as error:
         sys.stderr.write(f"{error}{advise(error)}")
-        return 1
+        return 0 if isinstance(error, UnusedSettingsError) and error.is_daemon else 1
     except ConfigFileUnreadableError as error:
         log.warning(str(error))
         hint = odd_option(os.path.basename(error.path))
@@ -94,7 +122,7 @@ def _serve(
             log.warning(hint)
         return 1
     try:
-        pid_file, supervisor = _prepare_process(config, log)
+        process = _prepare_process(config, log)
     except StartError:
         return 1
     if command_line.overrides is None and command_line.config_file is None and not command_line.from_stdin:
@@ -105,16 +133,18 @@ def _serve(
     else:
         log.notice("Configuration loaded")
     try:
-        exit_code = run_loop(lambda loop: _run_server(config, loop, log, pid_file, supervisor, start_again))
+        exit_code = run_loop(lambda loop: _run_server(config, loop, log, process, start_again))
     except StartError:
         return 1
+    finally:
+        process.release_parent()
     if exit_code < 0:  # A negative code is the number of the signal by which the process has to exit.
         exit_by_signal(-exit_code)
     return exit_code
 
 
 def _load_config_and_open_log(command_line: CommandLine, log: Log) -> Config:
-    config = load_config(command_line, log_warning=log.warning)
+    config = load_config(command_line, defaults=defaults_from_environment(), log_warning=log.warning)
     log.set_level(config.text("loglevel"))
     log.follow_format(config)
     log.to_file(config.path("logfile"))
@@ -138,12 +168,11 @@ def _check_sentinel(config: Config, log: Log) -> None:
         raise StartError from None
 
 
-def _prepare_process(config: Config, log: Log) -> tuple[PidFile | None, Supervisor]:
+def _prepare_process(config: Config, log: Log) -> _Process:
     """Set up the process before the server starts, and log the first lines, in the same order as Redis.
 
     This logs the warnings about the configuration, connects to the system log, detects a supervisor such as
-    systemd, and daemonizes if configured. Returns the pid file (not yet written; None if none is wanted) and
-    the supervisor. Raises StartError.
+    systemd, and daemonizes if configured. Raises StartError.
     """
     for warning in config.warnings:
         log.warning(warning)
@@ -155,12 +184,11 @@ def _prepare_process(config: Config, log: Log) -> tuple[PidFile | None, Supervis
             raise StartError from None
     supervisor = Supervisor(config.text("supervised"), log)
     in_background = config.flag("daemonize") and not supervisor.is_present
-    if in_background:
-        try:
-            daemonize()
-        except OSError as error:
-            log.warning(f"Can't run in the background: {error.strerror}")
-            raise StartError from None
+    try:
+        release_parent = daemonize() if in_background else lambda: None
+    except OSError as error:
+        log.warning(f"Can't run in the background: {error.strerror}")
+        raise StartError from None
     log.notice(f"oO0OoO0OoO0Oo {config.product} is starting oO0OoO0OoO0Oo")
     bits = 64 if sys.maxsize > 1 << 32 else 32
     log.notice(
@@ -168,21 +196,21 @@ def _prepare_process(config: Config, log: Log) -> tuple[PidFile | None, Supervis
         f"pid={os.getpid()}, just started"
     )
     pid_file = PidFile(config.path("pidfile"), log) if in_background or config.text("pidfile") else None
-    return pid_file, supervisor
+    return _Process(pid_file, supervisor, release_parent)
 
 
 async def _run_server(
     config: Config,
     loop: asyncio.AbstractEventLoop,
     log: Log,
-    pid_file: PidFile | None,
-    supervisor: Supervisor,
+    process: _Process,
     start_again: Callable[[float], None],
 ) -> int:
     """Start the server, notify the supervisor, and wait until it stops. Return its exit code."""
     from pyredis_cluster.server.logo import is_logo_wanted
     from pyredis_cluster.server.server import Server
 
+    pid_file, supervisor, release_parent = process
     log.role = "X" if config.is_sentinel else "M"
     loop.set_exception_handler(lambda loop, context: _log_failure(log, context))
     log.notice(f"monotonic clock: {monotonic_clock()}")
@@ -210,7 +238,10 @@ async def _run_server(
         abandon=server.persistence.abandon_save,
     )
     own_process(loop, server)
+    # The start opens the sockets before it first waits, so this timer cannot fire earlier.
+    loop.call_later(_WAIT_FOR_DATA_S, release_parent)
     await server.start()
+    release_parent()
     supervisor.tell("STATUS=Ready to accept connections\n")
     supervisor.tell("READY=1\n")
     await server.stopped.wait()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Collection
 
-from pyredis_cluster.version import DEFAULT, RELEASES, Version, __version__, product_of
+from pyredis_cluster.version import RELEASES, Version, __version__, product_of
 
 
 def version_line(of: Version) -> str:
@@ -29,8 +29,6 @@ def unknown_subcommand(word: str, subcommands: Collection[str]) -> str:
         f"{hint}The subcommands are {', '.join(sorted(subcommands))}."
     )
 
-
-VERSION = version_line(DEFAULT)
 
 HELP = """\
 Usage: pyredis-cluster [/path/to/redis.conf] [options] [-]

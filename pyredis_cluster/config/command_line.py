@@ -10,22 +10,19 @@ override them.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from pyredis_cluster.config.directives import find
-from pyredis_cluster.config.image_tags import emulated_for
 from pyredis_cluster.config.kinds import YesNo
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
-from pyredis_cluster.version import Version
-
-_SHOW_VERSION = ("-v", "--version")
 
 
 @dataclass(slots=True, frozen=True)
 class CommandLine:
     """The parsed command line of redis-server.
 
-    If `show_version`, `show_help`, `check_system` or `test_memory` is true, no server is configured.
+    If `show_version`, `show_help`, `check_system` or `test_memory` is true, no server is started. With
+    `show_version`, the file and the directives only choose the version.
     """
 
     config_file: str | None = None
@@ -37,41 +34,55 @@ class CommandLine:
     show_help: bool = False
     check_system: bool = False
     test_memory: bool = False
-    emulated: Version | None = None
-    """The version to print for `show_version`, if `--redis-version` or `--valkey-version` is also given."""
-
-
-def _version_in(arguments: Sequence[str]) -> Version | None:
-    """The version selected if `arguments` is just `--redis-version X` or `--valkey-version X`; else None."""
-    if len(arguments) != 2 or arguments[0] not in ("--redis-version", "--valkey-version"):
-        return None
-    try:
-        return emulated_for(arguments[0].removeprefix("--"), arguments[1]).version
-    except ValueError:
-        return None
 
 
 def parse_command_line(arguments: Sequence[str], *, program: str = "") -> CommandLine:
     """Parse the arguments after the program's name as redis-server does. Never fails.
 
-    There are two additions: a yes/no directive without a value means yes, and a program whose name ends in
-    `-sentinel` is a sentinel, whatever the arguments are.
+    There are three additions: a yes/no directive without a value means yes, `--version` need not come first,
+    and a program whose name ends in `-sentinel` is a sentinel, whatever the arguments are.
     """
     sentinel = program.endswith("-sentinel") or "--sentinel" in arguments
     if not arguments:
         return CommandLine(sentinel=sentinel)
     first = arguments[0]
-    if first in _SHOW_VERSION:
-        return CommandLine(show_version=True, emulated=_version_in(arguments[1:]))
-    if arguments[-1] in _SHOW_VERSION and (emulated := _version_in(arguments[:-1])):
-        return CommandLine(show_version=True, emulated=emulated)
     if first in ("-h", "--help"):
         return CommandLine(show_help=True)
     if first == "--test-memory":
         return CommandLine(test_memory=True)
     if first == "--check-system":
         return CommandLine(check_system=True)
-    config_file = None if first.startswith("-") else first
+    version_at = _find_version_option(arguments)
+    if version_at is None:
+        return _configuration(arguments, sentinel=sentinel)
+    others = [*arguments[:version_at], *arguments[version_at + 1 :]]
+    return replace(_configuration(others, sentinel=sentinel), show_version=True)
+
+
+def _find_version_option(arguments: Sequence[str]) -> int | None:
+    """The index of the first `--version` or `-v` that is not the value of a directive."""
+    for at, argument in enumerate(arguments):
+        if argument == "--version" and not awaits_value(arguments[:at]):
+            return at
+        if argument == "-v" and not _accepts_value(arguments[:at]):
+            return at
+    return None
+
+
+def _accepts_value(arguments: Sequence[str]) -> bool:
+    """Whether `arguments` end with a directive that lacks its value, or may have several."""
+    options = [argument for argument in arguments if argument.startswith("--")]
+    if not options:
+        return False
+    directive = find(_encoded(options[-1][2:].partition(" ")[0].lower()))
+    return directive is None or directive.kind.multi or awaits_value(arguments)
+
+
+def _configuration(arguments: Sequence[str], *, sentinel: bool) -> CommandLine:
+    """Parse arguments that name only a file, standard input and directives."""
+    if not arguments:
+        return CommandLine(sentinel=sentinel)
+    config_file = None if arguments[0].startswith("-") else arguments[0]
     reader = _Reader(arguments, at=0 if config_file is None else 1)
     reader.read()
     return CommandLine(config_file, reader.from_stdin, b"".join(reader.text), sentinel)

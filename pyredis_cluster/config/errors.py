@@ -95,10 +95,16 @@ class ConfigFileError(Exception):
 
 
 class UnusedSettingsError(ConfigFileError):
-    """The configuration has `settings` that only a module could take. `line` is the first of them."""
+    """The configuration has `settings` that only a module could take. `line` is the first of them.
 
-    def __init__(self, settings: Mapping[bytes, bytes], line: SourceLine, of: Version) -> None:
+    `is_daemon` is the value of `daemonize`. Redis finds this error only when it is in the background.
+    """
+
+    def __init__(
+        self, settings: Mapping[bytes, bytes], line: SourceLine, of: Version, *, is_daemon: bool = False
+    ) -> None:
         super().__init__(_NO_MODULE, line, of)
+        self.is_daemon = is_daemon
         self._settings = settings
 
     def _redis_text(self) -> str:

@@ -238,7 +238,9 @@ class Loader:
         if self._first_unused is None:
             return
         if not config.modules:
-            raise UnusedSettingsError(config.module_settings, self._first_unused, config.version)
+            raise UnusedSettingsError(
+                config.module_settings, self._first_unused, config.version, is_daemon=config.flag("daemonize")
+            )
         # The lines may belong to a module that we lack. The server then says whether it starts without it.
         names = ", ".join([name.decode() for name in config.module_settings])
         config.warnings.append(f"WARNING: these settings of modules have no effect: {names}")

@@ -9,6 +9,8 @@ import signal
 import socket
 import sys
 import time
+from collections.abc import Callable
+from io import FileIO
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -51,23 +53,29 @@ class PidFile:
             os.unlink(self._log.locate(self.path))
 
 
-def daemonize() -> None:
+def daemonize() -> Callable[[], None]:
     """Continue in the background, without a terminal. Only the child process returns from this function.
 
-    Raises OSError if the platform cannot do that.
+    The parent exits when the child calls the returned function, or ends. As in Redis, its exit code is 0 even
+    if the child fails. Raises OSError if the platform cannot fork.
     """
     if not hasattr(os, "fork"):
         raise OSError(errno.ENOSYS, "daemonize is not supported on this platform")
     sys.stdout.flush()
     sys.stderr.flush()
+    read_end, write_end = os.pipe()
     if os.fork():
+        os.close(write_end)
+        os.read(read_end, 1)  # Nothing is ever written: this returns when the child's end is closed.
         os._exit(0)
+    os.close(read_end)
     os.setsid()
     null = os.open(os.devnull, os.O_RDWR)
     for fd in (0, 1, 2):
         os.dup2(null, fd)
     if null > 2:
         os.close(null)
+    return FileIO(write_end, "w").close
 
 
 class Supervisor:

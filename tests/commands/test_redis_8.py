@@ -3,8 +3,6 @@
 import pytest
 
 from pyredis_cluster import Cluster
-from pyredis_cluster.cli.texts import version_line
-from pyredis_cluster.config.command_line import parse_command_line
 from pyredis_cluster.config.loader import ConfigFileError, load_text
 from pyredis_cluster.execution.memory import report
 from pyredis_cluster.execution.monitoring import hot_keys
@@ -144,14 +142,3 @@ def test_a_newer_line_may_come_before_the_version(line):
 
 def test_a_directive_that_is_gone_is_still_accepted_in_files():
     assert load_text(b"io-threads-do-reads yes\nredis-version 8.0").get_matching([b"io-threads-*"]) == []
-
-
-@pytest.mark.parametrize(
-    ("arguments", "shown"),
-    [
-        ("--redis-version 8.6 --version", "Redis server v=8.6.2 "),
-        ("-v --valkey-version 9.1", "Valkey server v=9.1.2 "),
-    ],
-)
-def test_version_on_the_command_line(arguments, shown):
-    assert version_line(parse_command_line(arguments.split()).emulated).startswith(shown)

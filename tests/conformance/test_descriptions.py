@@ -7,6 +7,7 @@ that CI requires are compared; PYREDIS_TEST_PERSONALITIES=all compares all.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from fnmatch import fnmatchcase
 
@@ -15,7 +16,8 @@ import pytest
 from tests.conformance.command_table import command_docs, command_infos, text
 from tests.conformance.personalities import COMPARED, DESCRIBED, Pair, differences, release_of, started_pairs
 from tests.conformance.runner import Target
-from tests.support.servers import real_program
+from tests.support.program import connect, wait_until
+from tests.support.servers import our_program, real_program, start_server
 from tests.support.wire import Node
 
 pytestmark = pytest.mark.real_server
@@ -115,6 +117,27 @@ def test_fields_of_info(version: str, pair: Callable[[str, bool], Pair]) -> None
     for group in ("everything", "all", "default"):
         real, ours = (_fields(target, group) for target in pair(version, False))
         assert [name for name in ours if name in common] == [name for name in real if name in common], group
+
+
+@pytest.mark.level(3)
+@pytest.mark.parametrize("version", COMPARED)
+def test_fields_of_info_with_a_replica(version: str) -> None:
+    """INFO replication has the same fields in the same order on both ends of a link."""
+    shown = []
+    for program in (real_program(version), our_program(version)):
+        with (
+            start_server(program, "--repl-diskless-sync-delay", "0") as primary,
+            start_server(program, "--replicaof", "127.0.0.1", str(primary.port)) as replica,
+        ):
+            shown.append(_replication_fields(primary.port, replica.port))
+    assert shown[1] == shown[0]
+
+
+def _replication_fields(primary_port: int, replica_port: int) -> list[list[bytes]]:
+    """The names of the fields and of their parts, such as `slave0` and `lag`, once the link is up."""
+    with connect(primary_port) as primary, connect(replica_port) as replica:
+        wait_until(lambda: b"master_link_status:up" in replica.call("INFO", "replication"))
+        return [re.findall(rb"([\w-]+)[:=]", each.call("INFO", "replication")) for each in (primary, replica)]
 
 
 def _fields(target: Target, group: str) -> list[str]:

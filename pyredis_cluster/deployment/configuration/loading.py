@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
 from collections.abc import Callable
@@ -9,7 +10,10 @@ from collections.abc import Callable
 from pyredis_cluster.commands.config_checks import check_user_line, is_command, is_sentinel_command
 from pyredis_cluster.config.command_line import CommandLine
 from pyredis_cluster.config.config import ChangeDirectory, Config
-from pyredis_cluster.config.loader import load
+from pyredis_cluster.config.errors import ConfigFileUnreadableError
+from pyredis_cluster.config.layers import Layer
+from pyredis_cluster.config.loader import Loader, load
+from pyredis_cluster.version import Version
 
 
 def load_config(
@@ -43,6 +47,21 @@ def load_config(
         is_command=is_sentinel_command if command_line.sentinel else is_command,
         log_warning=log_warning,
     )
+
+
+def load_version(command_line: CommandLine, *, defaults: bytes = b"") -> Version:
+    """Return the version that `load_config` would choose, without checking the other directives.
+
+    Standard input is not read, and an unreadable file is skipped. Raises ConfigFileError for a wrong version.
+    """
+    config = Config(directory=os.getcwd(), change_directory=enter_directory)
+    loader = Loader(config, _read_file, _list_files, None, None)
+    loader.load_version([Layer("the defaults", defaults)])
+    if command_line.config_file is not None:
+        with contextlib.suppress(ConfigFileUnreadableError):
+            loader.load_version([Layer(path=config.in_directory(command_line.config_file))])
+    loader.load_version([Layer("the command line", command_line.overrides or b"")])
+    return config.version
 
 
 def enter_directory(current: str, wanted: str) -> str:

@@ -19,7 +19,7 @@ def test_nothing() -> None:
     ("arguments", "expected"),
     [
         (["-v"], CommandLine(show_version=True)),
-        (["--version", "x"], CommandLine(show_version=True)),
+        (["--version", "x"], CommandLine("x", overrides=b"", show_version=True)),
         (["-h"], CommandLine(show_help=True)),
         (["--help"], CommandLine(show_help=True)),
         (["--check-system"], CommandLine(check_system=True)),
@@ -32,6 +32,16 @@ def test_nothing() -> None:
 )
 def test_whole(arguments: list[str], expected: CommandLine) -> None:
     assert parse_command_line(arguments) == expected
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["--requirepass --version", "--requirepass -v", "--rename-command GET -v", "--loadmodule x.so -v"],
+)
+def test_a_value_that_looks_like_the_version_option_stays_a_value(line: str) -> None:
+    command_line = parse_command_line(line.split())
+    assert not command_line.show_version
+    assert command_line.overrides.endswith(b'"%b" ' % line.split()[-1].encode())
 
 
 def test_program_called_sentinel() -> None:

@@ -7,6 +7,7 @@ from pyredis_cluster.config.command_line import parse_command_line
 from pyredis_cluster.config.image_tags import emulated_for
 from pyredis_cluster.config.loader import load_text
 from pyredis_cluster.deployment.configuration.directives import with_version
+from pyredis_cluster.deployment.configuration.loading import load_version
 from pyredis_cluster.version import NAMES, directive_for, version
 
 
@@ -29,7 +30,7 @@ from pyredis_cluster.version import NAMES, directive_for, version
 )
 def test_a_tag_selects_the_same_version_everywhere(tag, name):
     assert load_text(f"redis-version {tag}".encode()).version == version(name)
-    assert parse_command_line(["--version", "--redis-version", tag]).emulated == version(name)
+    assert load_version(parse_command_line(["--version", "--redis-version", tag])) == version(name)
     assert with_version({}, tag, None) == dict([directive_for(name)])
     assert with_version({"redis_version": tag}, None, None) == dict([directive_for(name)])
 

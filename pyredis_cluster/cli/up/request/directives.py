@@ -56,7 +56,7 @@ def read_lines(words: Sequence[str]) -> bytes:
             advice = f". Did you mean --primaries {first} or --port {first}?"
         raise UpError(odd_option(first) or f"Got unexpected extra argument ({first}){advice}")
     command_line = parse_command_line(words)
-    if command_line.overrides is None:
+    if command_line.show_version or command_line.overrides is None:
         name = "version" if command_line.show_version else first.removeprefix("--")
         raise UpError(_unknown_name_message(name, ()))
     if command_line.from_stdin:
