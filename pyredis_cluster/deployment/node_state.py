@@ -12,6 +12,7 @@ from pyredis_cluster.deployment.fault_effects import (
     read_receive_delay,
     read_send_delays,
 )
+from pyredis_cluster.execution.clients.gate_bits import GATE_LOADING
 from pyredis_cluster.replication.primary import ReplicaState
 
 if TYPE_CHECKING:
@@ -204,7 +205,9 @@ def _needs_restart(server: Server) -> bool:
 
 def _is_serving(node: LocalNode) -> bool:
     server = node.server
-    if server.loading.is_active or (node.is_replica and not server.replication_roles.is_link_up):
+    # At a start, clients get LOADING for one more turn of the event loop after the data is loaded.
+    is_loading = server.loading.is_active or server.state.gate & GATE_LOADING
+    if is_loading or (node.is_replica and not server.replication_roles.is_link_up):
         return False
     if server.cluster is None:  # A cluster node gets this object only during its start.
         return not server.config.flag("cluster-enabled")
