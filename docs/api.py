@@ -77,6 +77,28 @@ _HANDLES: dict[str, tuple[type, type]] = {
 
 _MADE_BY_USERS = {each.__name__: each for each in (Server, Cluster, SentinelGroup)}
 
+_SHARED_OPTIONS = {
+    "config": "Directives of redis.conf for the servers.",
+    "config_file": "The path of a redis.conf, which `config` overrides. Directives such as `port`, `dir` and"
+    " `logfile` are ignored there, and a wrong line raises ValueError. CONFIG REWRITE writes a copy in"
+    " memory.",
+    "seed": "Random decisions inside the servers follow from it.",
+    "tls": "Use TLS only. `client` then has a certificate. Needs `pip install 'pyredis-cluster[tls]'`.",
+    "redis_version": 'The Redis to emulate, such as `"8.6"`. The default is 7.2.',
+    "valkey_version": 'The Valkey to emulate instead, such as `"9.1"`.',
+    "modules": '`"json,search"`, `"all"` or `"none"`. By default only Redis 8 has modules.',
+    "endpoint": "Adds an address that `url` names. Each class says where it leads.",
+    "hosted": "The profile of a hosted service, or a `.toml` file. Each class says what that changes.",
+    "load": "An RDB file, an AOF, a data folder or a file of commands, or a list of them. Each reset restores"
+    " that data.",
+    "load_db": "Load only this database.",
+    "load_fresh_ttls": "Count TTLs from the time of the dump.",
+    "load_skip_errors": "Skip lines that fail.",
+}
+"""The options that all classes of `_MADE_BY_USERS` have."""
+
+_LINE_LENGTH = 88
+
 _TEXTS = {
     "Node": """\
 One server in the test's own process. The object stays valid when the server is killed and started again. Its
@@ -104,14 +126,12 @@ _ATTRIBUTES = {
 def reference() -> str:
     """Return the text of docs/reference/api.md, the reference of the testing API."""
     parts = ["# Testing API", _ABOUT, "## Fixtures", _fixtures()]
-    parts += ["## `virtual_time`", f"`{_signature(virtual_time, 'virtual_time')}`", _text(virtual_time)]
+    parts += ["## Shared options", *_shared_options()]
+    parts += ["## `virtual_time`", _signature(virtual_time, "virtual_time"), _text(virtual_time)]
     for function in (try_faults, try_interleavings, async_try_interleavings):
-        parts += [
-            f"## `{function.__name__}`",
-            f"`{_signature(function, function.__name__)}`",
-            _text(function),
-        ]
-    parts += ["## `ClusterCheck`", f"`{_signature(ClusterCheck, 'ClusterCheck')}`", _text(ClusterCheck)]
+        signature = _signature(function, function.__name__, is_awaited=inspect.iscoroutinefunction(function))
+        parts += [f"## `{function.__name__}`", signature, _text(function)]
+    parts += ["## `ClusterCheck`", _signature(ClusterCheck, "ClusterCheck"), _text(ClusterCheck)]
     parts += _members("ClusterCheck", ClusterCheck, "report")
     for title, types in _HANDLES.items():
         parts += _section(title, *types)
@@ -142,7 +162,7 @@ def _fixtures() -> str:
 
 def _simulated_world() -> Iterator[str]:
     yield "## `SimulatedWorld`"
-    yield f"`{_signature(SimulatedWorld, 'SimulatedWorld')}`"
+    yield _signature(SimulatedWorld, "SimulatedWorld")
     yield f"{_text(SimulatedWorld)} See [the example](../tasks/sentinel.md#in-the-simulated-world)."
     yield from _members("SimulatedWorld", SimulatedWorld, "close", "configured_host", "host", "run", "until")
     yield "## `ConfiguredHost`"
@@ -159,20 +179,23 @@ def _members(title: str, kind: type, *names: str) -> Iterator[str]:
 
 
 def _member(title: str, name: str, member: object, *, is_awaited: bool) -> str:
-    """Return a heading that can be linked to, the signature of a method, and the whole docstring."""
+    """Return a heading that can be linked to, the signature or type, and the whole docstring."""
     parts = [f"### `{title}.{name}`"]
     if inspect.isfunction(member):
-        code = _signature(member, name).replace("Blocking", "")
-        code = code.replace("_ClusterNodeT", "ClusterNode").replace("_NodeT", "Node")
-        parts.append(f"`await {code}`" if is_awaited else f"`{code}`")
+        parts.append(_signature(member, name, is_awaited=is_awaited))
+    elif isinstance(member, property):
+        parts.append(_code_block(f"{name}: {member.fget.__annotations__['return']}"))
     return "\n\n".join([*parts, _ATTRIBUTES.get(title, {}).get(name) or _text(member)])
 
 
 def _section(title: str, handle: type, asynchronous: type) -> Iterator[str]:
     yield f"## `{title}`"
     if made := _MADE_BY_USERS.get(title):
-        yield f"`{_signature(made, title)}`"
-    yield _TEXTS.get(title) or _text(made or handle)
+        yield _signature(made, title)
+        yield _own_text(made)
+        yield "See also the [shared options](#shared-options)."
+    else:
+        yield _TEXTS.get(title) or _text(handle)
     left_out = {"behind"}
     if issubclass(handle, RemoteNode) and title != "Node":
         yield "It has all members of [`Node`](#node), and these:"
@@ -188,12 +211,53 @@ def _section(title: str, handle: type, asynchronous: type) -> Iterator[str]:
         yield _member(title, name, members[name], is_awaited=is_awaited)
 
 
-def _signature(function: Callable[..., Any], name: str) -> str:
+def _shared_options() -> Iterator[str]:
+    yield "`Server`, `Cluster` and `SentinelGroup` accept these keyword arguments, and so do their markers."
+    rows = []
+    for name, meaning in _SHARED_OPTIONS.items():
+        # This fails unless all three classes declare the option alike.
+        (option,) = {inspect.signature(kind).parameters[name] for kind in _MADE_BY_USERS.values()}
+        rows.append((f"`{name}`", f"`{option.annotation}`", f"`{option.default!r}`", meaning))
+    yield table(("option", "type", "default", "meaning"), rows)
+
+
+def _own_text(kind: type) -> str:
+    """Return the docstring of a class of `_MADE_BY_USERS`, without the paragraphs that all of them have."""
+    shared = set.intersection(*(set(_text(each).split("\n\n")) for each in _MADE_BY_USERS.values()))
+    return "\n\n".join(paragraph for paragraph in _text(kind).split("\n\n") if paragraph not in shared)
+
+
+def _signature(function: Callable[..., Any], name: str, *, is_awaited: bool = False) -> str:
+    """Return a code block with the signature. If that is long, each parameter gets a line."""
     signature = inspect.signature(function)
-    parameters = [each for each in signature.parameters.values() if each.name != "self"]
-    shown = str(signature.replace(parameters=parameters, return_annotation=signature.empty))
-    # Remove the quotes around annotations, which come from `from __future__ import annotations`.
-    return name + re.sub(r": '([^']*)'", r": \1", shown)
+    has_shared_options = function in _MADE_BY_USERS.values()
+    words = []
+    is_after_star = False
+    for parameter in signature.parameters.values():
+        if parameter.name == "self" or (has_shared_options and parameter.name in _SHARED_OPTIONS):
+            continue
+        if parameter.kind is parameter.KEYWORD_ONLY and not is_after_star:
+            words.append("*")
+        is_after_star = parameter.kind in (parameter.KEYWORD_ONLY, parameter.VAR_POSITIONAL)
+        # Remove the quotes around annotations, which come from `from __future__ import annotations`.
+        words.append(re.sub(r": '([^']*)'", r": \1", str(parameter)))
+    if has_shared_options:
+        words.append("**shared_options")
+    start = f"await {name}(" if is_awaited else f"{name}("
+    end = ")" if inspect.isclass(function) else f") -> {signature.return_annotation}"
+    code = start + ", ".join(words) + end
+    if len(_public_types(code)) > _LINE_LENGTH:
+        code = "\n".join([start, *(f"    {word}," for word in words), end])
+    return _code_block(code)
+
+
+def _code_block(code: str) -> str:
+    return f"```python\n{_public_types(code)}\n```"
+
+
+def _public_types(code: str) -> str:
+    """Name the types of handles as the headings of the page do."""
+    return code.replace("Blocking", "").replace("_ClusterNodeT", "ClusterNode").replace("_NodeT", "Node")
 
 
 def _text(value: object) -> str:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack, get_args
 
 from pyredis_cluster.diagnosis.wording import did_you_mean
 from pyredis_cluster.execution.faults.replies import (
@@ -18,14 +18,16 @@ from pyredis_cluster.execution.faults.replies import (
 )
 from pyredis_cluster.execution.faults.wire import Address, WireTrouble
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.slots import check_slot, slots_from_pair
 from pyredis_cluster.server.errors import StateError
-from pyredis_cluster.server.net.network import BUS, CLIENT, REPLICATION, SENTINEL
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.table import CommandTable
     from pyredis_cluster.server.server import Server
 
-_WIRES = frozenset((CLIENT, BUS, REPLICATION, SENTINEL))
+WireKind = Literal["client", "bus", "replication", "sentinel"]
+
+_WIRES = frozenset(get_args(WireKind))
 
 
 class Requests(TypedDict, total=False):
@@ -33,7 +35,8 @@ class Requests(TypedDict, total=False):
 
     * `commands`: names such as `get` or `config|set`; all commands if there are none
     * `key`: a glob pattern for the key
-    * `slots`: a `range` of slots, one of which the key must be in
+    * `slots`: the key must be in one of these: a `range`, a tuple `(first, last)`, or a list of slots and
+      of such tuples, as `node.slots` is
     * `after`: how many of these requests pass first
     * `times`: the maximum number of requests that the fault hits
     * `probability`: the chance that it hits a request, above 0 and at most 1
@@ -41,7 +44,7 @@ class Requests(TypedDict, total=False):
 
     commands: str | Iterable[str]
     key: str | bytes | None
-    slots: range
+    slots: Iterable[int | tuple[int, int]]
     after: int
     times: int | None
     probability: float
@@ -64,12 +67,15 @@ class Trouble(TypedDict, total=False):
     peer: str | Address | None
 
 
+_WIRE_OPTIONS = ("wires", *Trouble.__annotations__)
+
+
 class NodeFaults:
     """Causes faults on a running server, such as error replies or slow connections, and ends them.
 
     Methods that begin a fault return its number, which `heal` takes. The faults are those of the command
     FAULT, and end when the server ends. An unknown command or kind of connection, or a number out of range,
-    raises ValueError.
+    raises ValueError. An unknown option raises TypeError.
     """
 
     def __init__(
@@ -88,9 +94,9 @@ class NodeFaults:
     def error(self, message: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply with the error `message`, such as `BUSY later`, instead of running requests.
 
-        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
-        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
-        one with the given `probability`, and ends after `times` hits.
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (such as
+        `node.slots`) limit the fault to matching requests. It lets the first `after` of these pass, then hits
+        each one with the given `probability`, and ends after `times` hits.
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
@@ -99,9 +105,9 @@ class NodeFaults:
     def moved(self, address: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply to requests with MOVED to `address` (`host:port`), whoever owns the slot.
 
-        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
-        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
-        one with the given `probability`, and ends after `times` hits.
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (such as
+        `node.slots`) limit the fault to matching requests. It lets the first `after` of these pass, then hits
+        each one with the given `probability`, and ends after `times` hits.
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
@@ -110,9 +116,9 @@ class NodeFaults:
     def ask(self, address: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply to requests with ASK to `address` (`host:port`), whoever owns the slot.
 
-        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
-        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
-        one with the given `probability`, and ends after `times` hits.
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (such as
+        `node.slots`) limit the fault to matching requests. It lets the first `after` of these pass, then hits
+        each one with the given `probability`, and ends after `times` hits.
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
@@ -121,9 +127,9 @@ class NodeFaults:
     def cut(self, **requests: Unpack[Requests]) -> int:
         """Make the server run a request, send half of the reply, and close the connection.
 
-        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
-        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
-        one with the given `probability`, and ends after `times` hits.
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (such as
+        `node.slots`) limit the fault to matching requests. It lets the first `after` of these pass, then hits
+        each one with the given `probability`, and ends after `times` hits.
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
@@ -132,9 +138,9 @@ class NodeFaults:
     def silence(self, **requests: Unpack[Requests]) -> int:
         """Make the server run a request, but send neither this reply nor any later one on the connection.
 
-        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
-        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
-        one with the given `probability`, and ends after `times` hits.
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (such as
+        `node.slots`) limit the fault to matching requests. It lets the first `after` of these pass, then hits
+        each one with the given `probability`, and ends after `times` hits.
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
@@ -143,9 +149,9 @@ class NodeFaults:
     def close(self, **requests: Unpack[Requests]) -> int:
         """Make the server close the connection when a request arrives, without running the request.
 
-        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
-        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
-        one with the given `probability`, and ends after `times` hits.
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (such as
+        `node.slots`) limit the fault to matching requests. It lets the first `after` of these pass, then hits
+        each one with the given `probability`, and ends after `times` hits.
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
@@ -156,9 +162,9 @@ class NodeFaults:
 
         Later replies and messages on that connection follow it in order. Other connections do not wait.
 
-        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (a
-        range) limit the fault to matching requests. It lets the first `after` of these pass, then hits each
-        one with the given `probability`, and ends after `times` hits.
+        By default, all requests are affected. `commands` (names), `key` (a glob pattern) and `slots` (such as
+        `node.slots`) limit the fault to matching requests. It lets the first `after` of these pass, then hits
+        each one with the given `probability`, and ends after `times` hits.
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
@@ -170,13 +176,10 @@ class NodeFaults:
         self, action: Action, requests: Requests, argument: str = "", delay_ms: float = 0.0
     ) -> int:
         """Validate the options, start a fault that changes replies, and return its number."""
-        unknown = requests.keys() - Requests.__annotations__.keys()
-        if unknown:
-            raise TypeError(
-                f"a fault has no option {', '.join(unknown)}; choose from"
-                f" {', '.join(Requests.__annotations__)}"
-                + did_you_mean(min(unknown), Requests.__annotations__)
-            )
+        for name in requests:
+            if name in _WIRE_OPTIONS:
+                raise TypeError(f"`{action.value}` has no option {name}: pass it to `wire` instead")
+        _check_option_names(requests, Requests.__annotations__)
         names = _to_lowercase_set(requests.get("commands", ()))
         _check_commands(names, self._server.state.table)
         key, times, probability = requests.get("key"), requests.get("times"), requests.get("probability", 1.0)
@@ -185,7 +188,7 @@ class NodeFaults:
         if action in (Action.MOVED, Action.ASK):
             _parse_address(argument)
         pattern = key.encode() if isinstance(key, str) else key
-        slots = requests.get("slots", ALL_SLOTS)
+        slots = _parse_slots(requests["slots"]) if "slots" in requests else ALL_SLOTS
         after = requests.get("after", 0)
         if after < 0:
             raise ValueError(f"`after` must be at least 0, not {after}")
@@ -194,7 +197,7 @@ class NodeFaults:
         )
         return self._begin_fault(fault)
 
-    def wire(self, *, wires: str | Iterable[str] = (), **trouble: Unpack[Trouble]) -> int:
+    def wire(self, *, wires: WireKind | Iterable[WireKind] = (), **trouble: Unpack[Trouble]) -> int:
         """Delay, slow down, block or close connections.
 
         `wires` names the kinds of connections: `client`, `bus`, `replication` or `sentinel`. Without it, the
@@ -210,6 +213,15 @@ class NodeFaults:
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
+        for name in trouble:
+            if name in Requests.__annotations__:
+                raise TypeError(
+                    f"`wire` has no option {name}, because it affects whole connections: to choose requests,"
+                    " use `delay`, `silence`, `cut` or `close`"
+                )
+        _check_option_names(trouble.keys() - WireTrouble.__annotations__.keys(), _WIRE_OPTIONS)
+        if trouble.get("only") not in ("in", "out", "", None):
+            raise ValueError(f"`only` must be 'in' or 'out', not {trouble['only']!r}")
         names = _to_lowercase_set(wires)
         _check_wires(names)
         _check_probability(trouble.get("drop_probability", 1.0))
@@ -217,7 +229,7 @@ class NodeFaults:
             if trouble.get(name, 0) < 0:  # type: ignore[operator]
                 raise ValueError(f"`{name}` must be at least 0, not {trouble.get(name)}")
         peer = trouble.pop("peer", None)
-        address = _parse_address(peer) if isinstance(peer, str) else peer
+        address = peer if peer is None or isinstance(peer, tuple | list) else _parse_address(peer)
         # The remaining options have the same names as the fields of `WireTrouble`.
         fields: dict[str, Any] = {**trouble}
         return self._begin_fault(self._faults.wire_fault(WireTrouble(wires=names, peer=address, **fields)))
@@ -270,7 +282,7 @@ class NodeFaults:
         *,
         stale: bool = False,
         slots: Mapping[tuple[int, int], str] | None = None,
-        without: Iterable[str] = (),
+        without: str | Iterable[str] = (),
         no_hosts: bool = False,
         times: int | None = None,
         probability: float = 1.0,
@@ -291,8 +303,8 @@ class NodeFaults:
         cluster = self._server.state.cluster
         if cluster is None:
             raise StateError("this server is not a cluster node")
-        owners = tuple((slot_range, _parse_address(address)) for slot_range, address in (slots or {}).items())
-        topology = FalseTopology(stale, owners, tuple(map(_parse_address, without)), no_hosts)
+        addresses = [without] if isinstance(without, str) and without else without
+        topology = FalseTopology(stale, _parse_owners(slots), tuple(map(_parse_address, addresses)), no_hosts)
         if topology == FalseTopology():
             raise ValueError("pass at least one of the arguments `stale`, `slots`, `without` and `no_hosts`")
         return self._begin_fault(TopologyFault(cluster, topology, times, probability))
@@ -319,7 +331,7 @@ class NodeFaults:
         except CommandError as error:
             raise ValueError(str(error).removeprefix("ERR ")) from None
 
-    def drop_connections(self, wire: str = "client") -> int:
+    def drop_connections(self, wire: WireKind = "client") -> int:
         """Close all connections of one kind once, and return their number.
 
         `wire` is `client`, `bus`, `replication` or `sentinel`. Raises ValueError for anything else.
@@ -351,7 +363,51 @@ class NodeFaults:
 
 def _to_lowercase_set(words: str | Iterable[str]) -> frozenset[str]:
     """Convert one name or several names to a set of lowercase names."""
-    return frozenset(word.lower() for word in ((words,) if isinstance(words, str) else words))
+    names = [words] if isinstance(words, str | bytes) else list(words)
+    for name in names:
+        if not isinstance(name, str):
+            raise TypeError(f"a name must be a str, not {name!r}")
+    return frozenset(name.lower() for name in names)
+
+
+def _check_option_names(names: Iterable[str], accepted: Collection[str]) -> None:
+    """Raise TypeError if one of `names` is not among the `accepted` options."""
+    unknown = sorted(name for name in names if name not in accepted)
+    if unknown:
+        raise TypeError(
+            f"a fault has no option {', '.join(unknown)}; choose from {', '.join(accepted)}"
+            + did_you_mean(unknown[0], accepted)
+        )
+
+
+def _parse_slots(slots: Iterable[int | tuple[int, int]]) -> frozenset[int]:
+    """Return the slots that the option `slots` names. Raises TypeError, or ValueError if there are none."""
+    if isinstance(slots, str | bytes) or not isinstance(slots, Iterable):
+        raise TypeError(f"`slots` must be a range, a tuple (first, last), or a list of slots, not {slots!r}")
+    if isinstance(slots, range):
+        chosen = {slot for slot in ALL_SLOTS if slot in slots}
+    elif isinstance(slots, tuple) and len(slots) == 2 and all(isinstance(slot, int) for slot in slots):
+        chosen = set(slots_from_pair(slots))
+    else:
+        chosen = set()
+        for item in slots:
+            chosen.update([check_slot(item)] if isinstance(item, int) else slots_from_pair(item))
+    if not chosen:
+        raise ValueError(f"`slots` names no slot, so the fault would never occur: {slots!r}")
+    return frozenset(chosen)
+
+
+def _parse_owners(
+    slots: Mapping[tuple[int, int], str] | None,
+) -> tuple[tuple[tuple[int, int], Address], ...]:
+    """Validate the option `slots` of `topology`, and parse its addresses."""
+    if not slots:
+        return ()
+    if not isinstance(slots, Mapping):
+        raise TypeError("`slots` must map ranges to addresses, as in dict.fromkeys(node.slots, address)")
+    for pair in slots:
+        slots_from_pair(pair)
+    return tuple((pair, _parse_address(address)) for pair, address in slots.items())
 
 
 def _check_commands(names: Iterable[str], table: CommandTable) -> None:
@@ -383,6 +439,8 @@ def _check_probability(probability: float) -> None:
 
 
 def _parse_address(text: str) -> Address:
+    if not isinstance(text, str):
+        raise TypeError(f"an address must be a host:port string, such as `node.address`, not {text!r}")
     host, _, port = text.rpartition(":")
     if not port.isdecimal():
         raise ValueError(f"{text!r} is not a host:port address")

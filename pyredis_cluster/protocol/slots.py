@@ -46,3 +46,20 @@ class ServedSlots(bytearray):
         """Whether all keys are in the same slot and this node serves it. True if there are no keys."""
         slots = slots_of(keys)
         return len(slots) <= 1 and all(self[slot] for slot in slots)
+
+
+def check_slot(number: int) -> int:
+    """Return `number`. Raises ValueError if it is not a slot."""
+    if not 0 <= number < SLOT_COUNT:
+        raise ValueError(f"there is no slot {number}: slots range from 0 to {SLOT_COUNT - 1}")
+    return number
+
+
+def slots_from_pair(pair: object) -> range:
+    """The slots from a first to a last one, both included. Raises ValueError if `pair` is no such pair."""
+    match pair:
+        case [int(first), int(last)] if not isinstance(pair, range) and 0 <= first <= last < SLOT_COUNT:
+            return range(first, last + 1)
+    raise ValueError(
+        f"{pair!r} is not a range of slots: write (first, last), with 0 <= first <= last <= {SLOT_COUNT - 1}"
+    )

@@ -69,7 +69,7 @@ FORWARDINGS = {
     ),
     "AwaitableClock": Forwarding(Clock, "_clock", "advance"),
     "AwaitableNode": Forwarding(Node, "_node", "start restart replace"),
-    "AwaitableServer": Forwarding(ServerNode, "_node", "reset"),
+    "AwaitableServer": Forwarding(ServerNode, "_node", "reset wait_ready"),
     "AwaitableSlotMigration": Forwarding(SlotMigration, "_migration", "move_keys"),
     "AwaitableCluster": Forwarding(
         Cluster,

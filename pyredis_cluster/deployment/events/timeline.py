@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import deque
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from pyredis_cluster.deployment.events.request_texts import (
     command_text,
@@ -13,7 +13,7 @@ from pyredis_cluster.deployment.events.request_texts import (
     pick_one_key_per_slot,
     word_text,
 )
-from pyredis_cluster.diagnosis.event_kinds import Fields, text_of
+from pyredis_cluster.diagnosis.event_kinds import EventKind, Fields, text_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.core import ClusterCore
@@ -45,7 +45,7 @@ class Event:
     __slots__ = ("count", "fields", "is_error", "kind", "node", "time_s", "what")
 
     def __init__(self, time_s: float, node: str, what: str, *, is_error: bool = False) -> None:
-        self.kind = "note"
+        self.kind: EventKind = "note"
         self.fields: Fields = {"text": what}
         self.is_error = is_error
         self.time_s = time_s
@@ -133,7 +133,8 @@ class Timeline:
         }
         what = text_of(kind, fields)[:_MOST_CHARACTERS]
         event = Event(self._now_s() - self._begun_s, node, what, is_error=is_error)
-        event.kind, event.fields = kind, fields
+        event.kind = cast(EventKind, kind)  # `text_of` has checked it
+        event.fields = fields
         self.events.append(event)
         for listener in self.listeners:
             listener(event)

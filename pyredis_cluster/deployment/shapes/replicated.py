@@ -22,7 +22,7 @@ from pyredis_cluster.deployment.shapes.base import Deployment
 from pyredis_cluster.deployment.shapes.managed_failover import ManagedFailover, OutdatedServers, set_replicaof
 from pyredis_cluster.deployment.shapes.sentinel_failover import fail_over_with_sentinel
 from pyredis_cluster.deployment.waiting import Deadline
-from pyredis_cluster.server.errors import MissingError, UnsupportedError
+from pyredis_cluster.server.errors import MissingError, StateError, UnsupportedError
 
 
 class ReplicatedDeployment(Deployment[MemberT]):
@@ -151,14 +151,14 @@ class ReplicatedDeployment(Deployment[MemberT]):
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:
         """Promote a reachable replica, and wait until the reachable nodes follow the new primary.
 
-        This uses SENTINEL FAILOVER, or FAILOVER if there are no sentinels. `replica` and `force` are only for
-        clusters, and raise UnsupportedError. Raises MissingError if a needed node is not running, and
+        This uses SENTINEL FAILOVER, or FAILOVER if there are no sentinels. Raises UnsupportedError for
+        `force`, and for a `replica` that cannot be chosen; MissingError if a needed node is not running; and
         `hiredis.ReplyError` if a node refuses. A replica that is too old to sync only has to follow.
         """
-        if replica is not None or force:
-            raise UnsupportedError(
-                "only a cluster failover lets you choose the replica or use `force`: leave both out"
-            )
+        if force:
+            raise UnsupportedError("only a cluster failover can use `force`: leave it out")
+        if replica is not None:
+            await self._check_choice(replica)
         deadline = Deadline(limit_s)
         async with self._explaining_timeouts():
             if await self.primary() in await self._settler.find_reachable():
@@ -168,13 +168,34 @@ class ReplicatedDeployment(Deployment[MemberT]):
             if self.sentinels:
                 await fail_over_with_sentinel(self._settler, old_primary.port, deadline)
             else:
-                await self._fail_over_without_sentinels(old_primary, deadline)
+                await self._fail_over_without_sentinels(old_primary, replica, deadline)
             find_remaining = _ignoring_incompatible_replicas(self._find_obstacles)
             await self._settler.wait_for(find_remaining, deadline, "all nodes follow the new primary")
         await self.move_endpoint()
+        if replica is not None and await self.primary() is not replica:
+            raise StateError(f"another replica than that on port {replica.port} was promoted")
 
-    async def _fail_over_without_sentinels(self, old_primary: MemberT, deadline: Deadline) -> None:
-        """Promote the best of the reachable replicas, and make the others follow it."""
+    async def _check_choice(self, replica: MemberT) -> None:
+        """Raise an error unless a failover can promote `replica`. Sentinels choose by `replica-priority`."""
+        primary = await self.primary()
+        if replica is primary or replica not in self.servers:
+            raise UnsupportedError(f"the node on port {replica.port} is not a replica")
+        await self._settler.require_reachable(replica)
+        reachable = await self._settler.find_reachable()
+        priority = reachable[replica].priority
+        if not priority:
+            raise UnsupportedError(f"the replica on port {replica.port} has replica-priority 0")
+        rivals = [node for node in self.servers if node in reachable and node not in (primary, replica)]
+        if self.sentinels and any(0 < reachable[node].priority <= priority for node in rivals):
+            raise UnsupportedError(
+                f"the sentinels choose the replica: to have the one on port {replica.port} promoted, first"
+                " give it a lower priority number than the others, as with CONFIG SET replica-priority 1"
+            )
+
+    async def _fail_over_without_sentinels(
+        self, old_primary: MemberT, chosen: MemberT | None, deadline: Deadline
+    ) -> None:
+        """Promote `chosen`, or else the best of the reachable replicas, and make the others follow it."""
         await self._settler.require_reachable(old_primary)
         reachable = await self._settler.find_reachable()
         replicas = [node for node in reachable if node is not old_primary]
@@ -183,7 +204,7 @@ class ReplicatedDeployment(Deployment[MemberT]):
         candidates = [node for node in replicas if reachable[node].priority]
         if not candidates:
             raise MissingError("no replica can be promoted: all reachable ones have replica-priority 0")
-        new_primary = min(candidates, key=lambda node: _rank_for_promotion(reachable[node]))
+        new_primary = chosen or min(candidates, key=lambda node: _rank_for_promotion(reachable[node]))
         host = await new_primary.call(_get_listed_host)
         await old_primary.call(run_internal, "FAILOVER", "TO", host, new_primary.port)
 

@@ -5,7 +5,7 @@ Only servers with `enable-fault-command` can have faults. Requests are only chec
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import TYPE_CHECKING, Protocol
@@ -21,6 +21,7 @@ from pyredis_cluster.execution.faults.wire import Address, WireTrouble, address_
 from pyredis_cluster.execution.table import key_positions
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.glob import compile_glob
+from pyredis_cluster.protocol.slot_ranges import ranges_of
 from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 
 if TYPE_CHECKING:
@@ -105,7 +106,7 @@ class ReplyFault(Fault):
     argument: bytes = b""
     commands: frozenset[str] = frozenset()
     key: bytes | None = None
-    slots: range = ALL_SLOTS
+    slots: Collection[int] = ALL_SLOTS
     times: int | None = None
     probability: float = 1.0
     after: int = 0
@@ -129,7 +130,7 @@ class ReplyFault(Fault):
         if self.key is not None:
             fields[b"key"] = self.key
         if self.slots != ALL_SLOTS:
-            fields[b"slots"] = b"%d-%d" % (self.slots[0], self.slots[-1])
+            fields[b"slots"] = b" ".join(b"%d-%d" % pair for pair in ranges_of(self.slots))
         return {**fields, **_frequency(self)}
 
     def concerns(self, name: str, keys: Iterable[bytes]) -> bool:

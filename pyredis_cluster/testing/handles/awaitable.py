@@ -159,6 +159,13 @@ class AwaitableServer(RemoteServer, AwaitableNode):
         """Return to the state after the start: a primary with its original data and configuration."""
         await self._thread.wait(self._node.reset())
 
+    async def wait_ready(self, limit_s: float = 60.0) -> None:
+        """Wait until the server serves clients, for example after a start with `loading_s`.
+
+        Raises TimeoutError, which names the reason, after `limit_s` seconds.
+        """
+        await self._thread.wait(self._node.wait_ready(limit_s))
+
 
 class AwaitableClusterNode(RemoteClusterNode, AwaitableNode):
     """A node of a cluster, for asynchronous tests."""
@@ -286,9 +293,12 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         )
 
     async def move_slots(
-        self, slots: Iterable[int], to: AwaitableClusterNode, *, atomic: bool = False
+        self, slots: Iterable[int | tuple[int, int]], to: AwaitableClusterNode, *, atomic: bool = False
     ) -> None:
-        """Move slots, given by their numbers, with all their keys to the primary `to`.
+        """Move slots with all their keys to the primary `to`.
+
+        Each item of `slots` is a number, or a range `(first, last)` as in `node.slots`. So `[(0, 99)]` moves
+        a hundred slots, but `[0, 99]` and `(0, 99)` move two.
 
         On return, the reachable nodes know the new owner. If a slot is already migrating to that primary, the
         migration is finished. As in Redis, a primary that gives away its last slot becomes a replica of `to`.
@@ -409,14 +419,18 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
 
     # `python -m tests.support.handles` generates the rest of this class.
 
-    async def fail_over(self, limit_s: float = 60.0) -> None:
-        """Promote a reachable replica, and wait until the reachable nodes follow it. You cannot choose it.
+    async def fail_over(self, limit_s: float = 60.0, *, replica: AwaitableNode | None = None) -> None:
+        """Promote a reachable replica, and wait until the reachable nodes follow it.
 
-        If there are sentinels, one of them gets SENTINEL FAILOVER. Raises LookupError if no primary runs, or
-        without sentinels no replica; `hiredis.ReplyError` if the sentinel refuses; and TimeoutError after
-        `limit_s` seconds.
+        If there are sentinels, one of them gets SENTINEL FAILOVER. `replica` names the one to promote. As
+        sentinels choose by `replica-priority`, it must then have a lower number than the other replicas.
+
+        Raises LookupError if no primary runs, or without sentinels no replica; ValueError if `replica` cannot
+        be chosen, and RuntimeError if it is not reachable; `hiredis.ReplyError` if the sentinel refuses; and
+        TimeoutError after `limit_s` seconds.
         """
-        await self._thread.wait(self._group.fail_over(limit_s))
+        unwrapped_replica = None if replica is None else self._unwrap(replica)
+        await self._thread.wait(self._group.fail_over(limit_s, replica=unwrapped_replica))
 
     async def add_node(
         self,

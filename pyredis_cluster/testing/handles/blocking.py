@@ -153,6 +153,13 @@ class BlockingServer(RemoteServer, BlockingNode):
         """Return to the state after the start: a primary with its original data and configuration."""
         self._thread.run(self._node.reset())
 
+    def wait_ready(self, limit_s: float = 60.0) -> None:
+        """Wait until the server serves clients, for example after a start with `loading_s`.
+
+        Raises TimeoutError, which names the reason, after `limit_s` seconds.
+        """
+        self._thread.run(self._node.wait_ready(limit_s))
+
 
 class BlockingClusterNode(RemoteClusterNode, BlockingNode):
     """A node of a cluster, for tests without an event loop."""
@@ -273,8 +280,13 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
             self._thread.run(self._group.replace_node(unwrapped_node, pause_s=pause_s, grace_s=grace_s))
         )
 
-    def move_slots(self, slots: Iterable[int], to: BlockingClusterNode, *, atomic: bool = False) -> None:
-        """Move slots, given by their numbers, with all their keys to the primary `to`.
+    def move_slots(
+        self, slots: Iterable[int | tuple[int, int]], to: BlockingClusterNode, *, atomic: bool = False
+    ) -> None:
+        """Move slots with all their keys to the primary `to`.
+
+        Each item of `slots` is a number, or a range `(first, last)` as in `node.slots`. So `[(0, 99)]` moves
+        a hundred slots, but `[0, 99]` and `(0, 99)` move two.
 
         On return, the reachable nodes know the new owner. If a slot is already migrating to that primary, the
         migration is finished. As in Redis, a primary that gives away its last slot becomes a replica of `to`.
@@ -391,14 +403,18 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
 
         return clients.create_sentinel_client(self._group, options)
 
-    def fail_over(self, limit_s: float = 60.0) -> None:
-        """Promote a reachable replica, and wait until the reachable nodes follow it. You cannot choose it.
+    def fail_over(self, limit_s: float = 60.0, *, replica: BlockingNode | None = None) -> None:
+        """Promote a reachable replica, and wait until the reachable nodes follow it.
 
-        If there are sentinels, one of them gets SENTINEL FAILOVER. Raises LookupError if no primary runs, or
-        without sentinels no replica; `hiredis.ReplyError` if the sentinel refuses; and TimeoutError after
-        `limit_s` seconds.
+        If there are sentinels, one of them gets SENTINEL FAILOVER. `replica` names the one to promote. As
+        sentinels choose by `replica-priority`, it must then have a lower number than the other replicas.
+
+        Raises LookupError if no primary runs, or without sentinels no replica; ValueError if `replica` cannot
+        be chosen, and RuntimeError if it is not reachable; `hiredis.ReplyError` if the sentinel refuses; and
+        TimeoutError after `limit_s` seconds.
         """
-        self._thread.run(self._group.fail_over(limit_s))
+        unwrapped_replica = None if replica is None else self._unwrap(replica)
+        self._thread.run(self._group.fail_over(limit_s, replica=unwrapped_replica))
 
     def add_node(
         self,

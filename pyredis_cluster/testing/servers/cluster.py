@@ -21,7 +21,7 @@ from pyredis_cluster.testing.handles.blocking import BlockingCluster
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
-from pyredis_cluster.testing.servers.cluster_node import ClusterNode, slot_of
+from pyredis_cluster.testing.servers.cluster_node import ClusterNode, expand_slots, slot_of
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 from pyredis_cluster.testing.settings import parse_changes, require_mapping
 
@@ -324,8 +324,13 @@ class Cluster(ServerGroup[ClusterNode]):
         successor, _ = await self._cluster.replace_node(node, Schedule(round(1000 * pause_s), grace_s))
         return successor
 
-    async def move_slots(self, slots: Iterable[int], to: ClusterNode, *, atomic: bool = False) -> None:
-        """Move slots, given by their numbers, with all their keys to the primary `to`.
+    async def move_slots(
+        self, slots: Iterable[int | tuple[int, int]], to: ClusterNode, *, atomic: bool = False
+    ) -> None:
+        """Move slots with all their keys to the primary `to`.
+
+        Each item of `slots` is a number, or a range `(first, last)` as in `node.slots`. So `[(0, 99)]` moves
+        a hundred slots, but `[0, 99]` and `(0, 99)` move two.
 
         On return, the reachable nodes know the new owner. If a slot is already migrating to that primary, the
         migration is finished. As in Redis, a primary that gives away its last slot becomes a replica of `to`.
@@ -337,7 +342,7 @@ class Cluster(ServerGroup[ClusterNode]):
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
         """
-        await self._cluster.move_slots(map(slot_of, slots), to, atomic=atomic, steps=SlotMigration)
+        await self._cluster.move_slots(expand_slots(slots), to, atomic=atomic, steps=SlotMigration)
 
     async def half_migrate(
         self,

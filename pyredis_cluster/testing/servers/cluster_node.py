@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.cluster.bitmap import ranges
 from pyredis_cluster.deployment.node_state import read_state
-from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
+from pyredis_cluster.protocol.slots import SLOT_COUNT, check_slot, key_slot, slots_from_pair
 from pyredis_cluster.testing.clients.redirections import raise_cluster_errors
 from pyredis_cluster.testing.servers.node import Node
 
@@ -73,13 +74,29 @@ class ClusterNode(Node):
 def slot_of(key: str | bytes | int) -> int:
     """Return the slot of a key, or a slot given by its number.
 
-    Raises ValueError for a number that is not a slot.
+    Raises ValueError for a number that is not a slot, and TypeError for any other type.
     """
     if isinstance(key, int):
-        if key not in range(SLOT_COUNT):
-            raise ValueError(f"there is no slot {key}: slots range from 0 to {SLOT_COUNT - 1}")
-        return key
+        return check_slot(key)
+    if not isinstance(key, str | bytes | bytearray | memoryview):
+        raise TypeError(f"expected one key or the number of one slot, not {key!r}")
     return key_slot(key.encode() if isinstance(key, str) else key)
+
+
+def expand_slots(slots: Iterable[int | tuple[int, int]]) -> list[int]:
+    """List the slots that are given by their numbers, or by pairs of a first and a last slot.
+
+    Raises ValueError for a wrong number or pair, and TypeError if `slots` is not iterable.
+    """
+    if not isinstance(slots, Iterable):
+        raise TypeError(f"`slots` must be a range, or a list such as [5] or [(0, 99)], not {slots!r}")
+    numbers: list[int] = []
+    for item in slots:
+        if isinstance(item, tuple | list):
+            numbers.extend(slots_from_pair(item))
+        else:
+            numbers.append(slot_of(item))
+    return list(dict.fromkeys(numbers))
 
 
 def view_of(node: ClusterNode) -> frozenset[tuple[str, str, bytes]]:

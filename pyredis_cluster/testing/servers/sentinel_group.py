@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, SupportsFloat, cast
 
 from pyredis_cluster.config.bind import are_loopback, client_host
 from pyredis_cluster.deployment.announced_names import is_name_of
@@ -95,7 +95,7 @@ class SentinelGroup(ServerGroup[Node]):
 
     A failover begins when `quorum` sentinels have not reached the primary for `down_after_ms`. From 1000 up,
     the outage lasts as long as with real sentinels. Below that they check the servers at least five times a
-    second, so that failovers are fast.
+    second, so that failovers are fast. The default quorum is 2, or 1 if there is only one sentinel.
 
     Raises ValueError for a wrong number of ports, for a directive that does not exist, and for the directives
     `dir` and `port`. The `with` block raises ValueError for a refused value of a directive, StartError if a
@@ -109,7 +109,7 @@ class SentinelGroup(ServerGroup[Node]):
         *,
         replicas: int | None = None,
         sentinels: int | None = None,
-        quorum: int = 2,
+        quorum: int | None = None,
         master_name: str = "mymaster",
         down_after_ms: int = 1000,
         config: Mapping[str, DirectiveValue] | None = None,
@@ -150,7 +150,7 @@ class SentinelGroup(ServerGroup[Node]):
         self.master_name = master_name
         self._replica_count = replicas
         self._sentinel_count = sentinels
-        self._quorum = quorum
+        self._quorum = min(sentinels, 2) if quorum is None else quorum
         self._pace_ms = min(down_after_ms, _PACE_MS)
         directives = with_version(config, redis_version, valkey_version, modules)
         sentinel_directives, options = split_sentinel_config(sentinel_config or {})
@@ -385,14 +385,22 @@ class SentinelGroup(ServerGroup[Node]):
         """
         at_once(self._group.partition(list(some), list(others), one_way=one_way))
 
-    async def fail_over(self, limit_s: float = 60.0) -> None:
-        """Promote a reachable replica, and wait until the reachable nodes follow it. You cannot choose it.
+    async def fail_over(self, limit_s: float = 60.0, *, replica: Node | None = None) -> None:
+        """Promote a reachable replica, and wait until the reachable nodes follow it.
 
-        If there are sentinels, one of them gets SENTINEL FAILOVER. Raises LookupError if no primary runs, or
-        without sentinels no replica; `hiredis.ReplyError` if the sentinel refuses; and TimeoutError after
-        `limit_s` seconds.
+        If there are sentinels, one of them gets SENTINEL FAILOVER. `replica` names the one to promote. As
+        sentinels choose by `replica-priority`, it must then have a lower number than the other replicas.
+
+        Raises LookupError if no primary runs, or without sentinels no replica; ValueError if `replica` cannot
+        be chosen, and RuntimeError if it is not reachable; `hiredis.ReplyError` if the sentinel refuses; and
+        TimeoutError after `limit_s` seconds.
         """
-        await self._group.fail_over(None, force=False, limit_s=limit_s)
+        if not isinstance(limit_s, SupportsFloat):
+            raise TypeError(
+                f"`limit_s` must be a number, not {limit_s!r}: to choose a replica, write"
+                " fail_over(replica=node)"
+            )
+        await self._group.fail_over(replica, force=False, limit_s=limit_s)
 
     async def wait_ready(self, limit_s: float = 60.0) -> None:
         """Wait until the sentinels agree on a primary, and all other servers are replicas in sync with it.

@@ -46,6 +46,13 @@ class ServerNode(Node):
         """Return to the state after the start: a primary with its original data and configuration."""
         await self.deployment.reset()
 
+    async def wait_ready(self, limit_s: float = 60.0) -> None:
+        """Wait until the server serves clients, for example after a start with `loading_s`.
+
+        Raises TimeoutError, which names the reason, after `limit_s` seconds.
+        """
+        await self.deployment.wait_ready(limit_s)
+
 
 def _has_loaded_files(node: Node) -> bool:
     """Return whether the server found data, or an RDB file, in its directory at the start."""

@@ -51,7 +51,9 @@ INTERNAL_IN_THE_LOOP = {
 def listed() -> dict[str, dict[str, bool]]:
     """For each class on the page, its members and whether they are awaited."""
     tables = {}
-    for title, name, prefix in re.findall(r"### `(\w+)\.(\w+)`\n\n(`await )?", PAGE.read_text("utf-8")):
+    for title, name, prefix in re.findall(
+        r"### `(\w+)\.(\w+)`\n\n(```python\nawait )?", PAGE.read_text("utf-8")
+    ):
         tables.setdefault(title, {})[name] = bool(prefix)
     for title in ("Server", "ClusterNode"):
         tables[title] |= tables["Node"]

@@ -113,3 +113,58 @@ def test_a_sentinel_failover_takes_as_long_as_in_redis_if_down_after_is_at_least
             return loop.time() - killed_s
 
     assert least_s < statistics.median(virtual_time(seed=seed)(outage_s)() for seed in range(5)) < most_s
+
+
+@pytest.mark.level(2)
+@virtual_time
+async def test_single_sentinel_fails_over_with_the_default_quorum() -> None:
+    async with SentinelGroup(replicas=1, sentinels=1) as group:
+        (replica,) = group.replicas
+        group.primary.kill()
+        await group.wait_ready()
+        assert group.primary is replica
+
+
+@pytest.mark.level(2)
+@pytest.mark.parametrize(
+    ("options", "quorum"), [({"sentinels": 2}, 2), ({"sentinels": 5}, 2), ({"sentinels": 1, "quorum": 2}, 2)]
+)
+@virtual_time
+async def test_quorum_is_two_for_several_sentinels_or_if_it_is_given(options, quorum) -> None:
+    async with SentinelGroup(replicas=0, **options) as group:
+        fields = group.sentinels[0].run("SENTINEL", "MASTER", "mymaster")
+        assert int(fields[fields.index(b"quorum") + 1]) == quorum
+
+
+@pytest.mark.level(2)
+@pytest.mark.redis_sentinel(replicas=1, sentinels=1)
+def test_marker_with_one_sentinel_has_a_quorum_of_one(redis_sentinel) -> None:
+    assert redis_sentinel.sentinels[0].run("SENTINEL", "CKQUORUM", "mymaster").startswith(b"OK 1 usable")
+
+
+@pytest.mark.level(2)
+def test_failover_without_sentinels_promotes_the_chosen_replica() -> None:
+    with SentinelGroup(sentinels=0) as group:
+        chosen = group.replicas[1]
+        with pytest.raises(TypeError, match=r"write fail_over\(replica=node\)"):
+            group.fail_over(chosen)
+        with pytest.raises(ValueError, match="is not a replica"):
+            group.fail_over(replica=group.primary)
+        group.fail_over(replica=chosen)
+        assert group.primary is chosen
+
+
+@pytest.mark.level(2)
+@pytest.mark.parametrize("index", [0, 1])
+@virtual_time
+async def test_sentinels_promote_the_chosen_replica_once_its_priority_is_the_best(index) -> None:
+    async with SentinelGroup() as group:
+        chosen = group.replicas[index]
+        with pytest.raises(ValueError, match="CONFIG SET replica-priority 1"):
+            await group.fail_over(replica=chosen)
+        chosen.run("CONFIG", "SET", "replica-priority", 0)
+        with pytest.raises(ValueError, match="has replica-priority 0"):
+            await group.fail_over(replica=chosen)
+        chosen.run("CONFIG", "SET", "replica-priority", 1)
+        await group.fail_over(replica=chosen)
+        assert group.primary is chosen
