@@ -197,6 +197,6 @@ def test_run_sets_the_variable_only_if_fault_is_enabled(enabled, is_set, monkeyp
     monkeypatch.setenv("REDIS_CONTROL_URL", "redis://inherited")
     script = "import json, os; print(json.dumps(os.environ.get('REDIS_CONTROL_URL')))"
     options = "--standalone", "--enable-fault-command", enabled
-    words = [our_program(), "run", *options, "--", sys.executable, "-c", script]
+    words = [*our_program().argv, "run", *options, "--", sys.executable, "-c", script]
     url = json.loads(subprocess.run(words, capture_output=True, check=True, timeout=60).stdout)
     assert url.startswith("redis://default:") if is_set else url is None
