@@ -316,8 +316,8 @@ def run(context: click.Context, /, command: list[str], variables: tuple[str, ...
     """Start a new cluster and run a command, such as your test runner, against it.
 
     Your command can read the node addresses from the environment variables REDIS_URL, REDIS_HOST, REDIS_PORT
-    and REDIS_NODES. Your tests can inject faults with the FAULT command, which is specific to
-    pyredis-cluster. When your command exits, `run` stops the nodes and returns the same exit code.
+    and REDIS_NODES. Your tests can inject faults by sending the extra command FAULT to REDIS_CONTROL_URL.
+    When your command exits, `run` stops the nodes and returns the same exit code.
 
     Any other option is a redis.conf directive for all nodes, such as `--maxmemory 100mb`.
     """

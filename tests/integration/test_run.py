@@ -8,7 +8,6 @@ import re
 import signal
 import socket
 import sys
-import textwrap
 from dataclasses import replace
 from pathlib import Path
 
@@ -206,19 +205,13 @@ def test_nodes_stop_when_run_is_killed(tmp_path: Path, way: tuple[str, ...]) -> 
 
 
 @pytest.mark.level(2)
-@pytest.mark.parametrize("language", ["js", "java", "go"])
-def test_the_manual_quotes_the_suites_that_ci_runs(language: str) -> None:
-    page = (ROOT / "docs/tasks/any-test-suite.md").read_text("utf-8")
-    [(path, block)] = re.findall(rf"\(\.\./\.\./(\S+?)\)\):\n\n```{language}\n(.*?)```", page, re.DOTALL)
-    source = (ROOT / path).read_text("utf-8")
-    assert block in source or textwrap.indent(block, "  ") in source
-    assert block.count("\n") <= 10
-
-
-@pytest.mark.level(2)
-def test_the_manual_quotes_the_set_up_file_that_ci_runs() -> None:
-    _, code = (ROOT / "tests/clients/node/parallel/cluster.mjs").read_text("utf-8").split("\n", 1)
-    assert f"```js\n{code}```" in (ROOT / "docs/tasks/any-test-suite.md").read_text("utf-8")
+@pytest.mark.parametrize("name", ["node.md", "go-and-java.md"])
+def test_the_manual_quotes_the_suites_that_ci_runs(name: str) -> None:
+    page = (ROOT / "docs/tasks" / name).read_text("utf-8")
+    quotes = re.findall(r"\(\.\./\.\./(tests/clients/\S+?)\)\):\n\n```\w+\n(.*?)```", page, re.DOTALL)
+    assert len(quotes) == len(re.findall(r"```(?:js|go|java)\n", page)) > 0
+    for path, block in quotes:
+        assert block in (ROOT / path).read_text("utf-8")
 
 
 @pytest.mark.parametrize(("options", "kind"), [((), "RedisCluster"), (("--standalone",), "Redis")])

@@ -27,7 +27,8 @@ class Library:
     `plain` tests ordinary use, `remote` runs instructions of the driver, `faulty` causes faults itself,
     `caching` is `remote` with client-side caching, `consumers` is a consumer group, and `tls` connects with a
     certificate. `maintained` writes while a node is replaced. `suite` is a test suite for
-    `pyredis-cluster run`, and `parallel` one whose files or packages each get a cluster of their own.
+    `pyredis-cluster run`, `own_servers` one that starts its servers from test code, and `parallel` one whose
+    files or packages each get a cluster of their own.
     """
 
     name: str
@@ -39,6 +40,7 @@ class Library:
     tls: str = ""
     maintained: str = ""
     suite: str = ""
+    own_servers: str = ""
     parallel: str = ""
     redis_version: str = "7.2"
     sees: dict[str, Sight] = field(default_factory=dict)
@@ -163,12 +165,18 @@ def _node(name: str) -> tuple[str, str, str]:
     return f"node with_{name}.mjs", f"node remote_{name}.mjs", f"node faulty_{name}.mjs"
 
 
-def _java(name: str, sees: dict[str, Sight], *, has_tls: bool = False, suite: str = "") -> Library:
+def _java(name: str, sees: dict[str, Sight], *, has_tls: bool = False, own_servers: str = "") -> Library:
     program = "java -XX:TieredStopAtLevel=1 -cp target/classes:{classpath}"
     remote = f"{program} Remote{name}"
     tls = f"{program} Tls{name}" if has_tls else ""
     return Library(
-        name, f"{program} With{name}", remote, caching=f"{remote} caching", tls=tls, suite=suite, sees=sees
+        name,
+        f"{program} With{name}",
+        remote,
+        caching=f"{remote} caching",
+        tls=tls,
+        own_servers=own_servers,
+        sees=sees,
     )
 
 
@@ -209,6 +217,7 @@ LANGUAGES = (
                 consumers="node consumers_ioredis.mjs {stream}",
                 tls="node tls.mjs ioredis",
                 suite="node --test failover.test.mjs",
+                own_servers="node --test incidents/incidents.test.mjs",
                 parallel="node_modules/.bin/vitest run --root parallel --maxWorkers 3",
                 sees=_IOREDIS,
             ),
@@ -236,7 +245,7 @@ LANGUAGES = (
                 consumers="bin/consumers {stream}",
                 tls="bin/secure",
                 maintained="bin/maintained",
-                suite="go test -count 1 ./suite",
+                own_servers="go test -count 1 ./suite",
                 parallel="go test -count=1 -p 3 -exec 'pyredis-cluster run --' ./parallel/...",
                 sees=_GO_REDIS,
             ),
@@ -263,7 +272,7 @@ LANGUAGES = (
                 "Jedis",
                 _JEDIS,
                 # Maven must not rebuild the classes of the programs that run at the same time.
-                suite="env MAVEN_OPTS=-XX:TieredStopAtLevel=1 mvn -q -B -Dmaven.main.skip=true test",
+                own_servers="env MAVEN_OPTS=-XX:TieredStopAtLevel=1 mvn -q -B -Dmaven.main.skip=true test",
             ),
             _java("Lettuce", _LETTUCE, has_tls=True),
         ),

@@ -87,8 +87,12 @@ class Run(Parts):
                 self._part(f"{library.name}, TLS", partial(self._secure, library, home))
             if library.suite:
                 self._part(f"{library.name}, a suite under `run`", partial(self._suite, library, home))
+            if library.own_servers:
+                name = f"{library.name}, a suite that starts its servers"
+                self._part(name, partial(self._unwrapped, library.own_servers, home))
             if library.parallel:
-                self._part(f"{library.name}, a parallel suite", partial(self._parallel, library, home))
+                name = f"{library.name}, a parallel suite"
+                self._part(name, partial(self._unwrapped, library.parallel, home))
             for mode in ("single", "cluster") if library.maintained else ():
                 name = f"{library.name}, node replacement, {mode}"
                 self._part(name, partial(self._maintain, library, home, mode))
@@ -100,12 +104,12 @@ class Run(Parts):
             run_command([*wrapper, *self._words(library.suite, home)], home, _BUILD_LIMIT_S)
         return library.suite
 
-    def _parallel(self, library: Library, home: Path) -> str:
+    def _unwrapped(self, command: str, home: Path) -> str:
         """Run a test suite that starts its clusters with the `pyredis-cluster` on its PATH."""
         path = os.pathsep.join([sysconfig.get_path("scripts"), *os.get_exec_path()])
         with self._clusters:
-            run_command(["env", f"PATH={path}", *self._words(library.parallel, home)], home, _BUILD_LIMIT_S)
-        return library.parallel
+            run_command(["env", f"PATH={path}", *self._words(command, home)], home, _BUILD_LIMIT_S)
+        return command
 
     def _maintain(self, library: Library, home: Path, mode: str) -> str:
         with self._clusters:

@@ -3,27 +3,26 @@ import assert from 'node:assert/strict'
 import { after, beforeEach, test } from 'node:test'
 import { Cluster, Redis } from 'ioredis'
 
-function connect(t) {
-  const cluster = new Cluster([process.env.REDIS_URL])
-  t.after(() => cluster.disconnect())
-  return cluster
-}
-
-const control = new Redis(process.env.REDIS_URL)
-const ports = process.env.REDIS_NODES.split(',').map((node) => node.split(':')[1])
+const control = new Redis(process.env.REDIS_CONTROL_URL)
 beforeEach(() => control.call('FAULT', 'RESET'))
+after(() => control.disconnect())
+
 test('a value outlives its primary', async (t) => {
-  const cluster = connect(t)
-  await cluster.set('c', 'kept') // on the second node
-  await control.call('FAULT', 'NODE', ports[1], 'KILL')
-  await control.call('FAULT', 'WAIT')
-  assert.equal(await cluster.get('c'), 'kept')
+  const cluster = new Cluster([process.env.REDIS_URL]).on('error', () => {})
+  t.after(() => cluster.disconnect())
+  await cluster.set('cart', '3 apples')
+  await control.call('FAULT', 'WAIT') // until the replica has the key
+
+  const [[, primary]] = await control.call('FAULT', 'NODES', 'KEY', 'cart')
+  await control.call('FAULT', 'NODE', primary, 'KILL')
+  await control.call('FAULT', 'WAIT') // until the replica has taken over
+  assert.equal(await cluster.get('cart'), '3 apples')
 })
 
 test('the next test has a clean cluster', async (t) => {
-  const cluster = connect(t)
-  assert.equal(await cluster.get('c'), null)
-  assert.equal(cluster.slots[7365][0], `${process.env.REDIS_HOST}:${ports[1]}`)
+  const cluster = new Cluster([process.env.REDIS_URL])
+  t.after(() => cluster.disconnect())
+  assert.equal(await cluster.get('cart'), null)
+  const primaries = new Set(cluster.slots.map(([primary]) => primary))
+  assert.deepEqual([...primaries], process.env.REDIS_NODES.split(',').slice(0, 3))
 })
-
-after(() => control.disconnect())

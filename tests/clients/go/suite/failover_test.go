@@ -1,47 +1,18 @@
-// A suite for `pyredis-cluster run -- go test ./suite`.
 package suite
 
-import (
-	"os"
-	"strings"
-	"testing"
-	"time"
+import "testing"
 
-	"github.com/redis/go-redis/v9"
-)
-
-var nodes = strings.Split(os.Getenv("REDIS_NODES"), ",")
-var control = redis.NewClient(&redis.Options{Addr: nodes[0], ReadTimeout: time.Minute})
-
-func fault(t *testing.T, words ...any) {
-	if err := control.Do(t.Context(), append([]any{"FAULT"}, words...)...).Err(); err != nil {
+func TestValueOutlivesItsPrimary(t *testing.T) {
+	fault(t, "RESET")
+	if err := connect(t).Set(t.Context(), "cart", "3 apples", 0).Err(); err != nil {
 		t.Fatal(err)
 	}
-}
+	fault(t, "WAIT") // until the replica has the key
 
-func connect(t *testing.T) *redis.ClusterClient {
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: nodes})
-	t.Cleanup(func() { client.Close() })
-	return client
-}
-
-func TestFailover(t *testing.T) {
-	fault(t, "RESET")
-	connect(t).Set(t.Context(), "c", "kept", 0) // on the second node
-	fault(t, "NODE", strings.Split(nodes[1], ":")[1], "KILL")
-	fault(t, "WAIT")
-	if got := connect(t).Get(t.Context(), "c"); got.Val() != "kept" {
+	primary := fault(t, "NODES", "KEY", "cart").([]any)[0].(map[any]any)
+	fault(t, "NODE", primary["address"], "KILL")
+	fault(t, "WAIT") // until the replica has taken over
+	if got := connect(t).Get(t.Context(), "cart"); got.Val() != "3 apples" {
 		t.Fatal(got)
-	}
-}
-
-func TestCleanCluster(t *testing.T) {
-	fault(t, "RESET")
-	client := connect(t)
-	if got := client.Get(t.Context(), "c"); got.Err() != redis.Nil {
-		t.Fatal(got)
-	}
-	if owner, err := client.MasterForKey(t.Context(), "c"); err != nil || owner.Options().Addr != nodes[1] {
-		t.Fatal(owner, err)
 	}
 }

@@ -11,6 +11,7 @@ afterAll(() => { up.stdin.end(); return ended })
 
 const { value: line } = await createInterface({ input: up.stdout })[Symbol.asyncIterator]().next()
 if (!line) throw new Error(`pyredis-cluster has not started: exit code ${(await ended)[0]}`)
-const { url, startup_nodes } = JSON.parse(line)
+const { url, startup_nodes, control_url } = JSON.parse(line)
 process.env.REDIS_URL = url
 process.env.REDIS_NODES = startup_nodes.join(',')
+process.env.REDIS_CONTROL_URL = control_url

@@ -3,7 +3,7 @@ import { Cluster, Redis } from 'ioredis'
 import { afterAll, expect, test } from 'vitest'
 
 export function useClusterAlone(name) {
-  const control = new Redis(process.env.REDIS_URL)
+  const control = new Redis(process.env.REDIS_CONTROL_URL)
   const cluster = new Cluster([process.env.REDIS_URL])
   afterAll(() => [control, cluster].forEach((client) => client.disconnect()))
 

@@ -13,7 +13,12 @@ import (
 // UseClusterAlone claims a key of an empty cluster, and reads it after its primary is gone.
 func UseClusterAlone(t *testing.T, name string) {
 	nodes := strings.Split(os.Getenv("REDIS_NODES"), ",")
-	control := redis.NewClient(&redis.Options{Addr: nodes[0], ReadTimeout: time.Minute})
+	options, err := redis.ParseURL(os.Getenv("REDIS_CONTROL_URL"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	options.ReadTimeout = 90 * time.Second
+	control := redis.NewClient(options)
 	defer control.Close()
 	connect := func() *redis.ClusterClient {
 		client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[0]}})
