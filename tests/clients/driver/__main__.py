@@ -10,6 +10,7 @@ from pathlib import Path
 
 from tests.clients.driver.libraries import LANGUAGES
 from tests.clients.driver.run import Run
+from tests.support.installed import put_tools_on_path
 
 
 def main() -> int:
@@ -24,6 +25,7 @@ def main() -> int:
     parser.add_argument("--keep", metavar="DIRECTORY", type=Path, help="build there, and build nothing twice")
     parser.add_argument("--build-only", action="store_true", help="run nothing; for use with --keep")
     options = parser.parse_args()
+    put_tools_on_path()
     sources = Path(__file__).parent.parent
     with tempfile.TemporaryDirectory(prefix="clients-") as directory:
         # Build in a copy, so that no files are left in the checkout.

@@ -28,7 +28,7 @@ class Library:
     `caching` is `remote` with client-side caching, `consumers` is a consumer group, and `tls` connects with a
     certificate. `maintained` writes while a node is replaced. `suite` is a test suite for
     `pyredis-cluster run`, `own_servers` one that starts its servers from test code, and `parallel` one whose
-    files or packages each get a cluster of their own.
+    files or packages each get a cluster of their own. `control` uses the control address.
     """
 
     name: str
@@ -42,6 +42,7 @@ class Library:
     suite: str = ""
     own_servers: str = ""
     parallel: str = ""
+    control: str = ""
     redis_version: str = "7.2"
     sees: dict[str, Sight] = field(default_factory=dict)
 
@@ -175,6 +176,8 @@ def _java(name: str, sees: dict[str, Sight], *, has_tls: bool = False, own_serve
         remote,
         caching=f"{remote} caching",
         tls=tls,
+        # Without an id, Netty prints a warning on a machine that has only loopback.
+        control=f"{program} -Dio.netty.machineId=02:00:00:00:00:01 Control{name}",
         own_servers=own_servers,
         sees=sees,
     )
@@ -194,6 +197,7 @@ LANGUAGES = (
                 consumers="{python} consumers.py {stream}",
                 tls="{python} secure.py",
                 maintained="{python} maintained.py",
+                control="{python} control.py",
                 sees=_REDIS_PY,
             ),
             Library("valkey-py", "{python} with_sync.py valkey"),
@@ -216,6 +220,7 @@ LANGUAGES = (
                 *_node("ioredis"),
                 consumers="node consumers_ioredis.mjs {stream}",
                 tls="node tls.mjs ioredis",
+                control="node control_ioredis.mjs",
                 suite="node --test failover.test.mjs",
                 own_servers="node --test incidents/incidents.test.mjs",
                 parallel="node_modules/.bin/vitest run --root parallel --maxWorkers 3",
@@ -226,6 +231,7 @@ LANGUAGES = (
                 *_node("node_redis"),
                 caching="node remote_node_redis.mjs caching",
                 tls="node tls.mjs node-redis",
+                control="node control_node_redis.mjs",
                 sees=_NODE_REDIS,
             ),
         ),
@@ -235,7 +241,7 @@ LANGUAGES = (
         "go",
         ("go",),
         (
-            "go build -o bin/ . ./remote ./faulty ./consumers ./secure ./maintained",
+            "go build -o bin/ . ./remote ./faulty ./consumers ./secure ./maintained ./control",
             "go -C ../go-v8 build -o plain .",
         ),
         (
@@ -245,6 +251,7 @@ LANGUAGES = (
                 consumers="bin/consumers {stream}",
                 tls="bin/secure",
                 maintained="bin/maintained",
+                control="bin/control",
                 own_servers="go test -count 1 ./suite",
                 parallel="go test -count=1 -p 3 -exec 'pyredis-cluster run --' ./parallel/...",
                 sees=_GO_REDIS,
@@ -283,5 +290,15 @@ LANGUAGES = (
         ("cc", "make"),
         ("make --silent PYTHON={python}",),
         (Library("libvalkey", remote="./remote", sees=_LIBVALKEY),),
+    ),
+    Language(
+        "Shell",
+        "shell",
+        ("redis-cli",),
+        (),
+        (
+            Library("redis-cli", control="sh control.sh redis-cli"),
+            Library("pyredis-cli", control="sh control.sh {scripts}/pyredis-cli"),
+        ),
     ),
 )

@@ -16,7 +16,7 @@ from functools import partial
 from pathlib import Path
 
 from pyredis_cluster.server.tls.certificates import certificates_in
-from tests.clients.driver import caching, faults, following, maintenance
+from tests.clients.driver import caching, control, faults, following, maintenance
 from tests.clients.driver.libraries import Language, Library
 from tests.clients.driver.parts import BUILT, Parts, build_once
 from tests.clients.driver.processes import place, run_command
@@ -85,6 +85,8 @@ class Run(Parts):
                 self._part(f"{library.name}, plainly", partial(self._plain, library, home))
             if library.tls:
                 self._part(f"{library.name}, TLS", partial(self._secure, library, home))
+            if library.control:
+                self._part(f"{library.name}, control address", partial(self._control, library, home))
             if library.suite:
                 self._part(f"{library.name}, a suite under `run`", partial(self._suite, library, home))
             if library.own_servers:
@@ -96,6 +98,10 @@ class Run(Parts):
             for mode in ("single", "cluster") if library.maintained else ():
                 name = f"{library.name}, node replacement, {mode}"
                 self._part(name, partial(self._maintain, library, home, mode))
+
+    def _control(self, library: Library, home: Path) -> str:
+        with self._clusters:
+            return control.kills_and_starts(self._words(library.control, home), home)
 
     def _suite(self, library: Library, home: Path) -> str:
         """Run a test suite that neither starts nor stops a cluster. It is built by its own command."""
@@ -201,6 +207,7 @@ class Run(Parts):
         return shlex.split(
             command.format(
                 python=self._python,
+                scripts=sysconfig.get_path("scripts"),
                 loop=self._loop,
                 stream=following.STREAM,
                 classpath=classpath.read_text().strip() if classpath.exists() else "",
