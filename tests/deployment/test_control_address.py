@@ -156,7 +156,7 @@ def test_with_sentinels_a_key_is_on_the_servers_and_a_sentinel_takes_faults(host
     with up_with_control(tmp_path, *options) as (_, _, url), connect(url) as control:
         primary, replica, sentinel = fault(control, "NODES")
         assert [primary["role"], replica["role"], sentinel["role"]] == ["primary", "replica", "sentinel"]
-        fault(control, "FAILOVER")
+        fault(control, "FAILOVER", replica["address"])
         assert addresses(fault(control, "NODES", "KEY", "b")) == addresses([replica, primary])
         fault(control, "NODE", sentinel["address"], "REPLY", "ERROR", "BUSY later")
         with pytest.raises(RefusedError, match="BUSY later"):

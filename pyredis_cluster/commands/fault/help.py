@@ -112,7 +112,7 @@ NODE <node> <action>
 ADD [REPLICAOF <node>] [<option> ...]
     Start another node, and return its port. Accepts a version, CONFIG and UNSET.
 FAILOVER [<node> [FORCE]]
-    Let a replica take over, in a cluster the one that is named; reply afterwards.
+    Let that replica take over, or outside a cluster any; reply afterwards.
 PARTITION <node> [<node> ...] [FROM <node> [<node> ...]] [ONEWAY]
     Let nothing pass between these nodes and the others, or not to the others.
 CLOCK (ADVANCE <milliseconds>|FREEZE|UNFREEZE)

@@ -55,7 +55,7 @@ def fault_nodes(call: Call, argv: list[bytes]) -> Reply:
         return perform(call, argv, "nodes", None)
     if len(argv) == 4 and argv[2].upper() == b"KEY":
         return perform(call, argv, "nodes", argv[3])
-    raise SYNTAX_ERROR
+    raise CommandError("ERR syntax error: send FAULT NODES, or FAULT NODES KEY <key>")
 
 
 @fault.command(

@@ -58,6 +58,7 @@ class KeptConnection:
             faulty.abort()
             return
         if successor is None:
+            faulty.end_delays()
             faulty.update([])
             faulty.write(encode(reply, self._session.resp))
             faulty.close()

@@ -13,7 +13,6 @@ from pyredis_cluster import Server, StartError
 from tests.deployment.drivers import RefusedError, ask
 from tests.support.detached import DetachedUp
 from tests.support.program import wait_until
-from tests.support.wire import ConnectionClosedError
 
 CHANGE = {"config": {"hz": 20}}
 SLOW_SAVES = ("CONFIG", "SET", "rdb-key-save-delay", 60_000_000)
@@ -82,9 +81,7 @@ def test_copy_is_whole_during_a_background_job(tmp_path, appendonly, command):
         server.run(*command.split())
         server.run("SET", "c", 1)
         # Unlike `restart`, this kills the server, which so does not wait for a slow save.
-        with pytest.raises(ConnectionClosedError):
-            ask(server.port, "FAULT", "NODE", server.port, "RESTART", "CONFIG", "hz", 20)
-        wait_until(lambda: "started" in [event.kind for event in server.events])
+        ask(server.port, "FAULT", "NODE", server.port, "RESTART", "CONFIG", "hz", 20)
     (copy,) = list_copies(tmp_path)
     assert load_keys(copy) == {"a", "b", "c"}
     assert not [name for name in list_files(copy) if "temp" in name]
