@@ -79,7 +79,7 @@ def test_a_client_without_the_password_can_do_nothing(control, ports, url):
     [
         ("GET cart", "Send 'GET' to a node: `run` sets REDIS_URL"),
         ("JSON.GET cart", "Send 'JSON.GET' to a node"),
-        ("CLUSTER SLOTS", "Send 'CLUSTER' to a node"),
+        ("CLUSTER SLOTS", "Connect to it with an ordinary client"),
         ("SHUTDOWN", "Send 'SHUTDOWN' to a node"),
         ("CLIENT PAUSE 1000", "Send 'CLIENT PAUSE' to a node"),
         ("FAULT DISKFULL", "send FAULT NODE <node> DISKFULL instead"),

@@ -26,6 +26,10 @@ _MOST_ADVANCED_MS = 100 * 366 * 24 * 3_600_000
 _BAD_TIME = CommandError("ERR time is moved on by milliseconds, up to 100 years")
 _BAD_GRACE = CommandError("ERR GRACE takes whole seconds, above 0")
 _BOTH_SIDES = CommandError("ERR a node cannot be on both sides of a partition")
+_BAD_ACTION = CommandError(
+    "ERR syntax error: after the node comes an action such as KILL or START, or a subcommand such as REPLY."
+    " Try FAULT HELP."
+)
 _FOR_EVER_MS = float("inf")
 _PLAIN_ACTIONS: dict[bytes, Operation] = {b"KILL": "kill", b"RESUME": "resume", b"REMOVE": "remove"}
 _STARTS: dict[bytes, Operation] = {b"START": "start", b"RESTART": "kill_and_start", b"REBOOT": "restart"}
@@ -94,7 +98,7 @@ def fault_node(call: Call, argv: list[bytes]) -> Reply:
     if action in _STARTS:
         return perform(call, argv, _STARTS[action], port, parse_start_options(arguments))
     if arguments or action not in _PLAIN_ACTIONS:
-        raise SYNTAX_ERROR
+        raise _BAD_ACTION
     return perform(call, argv, _PLAIN_ACTIONS[action], port)
 
 

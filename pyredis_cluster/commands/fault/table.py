@@ -17,6 +17,10 @@ _SHARED: Final = (b"auth", b"command", b"echo", b"hello", b"info", b"ping", b"qu
 _OF_OWN_CLIENT: Final = (b"getname", b"id", b"info", b"setinfo", b"setname")
 """The subcommands of CLIENT that cannot be meant for the clients of a node."""
 _MAX_NAME_BYTES: Final = 128
+_NO_CLUSTER: Final = CommandError(
+    "ERR this is the control address, which is no cluster node. Connect to it with an ordinary client, and"
+    " send CLUSTER to a node"
+)
 
 
 def control_commands(commands: Mapping[bytes, Command]) -> dict[bytes, Command]:
@@ -36,7 +40,7 @@ def _with_handlers(container: Command, handlers: Mapping[bytes, Handler]) -> Com
 
 def misdirected_command(argv: list[bytes]) -> CommandError:
     """The error for a request that is meant for a node."""
-    return _misdirected(argv[0])
+    return _NO_CLUSTER if argv[0].lower() == b"cluster" else _misdirected(argv[0])
 
 
 def _refuse_subcommand(call: Call, argv: list[bytes]) -> Reply:

@@ -79,7 +79,7 @@ class FaultOperations:
         # A node may have moved to the port of another that is down.
         nodes: list[Member] = [node for node in self._deployment.nodes if node.port == port]
         if not nodes:
-            raise MissingError(f"there is no node on port {port} in this deployment")
+            raise MissingError(f"there is no node on port {port} in this deployment; FAULT NODES lists them")
         fitting = [node for node in nodes if is_up in (None, node.is_up)]
         if not fitting:
             raise MissingError(f"the node on port {port} is {'down' if is_up else 'running'}")
