@@ -163,7 +163,7 @@ def _fixtures() -> str:
 def _simulated_world() -> Iterator[str]:
     yield "## `SimulatedWorld`"
     yield _signature(SimulatedWorld, "SimulatedWorld")
-    yield f"{_text(SimulatedWorld)} See [the example](../tasks/sentinel.md#in-the-simulated-world)."
+    yield f"{_text(SimulatedWorld)} See [the example](../tasks/time.md#a-simulated-world)."
     yield from _members("SimulatedWorld", SimulatedWorld, "close", "configured_host", "host", "run", "until")
     yield "## `ConfiguredHost`"
     yield "A machine of a `SimulatedWorld`. It has `config_text` only if `configured_host` has made it."
