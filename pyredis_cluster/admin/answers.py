@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.errors import ReplyError
-from pyredis_cluster.admin.link import Link, Reply
+from pyredis_cluster.admin.link import Link, Reply, Word
 from pyredis_cluster.admin.live import info_field, keys_by_database, text_of
 from pyredis_cluster.admin.topology import Node, parse_nodes, signature
 
 RULES = ("cluster-node-timeout", "cluster-replica-validity-factor", "repl-ping-replica-period")
-"""The directives in `Answers.directives`."""
+"""The directives that decide about failovers in a cluster."""
+MIN_REPLICAS = "min-replicas-to-write"
 _SLOTS_COUNTED = 8
+_WAITING_WRITES = frozenset({"flushall", "flushdb", "migrate"})
+"""Commands whose clients may be blocked although they lack the category `blocking`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,11 +35,15 @@ class Answers:
     """The owner of each slot as this node sees it."""
     nodes: tuple[Node, ...] = ()
     directives: Mapping[str, str] = field(default_factory=dict)
-    """The directives that decide about failovers; empty if the node refuses CONFIG GET."""
+    """`RULES` and `MIN_REPLICAS`, where they apply; empty if the node refuses CONFIG GET."""
     key_counts: Mapping[int, int] = field(default_factory=dict)
     """For some of the node's open slots, the number of its keys in them."""
     watched: tuple[Mapping[str, str], ...] = ()
     """A sentinel's entries for its first primary, and then for that primary's replicas and sentinels."""
+    ping_error: str = ""
+    """The error that PING gets, if INFO suggests that there may be one."""
+    has_postponed_writes: bool = False
+    """Whether a client waits in a command that writes and never blocks. Only a pause causes that."""
 
     def text(self, name: str) -> str:
         """The value of a field of INFO; empty if there is none."""
@@ -45,6 +53,29 @@ class Answers:
         """The value of a field of INFO as a number; 0 if the field is missing or has no whole number."""
         value = self.text(name)
         return int(value) if value.lstrip("-").isdecimal() else 0
+
+    def records(self, prefix: str) -> dict[str, dict[str, str]]:
+        """The lines of INFO that begin with `prefix` and have parts, such as `db0:keys=1,expires=0`.
+
+        They are by the rest of their names: `records("db")` is `{"0": {"keys": "1", "expires": "0"}}`.
+        """
+        found = {}
+        for line in self.info.splitlines():
+            name, _, value = line.partition(":")
+            if name.startswith(prefix) and "=" in value:
+                found[name.removeprefix(prefix)] = _parse_parts(value, ",")
+        return found
+
+    @property
+    def error_codes(self) -> list[str]:
+        """The codes of the errors that clients have got, such as `OOM`."""
+        return list(self.records("errorstat_"))
+
+    @property
+    def free_connections(self) -> float:
+        """How many more connections `maxclients` allows, besides the one that has asked."""
+        kinds = ("connected_clients", "connected_slaves", "cluster_connections")
+        return (self.number("maxclients") or math.inf) - sum(map(self.number, kinds))
 
     @property
     def keys(self) -> int:
@@ -66,38 +97,98 @@ class Answers:
     @property
     def replica_addresses(self) -> list[Address]:
         """The addresses of the replicas that are connected to the server."""
-        addresses = []
-        for line in self.info.splitlines():
-            name, _, fields = line.partition(":")
-            if name.startswith("slave") and name[5:].isdecimal():
-                found = dict(part.partition("=")[::2] for part in fields.split(","))
-                addresses.append(Address(found["ip"], int(found["port"]), 0))
-        return addresses
+        return [Address(each["ip"], int(each["port"]), 0) for each in self.records("slave").values()]
 
 
-def ask(link: Link, *, with_directives: bool = True) -> Answers:
-    """Query the state of a node, a server or a sentinel. Raises UnreachableError, ReplyError, AdminError."""
-    info, nodes_reply, cluster_info = link.call_all([("INFO",), ("CLUSTER", "NODES"), ("CLUSTER", "INFO")])
+def _parse_parts(text: str, separator: str) -> dict[str, str]:
+    return dict(part.partition("=")[::2] for part in text.split(separator))
+
+
+def ask(link: Link, refused: set[str]) -> Answers:
+    """Query the state of a node, a server or a sentinel. Raises UnreachableError, ReplyError, AdminError.
+
+    All requests only read. `refused` collects the commands that the node does not allow. They are not sent
+    again, because that would only fill its ACL LOG.
+    """
+    info, statistics, nodes_reply, cluster_info = link.call_all(
+        [("INFO",), ("INFO", "commandstats"), ("CLUSTER", "NODES"), ("CLUSTER", "INFO")]
+    )
     if isinstance(info, ReplyError):
         raise info
-    text = text_of(info)
-    if isinstance(nodes_reply, ReplyError):
-        if info_field(text, "cluster_enabled") == "1":
-            raise nodes_reply
-        return Answers(text, watched=_watched(link) if Answers(text).is_sentinel else ())
+    answers = Answers(text_of(info) + ("" if isinstance(statistics, ReplyError) else text_of(statistics)))
+    if answers.is_sentinel:
+        return replace(answers, watched=_watched(link))
+    if not isinstance(nodes_reply, ReplyError):
+        answers = _add_cluster(answers, link, nodes_reply, cluster_info)
+    elif answers.text("cluster_enabled") == "1":
+        raise nodes_reply
+    return replace(
+        answers,
+        directives=_ask_directives(link, refused, answers),
+        ping_error=_ask_ping_error(link, refused, answers),
+        has_postponed_writes=_has_postponed_writes(link, refused, answers),
+    )
+
+
+def _add_cluster(answers: Answers, link: Link, nodes_reply: Reply, cluster_info: Reply) -> Answers:
     nodes = parse_nodes(text_of(nodes_reply))
     itself = next((node for node in nodes if node.is_myself), None)
-    # Before Redis 7, CONFIG GET takes only one name.
-    pairs = link.call_all([("CONFIG", "GET", name) for name in RULES]) if with_directives else []
-    return Answers(
-        text,
-        "" if isinstance(cluster_info, ReplyError) else text_of(cluster_info),
-        itself,
-        tuple([(node_id, tuple(slots)) for node_id, slots in signature(nodes)]),
-        tuple(nodes),
-        {name: value for pair in pairs for name, value in _fields(pair).items()},
-        _key_counts(link, itself) if itself is not None else {},
+    return replace(
+        answers,
+        cluster_info="" if isinstance(cluster_info, ReplyError) else text_of(cluster_info),
+        itself=itself,
+        view=tuple([(node_id, tuple(slots)) for node_id, slots in signature(nodes)]),
+        nodes=tuple(nodes),
+        key_counts=_key_counts(link, itself) if itself is not None else {},
     )
+
+
+def _call_if_allowed(link: Link, refused: set[str], command: str, arguments: Sequence[Word]) -> Reply:
+    """The reply, which may be an error; None if the node has refused the command before."""
+    if command in refused:
+        return None
+    (reply,) = link.call_all([(command, *arguments)])
+    if isinstance(reply, ReplyError) and reply.text.startswith(("ERR", "NOPERM")):
+        refused.add(command)
+    return reply
+
+
+def _ask_directives(link: Link, refused: set[str], answers: Answers) -> dict[str, str]:
+    names = list(RULES) if answers.nodes else []
+    if answers.text("min_slaves_good_slaves"):
+        names.append(MIN_REPLICAS)
+    directives: dict[str, str] = {}
+    for name in names:  # Before Redis 7, CONFIG GET takes only one name.
+        directives |= _fields(_call_if_allowed(link, refused, "CONFIG", ("GET", name)))
+    return directives
+
+
+def _ask_ping_error(link: Link, refused: set[str], answers: Answers) -> str:
+    """Whether a disk error or a lost link makes a server refuse clients depends on directives. PING tells."""
+    has_disk_error = "err" in (answers.text("rdb_last_bgsave_status"), answers.text("aof_last_write_status"))
+    if not has_disk_error and answers.text("master_link_status") != "down":
+        return ""
+    reply = _call_if_allowed(link, refused, "PING", ())
+    return reply.text if isinstance(reply, ReplyError) else ""
+
+
+def _has_postponed_writes(link: Link, refused: set[str], answers: Answers) -> bool:
+    if not answers.number("blocked_clients") or answers.text("paused_reason"):
+        return False
+    listing = _call_if_allowed(link, refused, "CLIENT", ("LIST", "TYPE", "normal"))
+    lines = text_of(listing).splitlines() if isinstance(listing, bytes) else []
+    clients = [_parse_parts(line, " ") for line in lines]
+    names = {client.get("cmd", "") for client in clients if "b" in client.get("flags", "")} - _WAITING_WRITES
+    commands = _call_if_allowed(link, refused, "COMMAND", ("INFO", *names)) if names else None
+    return isinstance(commands, list) and any(map(_is_plain_write, commands))
+
+
+def _is_plain_write(command: Reply) -> bool:
+    """Whether an entry of COMMAND INFO describes a command that writes and does not block."""
+    match command:
+        case [_name, _arity, _flags, _first_key, _last_key, _step, list(categories), *_]:
+            return b"@write" in categories and b"@blocking" not in categories
+    return False
 
 
 def _key_counts(link: Link, node: Node) -> dict[int, int]:

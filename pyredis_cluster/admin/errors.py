@@ -20,6 +20,18 @@ class UnreachableError(AdminError):
     """A node cannot be connected to, or its connection was lost."""
 
 
+class SilenceError(UnreachableError):
+    """A node has accepted the connection, but has not replied in time."""
+
+
+class RejectedError(UnreachableError):
+    """A node has closed a new connection with the error `text`, as it does at `maxclients`."""
+
+    def __init__(self, address: str, text: str) -> None:
+        super().__init__(f"Could not connect to Redis at {address}: {text}")
+        self.text = text
+
+
 class NotRedisError(UnreachableError):
     """The server at an address speaks another protocol, such as HTTP."""
 

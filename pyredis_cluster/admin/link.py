@@ -16,7 +16,14 @@ from redis.connection import AbstractConnection
 from redis.retry import Retry
 
 from pyredis_cluster.admin.address import Address
-from pyredis_cluster.admin.errors import NotRedisError, ReplyError, UnreachableError
+from pyredis_cluster.admin.errors import (
+    AdminError,
+    NotRedisError,
+    RejectedError,
+    ReplyError,
+    SilenceError,
+    UnreachableError,
+)
 from pyredis_cluster.admin.tls import TlsOptions
 from pyredis_cluster.admin.tls_connection import new_connection
 from pyredis_cluster.socket_errors import reason_of
@@ -36,7 +43,15 @@ _FAILURES = (
     redis.exceptions.InvalidResponse,
     OSError,
 )
+_ERROR_REPLIES = (
+    redis.exceptions.ResponseError,
+    # In redis-py, these two are kinds of ConnectionError. But the connection still works.
+    redis.exceptions.AuthenticationError,
+    redis.exceptions.BusyLoadingError,
+)
 _CODE = re.compile(r"[A-Z]+\b")
+_REJECTION = re.compile(r"(ERR )?max number of clients|DENIED ")
+"""The errors with which a server closes a new connection."""
 _AUTHENTICATION_CODES = {
     "Authentication required.": "NOAUTH",
     "invalid username-password pair or user is disabled.": "WRONGPASS",
@@ -152,13 +167,17 @@ class NodeLink(Link):
         )
         try:
             self._connection.connect()
-        except redis.exceptions.AuthenticationError as error:
-            raise ReplyError(self._name, _text_of(error)) from None
-        except redis.exceptions.ResponseError as error:
-            raise ReplyError(self._name, _text_of(error)) from None
         except (redis.exceptions.RedisError, OSError) as error:
-            reason = _reason_of(error)
-            raise UnreachableError(f"Could not connect to Redis at {self._name}: {reason}") from None
+            raise self._explain_failed_connect(error) from None
+
+    def _explain_failed_connect(self, error: BaseException) -> AdminError:
+        if _REJECTION.match(str(error)):
+            return RejectedError(self._name, _text_of(error))
+        if isinstance(error, redis.exceptions.AuthenticationError | redis.exceptions.ResponseError):
+            return ReplyError(self._name, _text_of(error))
+        message = f"Could not connect to Redis at {self._name}: {_reason_of(error)}"
+        is_login_unanswered = str(error).startswith("Timeout reading")
+        return SilenceError(message) if is_login_unanswered else UnreachableError(message)
 
     def send(self, requests: Sequence[Sequence[Word]]) -> None:
         """Send requests without waiting for replies, which `receive` returns. Raises UnreachableError."""
@@ -216,18 +235,19 @@ class NodeLink(Link):
         text = f"Node {self._name} does not answer: Timeout after {waited_s:g} s"
         if self._migration_limit_s:
             text += ". If it is still moving large keys, raise --cluster-timeout."
-        return UnreachableError(text)
+        return SilenceError(text)
 
     def _read(self) -> Reply:
         try:
             # By default redis-py closes the connection at errors such as NOAUTH, which would lose the next
             # replies.
             reply = self._connection.read_response(disable_decoding=True, disconnect_on_error=False)
-        except redis.exceptions.AuthenticationError as error:
-            # In redis-py, AuthenticationError is a kind of ConnectionError. But the connection still works:
-            # the node has only refused a request.
-            return ReplyError(self._name, _text_of(error))
-        except redis.exceptions.ResponseError as error:
+        except (redis.exceptions.ConnectionError, redis.exceptions.ResponseError) as error:
+            if _REJECTION.match(str(error)):
+                self.close()
+                raise RejectedError(self._name, _text_of(error)) from None
+            if not isinstance(error, _ERROR_REPLIES):
+                raise
             return ReplyError(self._name, _text_of(error))
         return self._plain(reply)
 

@@ -10,6 +10,7 @@ from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.answers import Answers, ask
 from pyredis_cluster.admin.errors import AdminError, ReplyError, UnreachableError
 from pyredis_cluster.admin.link import Link
+from pyredis_cluster.admin.refusals import refusal_behind
 from pyredis_cluster.admin.roster import Roster
 from pyredis_cluster.admin.sentinel_status import SentinelStatus, ask_groups
 from pyredis_cluster.admin.status import Member, Status
@@ -17,6 +18,7 @@ from pyredis_cluster.admin.status_report import find_problems
 from pyredis_cluster.admin.surveying import belief_of
 from pyredis_cluster.admin.topology import Node
 from pyredis_cluster.diagnosis.letters import number_nodes
+from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.survey import Survey
 
 _AT_ONCE = 16
@@ -24,6 +26,14 @@ _AT_ONCE = 16
 
 class _SentinelError(AdminError):
     """The address is that of a sentinel."""
+
+
+class RefusalError(AdminError):
+    """The only known node refuses all queries, so that only the `reason` for that can be shown."""
+
+    def __init__(self, reason: Reason) -> None:
+        super().__init__(str(reason))
+        self.reason = reason
 
 
 class Observer:
@@ -39,8 +49,7 @@ class Observer:
         self._known: list[Address] = list(roster.servers) if roster is not None else []
         self._roster = roster
         self._links: dict[Address, Link] = {}
-        self._without_config: set[Address] = set()
-        """Nodes that have refused CONFIG GET. Asking again would only fill their ACL LOG."""
+        self._refused_commands: dict[Address, set[str]] = {}
         self._letters: dict[str, int] = {}
 
     def look(self) -> Status:
@@ -54,6 +63,8 @@ class Observer:
             except (UnreachableError, ReplyError) as error:
                 failure = failure or error
         assert failure is not None
+        if (refusal := refusal_behind(failure)) is not None:
+            raise RefusalError(refusal.reason(str(self._first)))
         if self._roster is not None and isinstance(failure, UnreachableError):
             raise AdminError(f"No node answers: {', '.join(map(str, sorted(self._roster.servers)))}.")
         raise failure
@@ -63,7 +74,7 @@ class Observer:
         try:
             return self.look()
         except _SentinelError:
-            is_tilted = bool(self.ask(self._first).number("sentinel_tilt"))
+            is_tilted = bool(self._query(self._first).number("sentinel_tilt"))
         try:
             return SentinelStatus(self._first, ask_groups(self._links[self._first]), is_tilted)
         except UnreachableError:
@@ -77,7 +88,7 @@ class Observer:
         self._links.clear()
 
     def _look_from(self, address: Address) -> Status:
-        answers = self.ask(address)
+        answers = self._query(address)
         is_cluster = bool(answers.nodes)
         nodes = list(answers.nodes)
         if not is_cluster:
@@ -128,43 +139,55 @@ class Observer:
         try:
             member.answers = self.ask(address)
         except AdminError as error:
-            member.failure = error.cause
+            member.failure, member.error = error.cause, error
 
     def ask(self, address: Address) -> Answers:
         """Query one node. Threads may ask different nodes at once.
 
         Raises UnreachableError, ReplyError, AdminError.
         """
+        answers = self._query(address)
+        if answers.free_connections == 0:  # Leave the last connection to the server's own clients.
+            self._links.pop(address).close()
+        return answers
+
+    def _query(self, address: Address) -> Answers:
         link = self._links.get(address)
         if link is None:
             link = self._links[address] = self._dial(address)
         try:
-            answers = ask(link, with_directives=address not in self._without_config)
+            return ask(link, self._refused_commands.setdefault(address, set()))
         except UnreachableError:
             self._links.pop(address).close()
             raise
-        if answers.nodes and not answers.directives:
-            self._without_config.add(address)
-        return answers
 
     def _group_around(self, address: Address, answers: Answers) -> tuple[Address, list[Node]]:
         """Find the primary and replicas of the non-cluster server at `address`, using INFO.
 
-        Returns the primary's address, or `address` if the primary is down, and a list of the primary and its
-        replicas. Raises AdminError.
+        Returns the primary's address, or `address` if the primary cannot be asked, and a list of the primary
+        and its replicas. Raises AdminError.
         """
         if answers.is_sentinel:
             raise _SentinelError(f"{address} is a sentinel: give the address of a server or a cluster node.")
-        if answers.primary_address is not None:
-            replica, address = address, answers.primary_address
-            try:
-                answers = self.ask(address)
-            except UnreachableError:
-                others = dict.fromkeys([replica._replace(bus_port=0), *self._known])
-                replicas = [_server(each, str(address)) for each in others if str(each) != str(address)]
-                return replica, [_server(address, None), *replicas]
-        replicas = [_server(each, str(address)) for each in answers.replica_addresses]
-        return address, [_server(address, None), *replicas]
+        primary = answers.primary_address
+        if primary is None:
+            return address, _family(address, answers.replica_addresses)
+        replica = address._replace(bus_port=0)
+        try:
+            replicas = self._query(primary).replica_addresses
+        except (UnreachableError, ReplyError):
+            others = dict.fromkeys([replica, *self._known])
+            return address, _family(primary, [each for each in others if str(each) != str(primary)])
+        # A primary does not list a replica that cannot connect. One that can may announce another address.
+        if answers.text("master_link_status") != "up" and replica.port not in [
+            each.port for each in replicas
+        ]:
+            replicas.append(replica)
+        return primary, _family(primary, replicas)
+
+
+def _family(primary: Address, replicas: Iterable[Address]) -> list[Node]:
+    return [_server(primary, None), *[_server(each, str(primary)) for each in replicas]]
 
 
 def _assign_roles(servers: list[Member]) -> Member:

@@ -8,10 +8,12 @@ from functools import cached_property
 
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.answers import Answers as Answers
+from pyredis_cluster.admin.errors import AdminError
 from pyredis_cluster.admin.live import info_field
-from pyredis_cluster.admin.surveying import belief_of, doubt_in, facts_from
+from pyredis_cluster.admin.surveying import belief_of, doubt_in, facts_from, facts_from_error
 from pyredis_cluster.admin.topology import Node
 from pyredis_cluster.diagnosis.lag import Lag as Lag
+from pyredis_cluster.diagnosis.outlook import Outlook
 from pyredis_cluster.diagnosis.problems import state_word
 from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.reasons import reasons
@@ -29,6 +31,7 @@ class Member:
     node: Node
     answers: Answers | None = None
     failure: str = ""
+    error: AdminError | None = None
 
     @property
     def slots(self) -> list[tuple[int, int]]:
@@ -38,6 +41,8 @@ class Member:
     @property
     def facts(self) -> Facts:
         """The node's answers, in the form that the package `diagnosis` takes."""
+        if self.error is not None:
+            return replace(facts_from_error(str(self.node), self.error), node_id=self.node.node_id)
         if self.answers is None:
             return Facts(str(self.node), self.node.node_id, "unreachable", self.failure)
         facts = facts_from(str(self.node), self.answers)
@@ -83,13 +88,22 @@ class Status:
     @cached_property
     def reason(self) -> Reason:
         """The most important reason for the state."""
-        if not self.is_cluster and all(member.answers is None for member in self.members):
+        if not self.is_cluster and not any(node.is_up or node.is_listening for node in self.survey.nodes):
             return Reason("no-answer", "bad", "No server answers.")
         if not self.sentinels:
             return reasons(self.survey)[0]
         if all(sentinel.answers is None for sentinel in self.sentinels):
             return Reason("no-sentinel", "bad", "No sentinel answers, so nothing can replace the primary.")
         return reasons(Survey([member.facts for member in self.members + self.sentinels]))[0]
+
+    def state_of(self, member: Member) -> str:
+        """What is wrong with a node, such as `out of memory` or `failed`; empty if nothing is."""
+        return self._refusal_labels.get(str(member.node)) or member.state
+
+    @cached_property
+    def _refusal_labels(self) -> dict[str, str]:
+        assert self.survey.viewer is not None
+        return Outlook(self.survey, self.survey.viewer).label_refusals()
 
     @property
     def primaries(self) -> list[Member]:

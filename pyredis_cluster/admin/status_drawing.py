@@ -141,8 +141,8 @@ def _headline(status: Status, width: int) -> list[Line]:
         facts.append(Span("sentinel group", "head"))
     else:
         facts.append(Span("replication" if len(status.members) > 1 else "standalone", "head"))
-    primaries = status.primaries
-    replicas = len(status.members) - len(primaries)
+    replicas = len(status.members) - len(status.primaries)
+    primaries = [each for each in status.primaries if not _is_replaced(each)]
     facts.append(
         Span(f"{_count(len(primaries), 'primary', 'primaries')}, {_count(replicas, 'replica', 'replicas')}")
     )
@@ -156,6 +156,11 @@ def _headline(status: Status, width: int) -> list[Line]:
         facts.append(Span(f"epoch {status.epoch}", "dim"))
     facts.append(Span(f"seen from {status.asked}", "dim"))
     return _flowed(facts, width)
+
+
+def _is_replaced(primary: Member) -> bool:
+    """Whether a node is listed as a primary only because it has not come back since a failover."""
+    return primary.state == "failed" and not primary.node.slots
 
 
 def _count(number: int, one: str, many: str) -> str:
@@ -260,8 +265,8 @@ def _name(member: Member) -> str:
 
 def _work(status: Status, member: Member, primary: Member | None) -> Span:
     """The slots of a primary, or the lag of a replica. If the node has a problem, only that is shown."""
-    if member.state:
-        return Span(member.state, "warn" if member.state in ("failing", "joining") else "bad")
+    if state := status.state_of(member):
+        return Span(state, "warn" if state in ("failing", "joining") else "bad")
     if member.node.is_replica:
         lag = lag_of(member, primary)
         return Span(str(lag or ""), "good" if lag is not None and lag.is_small else "warn")

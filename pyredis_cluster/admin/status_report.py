@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pyredis_cluster.admin.live import info_field
 from pyredis_cluster.admin.status import Member, Status, lag_of, version_of
 from pyredis_cluster.diagnosis.problems import problems
+from pyredis_cluster.diagnosis.reason import Reason
 
 
 def find_problems(status: Status) -> list[str]:
@@ -16,7 +17,10 @@ def find_problems(status: Status) -> list[str]:
         found.append(
             f"several servers are primaries: {', '.join(str(each.node) for each in status.primaries)}"
         )
-    return found + [f"{each.node} {each.state}: {each.failure}" for each in status.sentinels if each.state]
+    found += [f"{each.node} {each.state}: {each.failure}" for each in status.sentinels if each.state]
+    if not found and status.reason.level == "bad":  # The exit code depends on the problems.
+        found.append(status.reason.text)
+    return found
 
 
 def as_json(status: Status) -> dict[str, object]:
@@ -27,7 +31,7 @@ def as_json(status: Status) -> dict[str, object]:
         "cluster_state": info_field(status.cluster_info, "cluster_state") or None,
         "current_epoch": int(status.epoch) if status.epoch.isdecimal() else None,
         "slots_assigned": status.slot_count,
-        "reason": {"code": status.reason.code, "text": str(status.reason)},
+        "reason": reason_as_json(status.reason),
         "problems": status.problems,
         "nodes": [_member_as_json(status, member) for member in _in_order(status)],
         "sentinels": [
@@ -35,6 +39,11 @@ def as_json(status: Status) -> dict[str, object]:
             for each in status.sentinels
         ],
     }
+
+
+def reason_as_json(reason: Reason) -> dict[str, str]:
+    """The code of a reason, and its sentence with the remedy."""
+    return {"code": reason.code, "text": str(reason)}
 
 
 def _in_order(status: Status) -> Sequence[Member]:
@@ -53,7 +62,7 @@ def _member_as_json(status: Status, member: Member) -> dict[str, object]:
         "flags": list(node.flags),
         "config_epoch": node.config_epoch,
         "slots": [list(run) for run in member.slots],
-        "state": member.state or "ok",
+        "state": status.state_of(member) or "ok",
     }
     if member.failure:
         result["failure"] = member.failure

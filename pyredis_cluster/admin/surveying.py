@@ -6,7 +6,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from pyredis_cluster.admin.answers import RULES, Answers
+from pyredis_cluster.admin.errors import AdminError, RejectedError, ReplyError, SilenceError
 from pyredis_cluster.admin.live import info_field
+from pyredis_cluster.admin.refusals import find_refusals, refusal_behind, shows_refused_logins
 from pyredis_cluster.admin.topology import Node
 from pyredis_cluster.diagnosis.survey import Belief, Doubt, Facts, Link, OpenSlot, Role, Rules
 from pyredis_cluster.protocol.slot_ranges import bits_of, ranges_of
@@ -51,8 +53,37 @@ def facts_from(address: str, answers: Answers) -> Facts:
     link = _link(answers) if answers.text("role") == "slave" else None
     offset = answers.number("master_repl_offset" if link is None else "slave_repl_offset")
     owners = frozenset([(node_id, bits_of(ranges_of(slots))) for node_id, slots in answers.view])
-    facts = Facts(address, address, owners=owners, keys=answers.keys, offset=offset, link=link)
+    facts = Facts(
+        address,
+        address,
+        owners=owners,
+        keys=answers.keys,
+        offset=offset,
+        link=link,
+        refusals=find_refusals(answers),
+        has_refused_logins=shows_refused_logins(answers),
+        title=_title(answers),
+    )
     return _of_node(facts, answers) if answers.cluster_info or answers.nodes else _of_server(facts, answers)
+
+
+def facts_from_error(address: str, error: AdminError) -> Facts:
+    """The facts of a node that could not be queried."""
+    refusal = refusal_behind(error)
+    return Facts(
+        address,
+        state="unreachable",
+        failure=error.cause,
+        refusals=(refusal,) if refusal else (),
+        is_listening=isinstance(error, ReplyError | RejectedError | SilenceError),
+    )
+
+
+def _title(answers: Answers) -> str:
+    """The version without its patch level, such as `Redis 7.2`."""
+    product = "Valkey" if answers.text("valkey_version") else "Redis"
+    release = answers.text(f"{product.lower()}_version")
+    return f"{product} {release.rpartition('.')[0]}"
 
 
 def _link(answers: Answers) -> Link:
@@ -102,6 +133,7 @@ def _of_sentinel(address: str, answers: Answers) -> Facts:
         address,
         address,
         is_cluster=False,
+        title=_title(answers),
         beliefs={each.node_id: each for each in beliefs},
         epoch=int(primary.get("config-epoch", 0)),
         rules=Rules(int(primary.get("down-after-milliseconds", 0)), quorum=int(primary.get("quorum", 0))),

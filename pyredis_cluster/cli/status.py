@@ -17,12 +17,12 @@ import click
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.errors import AdminError, NotRedisError, ReplyError
 from pyredis_cluster.admin.link import Credentials, Link, NodeLink, resolve
-from pyredis_cluster.admin.observing import Observer
+from pyredis_cluster.admin.observing import Observer, RefusalError
 from pyredis_cluster.admin.roster import Roster
 from pyredis_cluster.admin.sentinel_status import SentinelStatus
 from pyredis_cluster.admin.status import Status
 from pyredis_cluster.admin.status_drawing import Line, Span, draw, draw_sentinel, draw_timeline, plain
-from pyredis_cluster.admin.status_report import as_json
+from pyredis_cluster.admin.status_report import as_json, reason_as_json
 from pyredis_cluster.cli.cluster_runner import PASSWORD_VARIABLE
 from pyredis_cluster.cli.keys import pressed_keys
 from pyredis_cluster.diagnosis.moves import Move
@@ -138,7 +138,10 @@ def _find_announced_address(observer: Observer, address: Address) -> Address:
 def _report_error(error: AdminError, *, is_json: bool) -> int:
     """Print the error to standard error, and also as JSON if `is_json`. Return the exit code, 1."""
     if is_json:
-        click.echo(json.dumps({"ok": False, "error": str(error)}))
+        report: dict[str, object] = {"ok": False, "error": str(error)}
+        if isinstance(error, RefusalError):
+            report["reason"] = reason_as_json(error.reason)
+        click.echo(json.dumps(report))
     click.echo(printable(_explain_error(error)), err=True)
     return 1
 

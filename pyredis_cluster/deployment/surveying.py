@@ -13,6 +13,7 @@ from pyredis_cluster.cluster import wire
 from pyredis_cluster.deployment.fault_effects import find_blocked_peers
 from pyredis_cluster.deployment.node_state import collect_states, read_replication_progress
 from pyredis_cluster.deployment.readiness import find_obstacles, is_ready
+from pyredis_cluster.deployment.refusals import find_refusals, shows_refused_logins
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.diagnosis.reasons import reasons
 from pyredis_cluster.diagnosis.survey import Belief, Doubt, Facts, Link, OpenSlot, Role, Rules, Survey
@@ -41,9 +42,14 @@ async def describe_problems(nodes: Iterable[Member], *, has_managed_failover: bo
 
     `has_managed_failover` says that a replica takes over without sentinels.
     """
-    facts = [await node.query(collect_node_facts) or _make_unresponsive_node_facts(node) for node in nodes]
-    survey = Survey(facts, has_managed_failover=has_managed_failover)
+    survey = await take_survey(nodes, has_managed_failover=has_managed_failover)
     return [reason.text for reason in reasons(survey) if reason.level != "good"]
+
+
+async def take_survey(nodes: Iterable[Member], *, has_managed_failover: bool = False) -> Survey:
+    """Collect the facts of these nodes, whether they run or not. O(nodes²)."""
+    facts = [await node.query(collect_node_facts) or _make_unresponsive_node_facts(node) for node in nodes]
+    return Survey(facts, has_managed_failover=has_managed_failover)
 
 
 def obstacles(nodes: Sequence[LocalNode]) -> Iterator[str]:
@@ -70,6 +76,7 @@ def collect_node_facts(node: LocalNode) -> Facts:
         node_id=address,
         state="paused" if server.freezer.is_paused else "up",
         is_cluster=server.config.flag("cluster-enabled"),
+        title=title_of(server.config.version),
         cut_from=frozenset(f"{host}:{port}" for host, port in find_blocked_peers(server)),
     )
     if server.sentinel is not None:
@@ -80,7 +87,8 @@ def collect_node_facts(node: LocalNode) -> Facts:
         keys=server.state.keyspace.key_count(),
         offset=read_replication_progress(node).offset,
         link=_describe_primary_link(server) if roles.primary is not None else None,
-        title=title_of(server.config.version),
+        refusals=find_refusals(server),
+        has_refused_logins=shows_refused_logins(server),
         version_refusal=server.loading.version_refusal,
         unserved_ports=frozenset(server.replicas.full_sync.unserved_ports),
     )

@@ -91,7 +91,7 @@ def _no_majority(outlook: Outlook) -> Reason:
 def _beyond_reach(outlook: Outlook) -> list[Facts]:
     """The running nodes that the viewer misses: the other side of a partition."""
     nodes = [outlook.survey.facts_of(each) for each in outlook.known if outlook.viewer.misses(each)]
-    return [node for node in nodes if node is not None and node.is_up]
+    return [node for node in nodes if node is not None and node.is_up and not node.is_loading]
 
 
 def _no_candidate(outlook: Outlook, primary: Belief) -> Reason | None:
@@ -183,7 +183,7 @@ def _refusing(outlook: Outlook) -> Iterator[Reason]:
     reached = [outlook.survey.facts_of(each) for each in outlook.known if not outlook.is_missing(each)]
     waiting = []
     for node in reached:
-        if node is not None and node.is_up and not node.is_ok:
+        if node is not None and node.is_up and not node.is_ok and not node.is_loading:
             own = Outlook(outlook.survey, node)
             if own.voters and not own.has_majority:
                 yield _no_majority(own)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pyredis_cluster.diagnosis.outlook import Outlook
 from pyredis_cluster.diagnosis.reason import Reason
-from pyredis_cluster.diagnosis.survey import Belief
+from pyredis_cluster.diagnosis.survey import Belief, Facts
 from pyredis_cluster.diagnosis.wording import agreeing, counted, seconds
 
 
@@ -32,8 +32,8 @@ def group_reasons(outlook: Outlook) -> Iterator[Reason]:
         return
     name = outlook.name(primary)
     leader = next((node for node in outlook.survey.running if node.is_failing_over), None)
-    facts = outlook.survey.facts_of(primary)
-    if outlook.survey.has_managed_failover and facts is not None and not facts.is_up:
+    facts = outlook.survey.facts_of(primary) or Facts(name)
+    if outlook.survey.has_managed_failover and not facts.is_up and outlook.is_missing(primary):
         yield _managed_failover(outlook, primary)
     elif outlook.is_missing(primary):
         lead = f"No failover: {name} {outlook.absence(primary)}, and"
@@ -41,6 +41,11 @@ def group_reasons(outlook: Outlook) -> Iterator[Reason]:
         yield obstacle or _progress(outlook, primary, is_led=leader is not None)
     elif leader is not None:
         yield Reason("election", "warn", f"The sentinel {leader.address} is carrying out a failover.")
+    elif _is_replica_by_mistake(outlook, facts):
+        text = f"{name} should be the primary, but is a replica, and refuses writes with READONLY."
+        yield Reason(
+            "read-only", "bad", text, "Unless another server has taken over, send it REPLICAOF NO ONE."
+        )
     else:
         for node in outlook.survey.running:
             if node.role == "primary" and node.node_id != primary.node_id:
@@ -48,6 +53,14 @@ def group_reasons(outlook: Outlook) -> Iterator[Reason]:
                 if outlook.voters:
                     text += f" The sentinels have chosen {name}, so the other's writes will be lost."
                 yield Reason("two-views", "bad", text)
+
+
+def _is_replica_by_mistake(outlook: Outlook, primary: Facts) -> bool:
+    """Whether the supposed primary is a replica, unless it only passes on the data of a server outside."""
+    if primary.link is None or primary.itself is None:
+        return False
+    is_in_circle = outlook.survey.at(primary.itself.primary_id) is not None
+    return bool(outlook.voters) or is_in_circle or not primary.link.is_up
 
 
 def _managed_failover(outlook: Outlook, primary: Belief) -> Reason:

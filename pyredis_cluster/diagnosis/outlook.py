@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from pyredis_cluster.diagnosis.lag import Lag
+from pyredis_cluster.diagnosis.reason import Level
+from pyredis_cluster.diagnosis.refusals import Refusal
 from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
@@ -56,13 +59,17 @@ class Outlook:
             return True
         if node is None or node.is_up:
             return False
-        return node.state != "unreachable" or bool(belief.silent_ms) or not self.voters
+        if node.state != "unreachable" or belief.silent_ms:
+            return True
+        return not self.voters and not node.is_listening
 
     def absence(self, belief: Belief) -> str:
         """What is the matter with a missing node, such as `is down`."""
         node = self.survey.facts_of(belief)
         if node is None:
             return "is gone"
+        if node.is_loading:
+            return "is loading"
         phrases = {"up": "is cut off", "unreachable": "does not answer"}
         return phrases.get(node.state, f"is {node.state}")
 
@@ -94,11 +101,34 @@ class Outlook:
         lags = [(each, self.survey.lag(each)) for each in sorted(replicas, key=self.name)]
         return [(each, lag) for each, lag in lags if lag is not None and not lag.is_small]
 
+    def refusals(self) -> Iterator[tuple[str, Refusal, Level]]:
+        """Yield each refusal with its server's name. It is bad if that server is meant to take writes."""
+        for each in self.known:
+            node = self.survey.facts_of(each)
+            if node is None:
+                continue
+            takes_writes = bool(each.slots) if self.viewer.is_cluster else each.role == "primary"
+            for refusal in node.refusals:
+                if not self._has_plainer_reason(each, node, refusal):
+                    yield node.address, refusal, "bad" if takes_writes else "warn"
+
+    def label_refusals(self) -> dict[str, str]:
+        """The label of the first refusal of each server that has one, by its name."""
+        labels: dict[str, str] = {}
+        for name, refusal, _ in self.refusals():
+            labels.setdefault(name, refusal.label)
+        return labels
+
+    def _has_plainer_reason(self, belief: Belief, node: Facts, refusal: Refusal) -> bool:
+        if refusal.code == "loading":
+            return node.link is not None and node.link.is_syncing  # A full sync ends with loading.
+        return node.state == "paused" or (refusal.code == "unresponsive" and self.is_missing(belief))
+
     def dissenters(self) -> list[Facts]:
         """The nodes that see other owners of slots than most nodes do."""
         camps: dict[object, list[Facts]] = {}
         for node in self.survey.running:
-            if node.owners:
+            if node.owners and not node.is_loading:
                 camps.setdefault(node.owners, []).append(node)
         return [node for camp in sorted(camps.values(), key=len, reverse=True)[1:] for node in camp]
 

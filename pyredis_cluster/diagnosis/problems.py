@@ -27,9 +27,13 @@ def problems(survey: Survey) -> Iterator[str]:
             yield "the cluster is down: cluster_state is not ok"
         if slots := outlook.unowned:
             yield f"{slots.bit_count()} slots have no owner: {some_ranges(runs(slots))}"
+    refusals = list(outlook.refusals())
+    for name, refusal, _ in refusals:
+        yield f"{name}: {refusal.label}"
+    refusing = {name for name, _, _ in refusals}
     for each in outlook.known:
         node = survey.facts_of(each) or Facts(each.address, state="unreachable")
-        if word := state_word(each.doubt, answers=node.is_up):
+        if word := state_word(each.doubt, answers=node.is_up or node.address in refusing):
             yield f"{each.address} {word}" + (f": {node.failure}" if node.failure else "")
     for replica, lag in outlook.lagging():
         yield f"{replica.address}: {lag}"

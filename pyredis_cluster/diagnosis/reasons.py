@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 
 from pyredis_cluster.diagnosis.cluster_reasons import cluster_reasons, cluster_well
 from pyredis_cluster.diagnosis.group_reasons import group_reasons, group_well
+from pyredis_cluster.diagnosis.lag import Lag
 from pyredis_cluster.diagnosis.outlook import Outlook
 from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
@@ -20,9 +21,11 @@ _NAME = re.compile(r"\S+:\d+")
 def reasons(survey: Survey) -> list[Reason]:
     """The reasons for the state, the most important first. If all is well, a single one says so."""
     if survey.viewer is None:
-        return [Reason("no-answer", "bad", "No node answers.")]
+        refusing = [each.reason(node.address) for node in survey.nodes for each in node.refusals]
+        return refusing or [Reason("no-answer", "bad", "No node answers.")]
     outlook = Outlook(survey, survey.viewer)
-    found = list(cluster_reasons(outlook) if survey.is_cluster else group_reasons(outlook))
+    found = [refusal.reason(name, level) for name, refusal, level in outlook.refusals()]
+    found += cluster_reasons(outlook) if survey.is_cluster else group_reasons(outlook)
     found += _of_any_node(outlook, told=set(_NAME.findall(" ".join([reason.text for reason in found]))))
     found.sort(key=lambda reason: reason.level != "bad")
     if found and found[0].code == "node-missing":
@@ -40,8 +43,7 @@ def _of_any_node(outlook: Outlook, told: Collection[str]) -> Iterator[Reason]:
     for replica, lag in outlook.lagging():
         primary = beliefs[replica.primary_id]
         if not outlook.is_missing(primary) and not outlook.is_missing(replica):
-            text = f"{outlook.name(replica)} is not in sync with its primary {outlook.name(primary)}: {lag}."
-            yield version_reason(outlook.survey, replica, primary) or Reason("replica-behind", "warn", text)
+            yield version_reason(outlook.survey, replica, primary) or _behind(outlook, replica, primary, lag)
     absent: dict[str, list[str]] = {}
     unasked = []
     for each in outlook.known:
@@ -49,7 +51,7 @@ def _of_any_node(outlook: Outlook, told: Collection[str]) -> Iterator[Reason]:
         if each.doubt == "joining":
             yield Reason("joining", "warn", f"{each.address} is joining: its handshake is not complete.")
         elif not outlook.is_missing(each):
-            unasked += [node] if node is not None and not node.is_up else []
+            unasked += [node] if node is not None and not node.is_up and not node.refusals else []
         elif (
             outlook.name(each) not in told
             and not each.slots
@@ -62,9 +64,26 @@ def _of_any_node(outlook: Outlook, told: Collection[str]) -> Iterator[Reason]:
         plural = absence.replace("is ", "are ").replace("does ", "do ")
         text = f"{listed(sorted(names))} {agreeing(len(names), absence, plural)}."
         yield Reason("node-missing", "warn", text)
-    for node in unasked:
-        text = f"{node.address} cannot be asked ({node.failure}), but the other nodes do not miss it."
-        yield Reason("not-asked", "warn", text)
+    yield from map(_not_asked, unasked)
+
+
+def _behind(outlook: Outlook, replica: Belief, primary: Belief, lag: Lag) -> Reason:
+    name, primary_name = outlook.name(replica), outlook.name(primary)
+    facts = outlook.survey.facts_of(primary)
+    if lag.down_s is not None and facts is not None and facts.has_refused_logins and not facts.is_loading:
+        text = f"{name} has no link to its primary {primary_name}, which has refused logins."
+        remedy = "Check masterauth and masteruser on the replica, and that this user may send PSYNC."
+        return Reason("replica-login", "warn", text, remedy)
+    return Reason("replica-behind", "warn", f"{name} is not in sync with its primary {primary_name}: {lag}.")
+
+
+def _not_asked(node: Facts) -> Reason:
+    failure = node.failure.rstrip(".")
+    if node.is_listening:
+        text = f"{node.address} is running, but refuses to report its state: {failure}."
+    else:
+        text = f"{node.address} cannot be reached from here ({failure}), but the other nodes still reach it."
+    return Reason("not-asked", "warn", text)
 
 
 def hindrance(node: Facts) -> str:

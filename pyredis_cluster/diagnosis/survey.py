@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import Final, Literal, NamedTuple
 
 from pyredis_cluster.diagnosis.lag import Lag
+from pyredis_cluster.diagnosis.refusals import Refusal
 
 Role = Literal["primary", "replica", "sentinel"]
 Doubt = Literal["", "suspected", "failed", "joining", "lost"]
@@ -111,8 +112,13 @@ class Facts:
     votes: int = 0
     is_failing_over: bool = False
     cut_from: frozenset[str] = frozenset()
+    refusals: tuple[Refusal, ...] = ()
+    """Why it refuses or delays clients. An unreachable node may have one, too: it has refused the query."""
+    is_listening: bool = False
+    """Whether an unreachable node has accepted the connection, and so is still running."""
+    has_refused_logins: bool = False
     title: str = ""
-    """The emulated version, such as `Redis 7.2`. Only nodes of a deployment have this and the next fields."""
+    """The version, such as `Redis 7.2`. Only nodes of a deployment have the next fields."""
     version_refusal: str | None = None
     """A sentence with both versions, if the node has refused its latest full sync for its RDB version."""
     unserved_ports: frozenset[int] = frozenset()
@@ -122,6 +128,11 @@ class Facts:
     def is_up(self) -> bool:
         """Whether the node answers."""
         return self.state == "up"
+
+    @property
+    def is_loading(self) -> bool:
+        """Whether the node is loading its data. A cluster node may then be silent on the bus."""
+        return Refusal("loading") in self.refusals
 
     @property
     def itself(self) -> Belief | None:
@@ -170,7 +181,8 @@ class Survey:
             heard = [each for each in node.beliefs.values() if not node.misses(each)]
             voters = sum([bool(each.slots) or each.role == "sentinel" for each in heard])
             is_serving = node.is_ok if node.is_cluster else node.role == "primary"
-            return node.node_id not in failed, voters, is_serving, shared[node.owners], len(heard), node.epoch
+            is_current = node.node_id not in failed and not node.is_loading
+            return is_current, voters, is_serving, shared[node.owners], len(heard), node.epoch
 
         return max([node for node in self.running if node.beliefs], key=rank, default=None)
 

@@ -145,7 +145,7 @@ class Presence:
 
     async def _look(self) -> View:
         """Ask each node for its state and role."""
-        from pyredis_cluster.cli.up.nodes.completeness import WHILE_RUNNING, check_completeness
+        from pyredis_cluster.cli.up.nodes.completeness import WHILE_RUNNING, check_completeness, list_refusals
 
         members = list(self._fleet.deployment.nodes)
         reports = [await member.query(UpNode.report) for member in members]
@@ -157,7 +157,8 @@ class Presence:
         if all(report.role == SENTINEL for report in running):
             running = self._fleet.reports  # The addresses and the login are needed in any case.
         has_changed_config = self._read_config_files() != self._initial_config
-        return View(self._describe_cluster(running, problems), nodes, problems, has_changed_config)
+        cluster = self._describe_cluster(running, problems)
+        return View(cluster, nodes, problems, has_changed_config, await list_refusals(members))
 
     def _check_directory(self) -> list[str]:
         directory = self._fleet.locate(self._nodes.directory)

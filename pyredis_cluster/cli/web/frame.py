@@ -57,7 +57,10 @@ def _build_frame(
     witnesses = [outlook.viewer]
     if not shows_selected_view:
         witnesses += [node for voter in outlook.able_voters if (node := survey.facts_of(voter))]
+    refusals = outlook.label_refusals()
+    has_several_versions = len({node.title for node in survey.nodes if node.title}) > 1
     return {
+        "hasSeveralVersions": has_several_versions,
         "isCluster": survey.is_cluster,
         "isOk": survey.viewer is not None and survey.viewer.is_ok,
         "epoch": outlook.viewer.epoch,
@@ -65,7 +68,7 @@ def _build_frame(
         "reasons": [reason._asdict() for reason in reasons(survey)[:_MAX_LISTED]],
         "nodes": [
             _describe_node(outlook, name, belief, witnesses, shows_selected_view=shows_selected_view)
-            | {"number": numbers[name]}
+            | {"number": numbers[name], "refusal": refusals.get(name, "")}
             for name, belief in beliefs.items()
             if name in numbers
         ],
@@ -118,6 +121,7 @@ def _describe_node(
     return {
         "name": name,
         "state": facts.state,
+        "version": facts.title,
         "role": belief.role,
         "primary": survey.name(primary) if primary is not None else belief.primary_id,
         "epoch": belief.epoch,

@@ -10,7 +10,7 @@ from pyredis_cluster.admin.address import Address, parse_address
 from pyredis_cluster.admin.errors import AdminError, ReplyError
 from pyredis_cluster.admin.link import Credentials, Link, NodeLink
 from pyredis_cluster.admin.observing import Observer
-from pyredis_cluster.admin.surveying import facts_from
+from pyredis_cluster.admin.surveying import facts_from, facts_from_error
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 from pyredis_cluster.diagnosis.survey import Facts, Survey
 
@@ -73,7 +73,7 @@ class StateCollector:
         try:
             return facts_from(str(address), self._observer.ask(address))
         except AdminError as error:
-            return Facts(str(address), state="unreachable", failure=error.cause)
+            return facts_from_error(str(address), error)
 
     def _connect(self, address: Address) -> Link:
         """Connect to a node. Retry without the password if the node has none."""

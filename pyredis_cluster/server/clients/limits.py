@@ -56,11 +56,16 @@ class Admission:
         self.cluster_connections: Callable[[], int] = _none
         """Returns the number of connections of the cluster bus, which count towards `maxclients`."""
 
+    @property
+    def is_full(self) -> bool:
+        """Whether the server has reached `maxclients`."""
+        return len(self._state.sessions) + self.cluster_connections() >= self.max_clients
+
     def refusal(self, peer_host: str, *, is_unix: bool) -> CommandError | None:
         """The error for a refused connection from `peer_host`, or None if it is accepted."""
         state = self._state
         refusal = None
-        if len(state.sessions) + self.cluster_connections() >= self.max_clients:
+        if self.is_full:
             in_cluster = state.config.flag("cluster-enabled")
             refusal = TOO_MANY_CONNECTIONS if in_cluster else TOO_MANY_CLIENTS
         elif not is_unix and not is_loopback(peer_host) and self._is_protected():

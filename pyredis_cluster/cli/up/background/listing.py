@@ -36,14 +36,18 @@ def _describe(state_dir: StateDirectory, view: View) -> dict[str, Any]:
     if endpoint := view.cluster.details.get("endpoint"):
         ports.append(int(endpoint.rpartition(":")[2]))
     location = state_dir.find_location()
+    refusals = [each["text"] for each in view.refusals]
+    # A refusal may also be the reason why the nodes are not ready. Its text has the remedy, too.
+    others = [problem for problem in view.problems if not any(text.startswith(problem) for text in refusals)]
     return {
         "name": view.cluster.name or None,
         "detached": state_dir.is_detached,
         "shape": view.shape,
         "ports": sorted(ports),
-        "ok": not view.problems,
+        "ok": not (refusals or others),
         "health": _summarize_health(view),
-        "problems": view.problems,
+        "problems": refusals + others,
+        "codes": [each["code"] for each in view.refusals],
         "project": view.cluster.started_in,
         "directory": location and location.directory,
         "pid": view.cluster.pid,
@@ -55,9 +59,9 @@ def _summarize_health(view: View) -> str:
     counts = Counter(node.state for node in view.nodes if node.problem)
     if "unknown" in counts:
         return "no response"
-    if counts:
-        return ", ".join(f"{count} of {len(view.nodes)} {state}" for state, count in counts.items())
-    return "not ready" if view.problems else "healthy"
+    states = [f"{count} of {len(view.nodes)} {state}" for state, count in counts.items()]
+    labels = dict.fromkeys(each["label"] for each in view.refusals)
+    return ", ".join([*states, *labels]) or ("not ready" if view.problems else "healthy")
 
 
 def _format_row(entry: dict[str, Any]) -> list[str]:

@@ -6,7 +6,7 @@ import contextlib
 import json
 import socket
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Final, Literal
 
 from pyredis_cluster.cli.up.background.mailbox import NoResponseError
@@ -41,14 +41,16 @@ class View:
     problems: list[str]
     has_changed_config: bool = False
     """Whether a file of --config or --include has changed since the start."""
+    refusals: list[dict[str, str]] = field(default_factory=list)
+    """Why running servers refuse clients: `code`, `label` and `text`. `up --detach` ignores these."""
 
     @classmethod
     def parse(cls, fields: dict[str, Any]) -> View:
         """Build a view from the result of `asdict`."""
         nodes = [NodeView(**node) for node in fields["nodes"]]
-        return cls(
-            DetachedCluster(**fields["cluster"]), nodes, fields["problems"], fields["has_changed_config"]
-        )
+        cluster = DetachedCluster(**fields["cluster"])
+        refusals = fields.get("refusals", [])  # The process of a release before 0.11 sends none.
+        return cls(cluster, nodes, fields["problems"], fields["has_changed_config"], refusals)
 
     @property
     def shape(self) -> str:

@@ -9,8 +9,9 @@ from pyredis_cluster.cli.up.nodes.obstacles import obstacle_message
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.deployment.node_state import collect_states
 from pyredis_cluster.deployment.readiness import Kind, Obstacle, exclude_removed_nodes, find_obstacles
-from pyredis_cluster.deployment.surveying import collect_node_facts, describe_problems
+from pyredis_cluster.deployment.surveying import collect_node_facts, describe_problems, take_survey
 from pyredis_cluster.diagnosis.gaps import gaps, remarks
+from pyredis_cluster.diagnosis.outlook import Outlook
 from pyredis_cluster.diagnosis.survey import Survey
 
 AT_START: Final = Kind.NOT_SERVING | Kind.SECOND_PRIMARY
@@ -43,6 +44,17 @@ async def check_completeness(nodes: Sequence[Any], kinds: Kind = AT_START) -> Re
     if not problems and (obstacle := next(find_obstacles(states, kinds), None)):
         problems = await _explain(obstacle, members)
     return ReadinessMessages(problems, notes)
+
+
+async def list_refusals(nodes: Sequence[Any]) -> list[dict[str, str]]:
+    """Return the code, label and sentence of each reason why a running server refuses or delays clients."""
+    survey = await take_survey(nodes)
+    if survey.viewer is None:
+        return []
+    return [
+        {"code": refusal.code, "label": refusal.label, "text": str(refusal.reason(name))}
+        for name, refusal, _ in Outlook(survey, survey.viewer).refusals()
+    ]
 
 
 async def _explain(obstacle: Obstacle, nodes: Sequence[Any]) -> list[str]:

@@ -48,7 +48,8 @@ export function drawOffline() {
 
 /** @param {Frame} frame */
 function summaryOf({ nodes, isCluster, epoch, viewer }) {
-  const present = nodes.filter((node) => node.isKnown && (viewer || (node.state === "up" && !node.side)));
+  const running = nodes.filter((node) => (node.state === "up" || node.refusal) && !node.side);
+  const present = (viewer ? nodes : running).filter((node) => node.isKnown);
   /** @param {string} role */
   const having = (role) => present.filter((node) => node.role === role);
   const keys = having("primary").reduce((sum, node) => sum + (node.keys ?? 0), 0);

@@ -25,10 +25,11 @@ export function troubleOf(node, { viewer }) {
   if (!node.isKnown) return { text: "unknown", tone: "warn", sign: "?" };
   const knowsTruth = !viewer || viewer === node.name;
   const states = { up: node.side ? "cut off" : "", down: "down", paused: "paused", unreachable: "no answer" };
-  const truth = knowsTruth ? states[node.state] : "";
+  const truth = knowsTruth ? node.refusal || states[node.state] : "";
   const text = [truth, node.doubt].filter(Boolean).join(", ");
   if (node.doubt === "failed" || node.doubt === "lost") return { text, tone: "bad", sign: "!" };
   if (node.doubt) return { text, tone: "warn", sign: "?" };
+  if (truth && node.refusal) return { text, tone: node.role === "primary" ? "bad" : "warn", sign: "!" };
   if (truth === "paused") return { text, tone: "warn", sign: "‖" };
   return truth ? { text, tone: "bad", sign: "✕" } : null;
 }
@@ -76,6 +77,7 @@ function linesOf(node, frame, votes) {
   /** @type {[string, Tone][]} */
   const lines = [
     [`${short(node.name)} ${node.role}`, ""],
+    [frame.hasSeveralVersions ? node.version : "", ""],
     [facts, ""],
   ];
   if (trouble) lines.push([trouble.text, trouble.tone]);
@@ -126,7 +128,8 @@ export function drawNodes(frame, { places, radius, isRoomy }, { selected, votesF
     drawn.set(name, parts);
     const trouble = troubleOf(node, frame);
     const lines = linesOf(node, frame, votesFor(name));
-    const isAbsent = frame.viewer ? node.doubt === "failed" || !node.isKnown : node.state !== "up";
+    const isSilent = node.state !== "up" && !node.refusal;
+    const isAbsent = frame.viewer ? node.doubt === "failed" || !node.isKnown : isSilent;
     const description = lines.map(([text]) => text).join(", ");
     write(parts.tip, description);
     set(parts.group, {

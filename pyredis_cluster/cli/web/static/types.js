@@ -10,6 +10,8 @@
  * @property {string} name Its address.
  * @property {number} number Selects its letter and colour.
  * @property {"up" | "down" | "paused" | "unreachable"} state The truth, whatever other nodes believe.
+ * @property {string} refusal Why it refuses or delays clients, such as "out of memory"; empty if it does not.
+ * @property {string} version Such as "Redis 7.2"; empty if it is unknown.
  * @property {"primary" | "replica" | "sentinel"} role
  * @property {string} primary The name of a replica's primary.
  * @property {number} epoch
@@ -35,6 +37,7 @@
  * @typedef {object} Frame
  * @property {boolean} isCluster
  * @property {boolean} isOk
+ * @property {boolean} hasSeveralVersions
  * @property {number} epoch
  * @property {string} viewer The node whose beliefs are shown; empty for the whole picture.
  * @property {Reason[]} reasons
