@@ -62,6 +62,7 @@ def facts_from(address: str, answers: Answers) -> Facts:
         link=link,
         refusals=find_refusals(answers),
         has_refused_logins=shows_refused_logins(answers),
+        replica_ports=frozenset(each.port for each in answers.replica_addresses),
         title=_title(answers),
     )
     return _of_node(facts, answers) if answers.cluster_info or answers.nodes else _of_server(facts, answers)

@@ -89,6 +89,7 @@ def collect_node_facts(node: LocalNode) -> Facts:
         link=_describe_primary_link(server) if roles.primary is not None else None,
         refusals=find_refusals(server),
         has_refused_logins=shows_refused_logins(server),
+        replica_ports=frozenset(replica.listening_port for replica in server.replicas),
         version_refusal=server.loading.version_refusal,
         unserved_ports=frozenset(server.replicas.full_sync.unserved_ports),
     )

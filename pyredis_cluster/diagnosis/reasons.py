@@ -69,8 +69,12 @@ def _of_any_node(outlook: Outlook, told: Collection[str]) -> Iterator[Reason]:
 
 def _behind(outlook: Outlook, replica: Belief, primary: Belief, lag: Lag) -> Reason:
     name, primary_name = outlook.name(replica), outlook.name(primary)
-    facts = outlook.survey.facts_of(primary)
-    if lag.down_s is not None and facts is not None and facts.has_refused_logins and not facts.is_loading:
+    facts = outlook.survey.facts_of(primary) or Facts(primary_name)
+    # A replica of Valkey 9 says that it is syncing even if PSYNC was refused.
+    is_unlinked = lag.down_s is not None or (
+        lag.is_syncing and int(_port(replica)) not in facts.replica_ports
+    )
+    if is_unlinked and facts.has_refused_logins and not facts.is_loading:
         text = f"{name} has no link to its primary {primary_name}, which has refused logins."
         remedy = "Check masterauth and masteruser on the replica, and that this user may send PSYNC."
         return Reason("replica-login", "warn", text, remedy)

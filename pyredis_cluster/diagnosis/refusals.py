@@ -170,7 +170,7 @@ def lack_of_replicas(in_sync: int, needed: int | None) -> Refusal | None:
 def has_refused_logins(failed_auth_calls: int, rejected_psync_calls: int, errors: Container[str]) -> bool:
     """Whether a primary's statistics show a login that may have been a replica's. `errors` has error codes.
 
-    A primary also rejects PSYNC while it is loading, so that alone says nothing.
+    A replica without a password gets as far as PSYNC, which a primary also rejects while it is loading.
     """
-    is_psync_denied = rejected_psync_calls and "NOPERM" in errors
-    return bool(failed_auth_calls or "NOAUTH" in errors or is_psync_denied)
+    is_psync_denied = rejected_psync_calls and ("NOAUTH" in errors or "NOPERM" in errors)
+    return bool(failed_auth_calls or is_psync_denied)

@@ -117,6 +117,8 @@ class Facts:
     is_listening: bool = False
     """Whether an unreachable node has accepted the connection, and so is still running."""
     has_refused_logins: bool = False
+    replica_ports: frozenset[int] = frozenset()
+    """The ports of the replicas that are connected to it, including those that are syncing."""
     title: str = ""
     """The version, such as `Redis 7.2`. Only nodes of a deployment have the next fields."""
     version_refusal: str | None = None
