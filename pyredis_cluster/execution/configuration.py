@@ -90,7 +90,7 @@ def follow_configuration(server: ServerState) -> None:
         keyspace.frequency.decay_time_min = config.integer("lfu-decay-time")
 
     def track_latency() -> None:
-        server.table.track_latency(on=config.flag("latency-tracking"))
+        server.table.track_latency(on=config.version >= (7, 0) and config.flag("latency-tracking"))
 
     def free_lazily() -> None:
         lazy_free = server.keyspace.lazy_free

@@ -25,6 +25,7 @@ from pyredis_cluster.execution.debug_settings import DebugSettings
 from pyredis_cluster.execution.declarations.command import FAST, TOUCHES_ARBITRARY_KEYS, Command
 from pyredis_cluster.execution.declarations.versions import commands_as_of
 from pyredis_cluster.execution.memory.eviction import Eviction
+from pyredis_cluster.execution.memory.tally import Share, Tally
 from pyredis_cluster.execution.messages.monitors import Monitors
 from pyredis_cluster.execution.messages.pubsub import PubSub
 from pyredis_cluster.execution.modules import Modules, with_modules
@@ -45,6 +46,7 @@ from pyredis_cluster.execution.waiting.pause import Pauses
 from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.expiry_cycle import ExpiryCycle
 from pyredis_cluster.keyspace.keyspace import RECORDING, UNSETTLED, Keyspace
+from pyredis_cluster.keyspace.types.sizes import strings_bytes
 from pyredis_cluster.module_finder import modules_of
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
@@ -75,6 +77,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.system import Clock, Random
 
 _MOST_ERROR_CODES = 128
+_ERROR_CODE_BYTES = 44
+_LIBRARY_BYTES = 200
 
 
 def _database_class(of: Version) -> type[Database]:
@@ -155,14 +159,17 @@ class ServerState:
             slotted=cluster_enabled,
             database_class=_database_class(self.version),
         )
+        self.tally = Tally()
+        self._error_memory = Share(self.tally)
+        self._library_memory = Share(self.tally)
         self.commands = commands
         """The declarations from which `table`, the commands of this server's version, is derived."""
-        self.table = CommandTable(select_commands(commands, config))
+        self.table = CommandTable(select_commands(commands, config), self.tally)
         self.refusals = refusals_of(self.version)
         self.propagation = Propagation(self.keyspace)
         self.blocking = Blocking(self)
-        self.watches = Watches(self.keyspace, self.observers_changed)
-        self.pubsub = PubSub()
+        self.watches = Watches(self.keyspace, self.observers_changed, self.tally)
+        self.pubsub = PubSub(self.tally)
         self.pauses = Pauses(self.keyspace, host, self.set_gate, lambda: self.now_ms)
         self.statistics = Statistics()
         self.metrics = Metrics(self.table.total_calls, self.statistics)
@@ -248,21 +255,20 @@ class ServerState:
         """Whether data is refused if the real server would refuse its RDB version. Otherwise it is logged."""
         self.restored_rdb_versions: set[int] = set()
         """The RDB versions of the payloads restored so far, so that each causes at most one warning."""
-        self.function_libraries: list[bytes] = []
-        """The code of all function libraries, as snapshots and the AOF contain it."""
+        self._function_libraries: list[bytes] = []
         self._resumed: list[Session] = []
         self._next_session_id = 1
         self._session_class = _session_class(self.version)
         self.run_id = f"{self.background_random.getrandbits(160):040x}"
         self.update_time()
         self.started_ms = self.now_ms
-        self.users = Users(config, self.table.commands, self.sessions)
+        self.users = Users(config, self.table.commands, self.sessions, self.tally)
         self.denial_texts = denial_texts_of(self.version)
-        self.acl_log = AclLog(config, self.keyspace, self.statistics)
+        self.acl_log = AclLog(config, self.keyspace, self.statistics, self.tally)
         self.authentication = Authentication(config, self.users, self.acl_log)
         self.write_stops = WriteStops(self.set_gate)
         self.monitors = Monitors(config, self.table, clock.unix_ns, self.set_gate)
-        self.slowlog = SlowLog(config, self.table, clock.unix_ns, self.set_gate, self.statistics)
+        self.slowlog = SlowLog(config, self.table, clock.unix_ns, self.set_gate, self.statistics, self.tally)
         for name in ("slowlog-log-slower-than", "latency-monitor-threshold"):
             config.on_change(name, self._renew_slow_threshold)
         self._renew_slow_threshold()
@@ -283,6 +289,16 @@ class ServerState:
             from pyredis_cluster.execution.maintenance import notifier
 
             self.maintenance = notifier.Notifier(self)
+
+    @property
+    def function_libraries(self) -> list[bytes]:
+        """The code of all function libraries, as snapshots and the AOF contain it. Replace it as a whole."""
+        return self._function_libraries
+
+    @function_libraries.setter
+    def function_libraries(self, codes: list[bytes]) -> None:
+        self._function_libraries = codes
+        self._library_memory.set(_LIBRARY_BYTES * len(codes) + strings_bytes(codes))
 
     def _renew_slow_threshold(self) -> None:
         """Set `slow_ns` to the lower of the slow log's and the latency monitor's thresholds."""
@@ -338,6 +354,8 @@ class ServerState:
         """Remove the session of a client that has disconnected."""
         self.blocking.release(session)
         session.blocked = None
+        if session.transaction is not None:
+            session.transaction.release_memory()
         self.watches.unwatch(session)
         self.pubsub.leave(session)
         self.monitors.remove(session)
@@ -387,7 +405,7 @@ class ServerState:
         if self.tracking is None:
             from pyredis_cluster.execution.messages.tracking import Tracking
 
-            self.tracking = Tracking(self.config, self.sessions, self._end_tracking)
+            self.tracking = Tracking(self.config, self.sessions, self._end_tracking, self.tally)
             self.observers_changed()
         return self.tracking
 
@@ -586,11 +604,14 @@ class ServerState:
         is_limited = is_custom if self.valkey is not None else self.version > DEFAULT
         if is_limited and code not in errors and len(errors) >= _MOST_ERROR_CODES:
             code = b"ERRORSTATS_OVERFLOW"
+        if code not in errors:
+            self._error_memory.add(_ERROR_CODE_BYTES)
         errors[code] = errors.get(code, 0) + 1
 
     def reset_statistics(self) -> None:
         """Set all counters of INFO to zero (CONFIG RESETSTAT)."""
         self.statistics.reset()
+        self._error_memory.set(0)
         self.metrics.reset()
         keyspace = self.keyspace
         keyspace.hits = keyspace.misses = keyspace.expired_keys = keyspace.evicted_keys = 0

@@ -9,6 +9,7 @@ from pyredis_cluster.execution.acl.access import refusal_in_exec
 from pyredis_cluster.execution.clients.gate_bits import GATE_MULTI, GATE_REPLY, GATE_RESTRICTED
 from pyredis_cluster.execution.declarations.command import CommandFlag
 from pyredis_cluster.execution.gate import call_nested
+from pyredis_cluster.execution.memory.tally import argv_bytes
 from pyredis_cluster.execution.table import Entry, Measurement
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer_or_none
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
 
 keep_old_names(globals())
+
+_REQUEST_BYTES = 24
 
 
 class Transaction:
@@ -31,6 +34,9 @@ class Transaction:
         self._database = session.call.db.index
         self._seen = 0
         """The number of queued requests that `final_database` has already searched for SELECT."""
+        self._counted = 0
+        """The number of queued requests that `count_memory` has added to the server's tally."""
+        self._counted_bytes = 0
         self.is_doomed = False
         self.execution: Execution | None = None
         """The execution of the transaction, after EXEC."""
@@ -50,6 +56,33 @@ class Transaction:
         if command.flags_of is not None:
             self._declared[len(self.requests)] = command.flags_of(self._session.server, command, argv)
         self.requests.append((entry, argv))
+        if self._session.server.maxmemory:
+            self.count_memory()
+
+    def count_memory(self) -> None:
+        """Add the requests that were queued since the last call to the server's tally. Amortised O(1).
+
+        Without `maxmemory`, this is only called when the memory of clients is measured. Transactions from a
+        primary or the AOF do not count.
+        """
+        session = self._session
+        if not self.kept_requests or session.id not in session.server.sessions:
+            self.release_memory()
+            return
+        size = sum([_REQUEST_BYTES + argv_bytes(argv) for _, argv in self.requests[self._counted :]])
+        self._counted = len(self.requests)
+        self._counted_bytes += size
+        session.server.tally.add(size)
+
+    def release_memory(self) -> None:
+        """Subtract the queued requests from the server's tally."""
+        self._session.server.tally.add(-self._counted_bytes)
+        self._counted = self._counted_bytes = 0
+
+    def doom(self) -> None:
+        """Let EXEC fail, because a request was refused."""
+        self.is_doomed = True
+        self.count_memory()
 
     def flags(self) -> set[CommandFlag]:
         """The flags of each queued request. O(requests)."""
@@ -75,6 +108,8 @@ class Transaction:
         """End the transaction without running it, and forget the watched keys."""
         session = self._session
         session.transaction = None
+        if self._counted:
+            self.release_memory()
         session.set_gate(GATE_MULTI, False)
         session.server.watches.unwatch(session)
 

@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.execution.memory.tally import Share
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
 from pyredis_cluster.scripting.code import Code
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.scripting.engine import Engine
     from pyredis_cluster.scripting.interpreter import Interpreter
 
+_FUNCTION_BYTES = 136
 _is_name = re.compile(rb"[a-zA-Z0-9_]+").fullmatch
 _BAD_NAME = CommandError(
     "ERR Library names can only contain letters, numbers, or underscores(_) and must be at "
@@ -55,6 +57,8 @@ class Functions:
         """The list of sources from which `_libraries` was compiled."""
         self._libraries: dict[bytes, Library] = {}
         self._functions: dict[bytes, Code] = {}
+        self._memory = Share(server.tally)
+        """The memory of the functions. `ServerState` counts their sources, which need not be compiled."""
         self.interpreter: Interpreter | None = None
 
     @property
@@ -77,6 +81,7 @@ class Functions:
             except CommandError as error:
                 self._server.host.log.warning(f"A library of functions cannot be used: {error}")
         self._compiled = sources
+        self._memory.set(_FUNCTION_BYTES * len(self._functions))
 
     def _link(self, libraries: Iterable[Library]) -> None:
         for library in libraries:
@@ -94,6 +99,7 @@ class Functions:
         """Update the list of sources that snapshots and the AOF store."""
         codes = [library.code for library in self._libraries.values()]
         self._server.function_libraries = self._compiled = codes
+        self._memory.set(_FUNCTION_BYTES * len(self._functions))
 
     def _made_of(self, code: bytes, timeout_ms: int | None) -> Library:
         """Create a library by running its code, which registers its functions. Raises CommandError."""

@@ -18,7 +18,7 @@ class RecentScripts(Scripts):
     """A server's script cache: all scripts from SCRIPT LOAD, and the 500 most recently used from EVAL."""
 
     def __init__(self, engine: Engine, server: ServerState) -> None:
-        super().__init__(engine)
+        super().__init__(engine, server.tally)
         self.use = self._use
         self._server = server
         self._no_script = server.worded_error(self._no_script)
@@ -45,7 +45,7 @@ class RecentScripts(Scripts):
             if len(recent) > _MOST:
                 oldest = next(iter(recent))
                 del recent[oldest]
-                self.source_bytes -= len(self.known.pop(oldest).source)
+                self._count_memory(self.known.pop(oldest).source, -1)
                 self._server.statistics.evicted_scripts += 1
         return script
 

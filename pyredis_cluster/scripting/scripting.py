@@ -8,6 +8,7 @@ from pyredis_cluster.execution.clients.gate_bits import GATE_CLOSING
 from pyredis_cluster.execution.declarations.command import DENYOOM, MAY_REPLICATE, STALE, WRITE
 from pyredis_cluster.execution.interfaces import scripting as interface
 from pyredis_cluster.execution.interfaces.scripting import ScriptingFigures
+from pyredis_cluster.keyspace.types.sizes import strings_bytes
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.scripting.engine import Engine
 from pyredis_cluster.scripting.flags import ScriptFlag
@@ -23,7 +24,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.scripting.debugger.debugging import Debugging, Evaluate
 
-_SCRIPT_OVERHEAD_BYTES = 100
+_LIBRARY_BYTES = 64
+_FUNCTION_BYTES = 88
 _NO_GREENLET = CommandError(
     "ERR The debugger of scripts needs the Python package greenlet: run 'pip install greenlet'"
 )
@@ -31,7 +33,7 @@ _NO_GREENLET = CommandError(
 
 def _scripts(server: ServerState, engine: Engine) -> Scripts:
     if server.version <= DEFAULT:
-        return Scripts(engine)
+        return Scripts(engine, server.tally)
     from pyredis_cluster.scripting.recent_scripts import RecentScripts
 
     return RecentScripts(engine, server)
@@ -85,13 +87,15 @@ class Scripting(interface.Scripting):
 
     def figures(self) -> ScriptingFigures:
         scripts, functions = self.scripts, self.functions
-        code_bytes = sum(map(len, self._server.function_libraries))
+        codes = self._server.function_libraries
+        code_bytes = strings_bytes(codes) + _LIBRARY_BYTES * len(codes)
         return ScriptingFigures(
             eval_vm_bytes=scripts.interpreter.used_bytes if scripts.interpreter is not None else 0,
-            scripts_bytes=scripts.source_bytes + _SCRIPT_OVERHEAD_BYTES * len(scripts.known),
+            scripts_bytes=scripts.cache_memory.size,
+            compiled_bytes=scripts.compiled_memory.size,
             scripts=len(scripts.known),
             function_vm_bytes=functions.interpreter.used_bytes if functions.interpreter is not None else 0,
-            functions_bytes=code_bytes + _SCRIPT_OVERHEAD_BYTES * functions.function_count,
+            functions_bytes=code_bytes + _FUNCTION_BYTES * functions.function_count,
             functions=functions.function_count,
             libraries=len(functions.libraries),
         )

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.execution.memory.tally import Share, Tally
+from pyredis_cluster.keyspace.types.sizes import string_bytes
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.scripting.api import sha1hex
 from pyredis_cluster.scripting.code import Code
@@ -16,6 +18,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.scripting.interpreter import Interpreter
 
 _NO_SCRIPT = CommandError("NOSCRIPT No matching script. Please use EVAL.")
+_ENTRY_BYTES = 104
+_COMPILED_BYTES = 330
+"""The size of an empty script in Lua. Its code and constants need about as much more as its source."""
 
 
 class Scripts:
@@ -24,14 +29,17 @@ class Scripts:
     Their interpreter is created with the first script, and again after a flush.
     """
 
-    def __init__(self, engine: Engine) -> None:
+    def __init__(self, engine: Engine, tally: Tally) -> None:
         self._engine = engine
         self._has_engines = has(engine.version, "valkey-8.1.0")
         self._has_flags = has(engine.version, "7.0.0")
         self._no_script = _NO_SCRIPT
         self.known: dict[bytes, Code] = {}
-        self.source_bytes = 0
-        """The size of all known scripts."""
+        self.cache_memory = Share(tally)
+        """The memory of the sources of all known scripts, and of the table that holds them."""
+        self.compiled_memory = Share(tally)
+        """The memory of the compiled scripts. Only Redis 7.4 and later count what Lua allocates."""
+        self._counts_lua = has(engine.version, "7.4.0")
         self.use: Callable[[bytes], Code | None] = self.known.get
         """Looks up a script by SHA1 to run it; None if unknown. A bound `dict.get` keeps EVALSHA fast."""
         self.interpreter: Interpreter | None = None
@@ -46,8 +54,14 @@ class Scripts:
                 self.interpreter = self._engine.new_interpreter("eval.lua")
             function = self.interpreter.compile(body)
             script = self.known[sha] = Code(sha, source, flags, self.interpreter, function, is_eval=True)
-            self.source_bytes += len(source)
+            self._count_memory(source, 1)
         return script
+
+    def _count_memory(self, source: bytes, sign: int) -> None:
+        """Add the memory of a script to the server's tally if `sign` is 1, and subtract it if it is -1."""
+        self.cache_memory.add(sign * (_ENTRY_BYTES + string_bytes(source)))
+        if self._counts_lua:
+            self.compiled_memory.add(sign * (_COMPILED_BYTES + len(source)))
 
     def _split(self, source: bytes) -> tuple[ScriptFlag, bytes]:
         if not self._has_flags:
@@ -61,7 +75,8 @@ class Scripts:
     def flush(self) -> None:
         """Forget all scripts, and the interpreter with everything that scripts have stored in it."""
         self.known.clear()
-        self.source_bytes = 0
+        self.cache_memory.set(0)
+        self.compiled_memory.set(0)
         self.interpreter = None
 
     def find(self, sha: bytes) -> Code:

@@ -12,8 +12,13 @@ POLICIES = ["allkeys-lru", "allkeys-lfu", "allkeys-random"]
 VOLATILE = ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"]
 
 
+def _server(policy: str, **options: object) -> Harness:
+    """A server without latency histograms, each of which would take an eighth of the room below LIMIT."""
+    return Harness(maxmemory_policy=policy, latency_tracking="no", **options)
+
+
 def _limited(policy: str) -> Harness:
-    harness = Harness(maxmemory=LIMIT, maxmemory_policy=policy)
+    harness = _server(policy, maxmemory=LIMIT)
     harness.run("PING")
     harness.state.eviction.refresh()  # as the server does regularly
     return harness
@@ -91,7 +96,7 @@ def test_evictions_are_told_and_propagated_one_by_one() -> None:
 
 
 def test_recently_used_keys_outlive_others() -> None:
-    harness = Harness(maxmemory_policy="allkeys-lru")
+    harness = _server("allkeys-lru")
     _fill(harness, 200)
     harness.advance(60_000)
     for number in range(100):
@@ -133,7 +138,7 @@ def test_replies_that_a_client_does_not_read_evict_keys_although_nothing_is_writ
 
 
 def test_a_limit_below_what_is_there_evicts_what_is_there() -> None:
-    harness = Harness(maxmemory_policy="allkeys-random")
+    harness = _server("allkeys-random")
     _fill(harness, 1000)
     harness.run("CONFIG", "SET", "maxmemory", str(LIMIT))
     assert harness.state.keyspace.key_count() == 1000
@@ -142,7 +147,7 @@ def test_a_limit_below_what_is_there_evicts_what_is_there() -> None:
 
 
 def test_nothing_is_evicted_in_a_pause_or_on_a_replica() -> None:
-    harness = Harness(maxmemory_policy="allkeys-random")
+    harness = _server("allkeys-random")
     _fill(harness, 1000)
     harness.state.keyspace.expires_on_access = False
     harness.run("CONFIG", "SET", "maxmemory", str(LIMIT))
@@ -155,7 +160,7 @@ def test_nothing_is_evicted_in_a_pause_or_on_a_replica() -> None:
 
 
 def test_a_long_eviction_goes_on_by_itself() -> None:
-    harness = Harness(maxmemory_policy="allkeys-random", maxmemory_eviction_tenacity=0)
+    harness = _server("allkeys-random", maxmemory_eviction_tenacity=0)
     _fill(harness, 1000)
     harness.state.config.set_many([(b"maxmemory", str(LIMIT).encode())])
     state = harness.state
@@ -172,10 +177,11 @@ def test_a_long_eviction_goes_on_by_itself() -> None:
 
 def test_one_megabyte_holds_as_much_data_as_in_redis() -> None:
     harness = Harness(maxmemory="1mb", maxmemory_policy="allkeys-lru")
+    harness.run("PING")
     for number in range(3000):
         assert harness.run("SET", f"key:{number}", "x" * 100) == b"OK"
     data_bytes = sum(harness.run(f"MEMORY USAGE key:{number}") or 0 for number in range(3000))
-    assert 130_000 < data_bytes < 190_000
+    assert 0.67 < data_bytes / 76_776 < 1.5  # Redis 7.2 keeps 457 keys
 
 
 def test_output_that_was_read_evicts_nothing() -> None:
@@ -207,7 +213,7 @@ def test_unsent_changes_for_slow_replicas_evict_nothing() -> None:
 
 
 def test_a_new_limit_counts_clients_at_once() -> None:
-    harness = Harness(maxmemory_policy="allkeys-random")
+    harness = _server("allkeys-random")
     _fill(harness, 300)
     clients = [harness.connect() for _ in range(10)]
     for client in clients:

@@ -267,7 +267,7 @@ def log(call: Call, argv: list[bytes]) -> Reply:
         raise subcommand_syntax(argv)
     entries = call.server.acl_log.entries
     if len(argv) == 3 and argv[2].lower() == b"reset":
-        entries.clear()
+        call.server.acl_log.clear()
         return OK
     count = integer(argv[2]) if len(argv) == 3 else _SHOWN_ENTRIES
     return [_shown(entry, call.now_ms) for entry in islice(entries, min(max(count, 0), len(entries)))]

@@ -12,8 +12,6 @@ from pyredis_cluster.execution.memory.report import look
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
 
-_NO_SCRIPTS = ScriptingFigures()
-
 
 def memory(server: ServerState, facts: Facts) -> str:
     """The fields of section Memory."""
@@ -39,7 +37,7 @@ def memory(server: ServerState, facts: Facts) -> str:
         f"allocator_resident:{rss}\r\n"
         f"total_system_memory:{system_bytes}\r\n"
         f"total_system_memory_human:{human(system_bytes)}\r\n"
-        f"{_scripts(server.scripting.figures() if server.scripting is not None else _NO_SCRIPTS)}"
+        f"{_scripts(report.scripting)}"
         f"maxmemory:{limit_bytes}\r\n"
         f"maxmemory_human:{human(limit_bytes)}\r\n"
         f"maxmemory_policy:{server.config.text('maxmemory-policy')}\r\n"

@@ -66,7 +66,7 @@ def delete_data(server: Server) -> None:
 
 def forget_history(state: ServerState) -> None:
     """Zero the statistics, and empty logs such as SLOWLOG."""
-    state.acl_log.entries.clear()
+    state.acl_log.clear()
     state.reset_statistics()
     state.slowlog.clear()
     state.restored_rdb_versions.clear()

@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.execution.acl.permissions import Reason
+from pyredis_cluster.execution.memory.tally import Share, Tally
+from pyredis_cluster.keyspace.types.sizes import strings_bytes
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -19,6 +21,8 @@ if TYPE_CHECKING:
 
 _GROUPS_FOR_MS: Final = 60_000
 _COMPARED_ENTRIES: Final = 10
+_ENTRY_BYTES: Final = 1100
+"""The memory of an entry with the description of an ordinary client, for which Redis reserves 1 KiB."""
 
 
 @dataclass(slots=True)
@@ -40,6 +44,11 @@ class LogEntry:
     updated_ms: int
     count: int = 1
 
+    @property
+    def memory_bytes(self) -> int:
+        """The memory that Redis needs for the entry."""
+        return _ENTRY_BYTES + strings_bytes((self.object, self.username))
+
     def is_like(self, other: LogEntry) -> bool:
         """Whether two refusals belong in one entry: they are equal, and at most a minute apart."""
         return (
@@ -51,7 +60,8 @@ class LogEntry:
 class AclLog:
     """The log of one server, newest entry first. `acllog-max-len` limits it."""
 
-    def __init__(self, config: Config, keyspace: Keyspace, statistics: Statistics) -> None:
+    def __init__(self, config: Config, keyspace: Keyspace, statistics: Statistics, tally: Tally) -> None:
+        self._memory = Share(tally)
         self._config = config
         self._keyspace = keyspace
         self._statistics = statistics
@@ -73,7 +83,13 @@ class AclLog:
                 return
         self._next_id += 1
         self.entries.appendleft(new)
+        self._memory.add(new.memory_bytes)
         # A smaller limit only has an effect when the next entry is added, as in Redis.
         most = self._config.integer("acllog-max-len")
         while len(self.entries) > most:
-            self.entries.pop()
+            self._memory.add(-self.entries.pop().memory_bytes)
+
+    def clear(self) -> None:
+        """Delete all entries. Their ids are not used again."""
+        self.entries.clear()
+        self._memory.set(0)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.execution.acl.catalog import ALL, Catalog, NamedCommand
 from pyredis_cluster.execution.acl.errors import RuleError, syntax_error
+from pyredis_cluster.keyspace.types.sizes import strings_bytes
 from pyredis_cluster.protocol.errors import c_string
 
 if TYPE_CHECKING:
@@ -20,6 +21,8 @@ _PREFIXES: Final = {READ: b"%R~", WRITE: b"%W~", READ | WRITE: b"~"}
 _ACCESS_LETTERS: Final = {ord("R"): READ, ord("r"): READ, ord("W"): WRITE, ord("w"): WRITE}
 _TILDE: Final = ord("~")
 _BLANKS: Final = frozenset(b" \t\n\v\f\r\0")
+_SELECTOR_BYTES: Final = 380
+_PATTERN_BYTES: Final = 40
 
 _AFTER_ALL = (
     "Adding a pattern after the * pattern (or the '{0}' flag) is not valid and does not have any effect. Try "
@@ -80,6 +83,13 @@ class Selector:
     def allows_everything(self) -> bool:
         """Whether the selector allows every request."""
         return self.commands == ALL and self.all_keys and self.all_channels and self.databases is None
+
+    @property
+    def memory_bytes(self) -> int:
+        """The memory that Redis needs for the selector. O(rules)."""
+        patterns = [*self.key_patterns, *self.channels]
+        rule_bytes = sum(map(len, self._command_rules))
+        return _SELECTOR_BYTES + rule_bytes + _PATTERN_BYTES * len(patterns) + strings_bytes(patterns)
 
     def apply(self, rule: bytes) -> None:
         """Apply one rule. Raises RuleError if it is invalid, without having changed anything."""

@@ -35,6 +35,8 @@ DEFAULT_USER: Final = b"default"
 _SANITIZE: Final = b"sanitize-payload"
 _PASSWORD_HASH = re.compile(rb"[0-9a-f]{64}")
 _ALLOWS_EVERYTHING: Final = (b"+@all", b"~*", b"&*", b"on", b"nopass")
+_USER_BYTES: Final = 110
+_PASSWORD_BYTES: Final = 100
 
 
 class User:
@@ -98,6 +100,12 @@ class User:
     def is_anonymous(self) -> bool:
         """Whether logging in needs no password. For the default user, clients then need not log in at all."""
         return self.is_enabled and not self.needs_password
+
+    @property
+    def memory_bytes(self) -> int:
+        """The memory that Redis needs for the user. O(rules)."""
+        selector_bytes = sum(each.memory_bytes for each in self.selectors)
+        return _USER_BYTES + len(self.name) + _PASSWORD_BYTES * len(self.password_hashes) + selector_bytes
 
     def accepts(self, password: bytes) -> bool:
         """Whether the user can log in with this password."""

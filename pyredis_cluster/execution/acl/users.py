@@ -15,6 +15,7 @@ from pyredis_cluster.execution.acl.permissions import may_use_channel
 from pyredis_cluster.execution.acl.selector import has_blanks
 from pyredis_cluster.execution.acl.user import DEFAULT_USER, User, merge_selectors
 from pyredis_cluster.execution.clients.gate_bits import GATE_RESTRICTED, GATE_UNAUTHENTICATED
+from pyredis_cluster.execution.memory.tally import Tally
 from pyredis_cluster.protocol.errors import c_string
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
 from pyredis_cluster.version import has
@@ -31,7 +32,11 @@ class Users:
     """All users of a server by name. There is always one called `default`, and it stays the same object."""
 
     def __init__(
-        self, config: Config, commands: Mapping[bytes, Command], sessions: Mapping[int, Client]
+        self,
+        config: Config,
+        commands: Mapping[bytes, Command],
+        sessions: Mapping[int, Client],
+        tally: Tally | None = None,
     ) -> None:
         self._config = config
         self._sessions = sessions
@@ -45,6 +50,9 @@ class Users:
         """The user for commands that come from the primary or the AOF, not from a client."""
         self.default = User.with_all_permissions(DEFAULT_USER, self.catalog)
         self._users: dict[bytes, User] = {DEFAULT_USER: self.default}
+        self._tally = tally or Tally()
+        self._sizes = {DEFAULT_USER: self.default.memory_bytes}
+        """The counted memory of each user. The original default user is part of an empty server's memory."""
         self.initial: dict[bytes, User] = {}
         """Copies of the users as they were at `remember`."""
         self.plain_passwords: dict[bytes, list[bytes]] = {}
@@ -97,6 +105,14 @@ class Users:
             known.become(changed)
             if known is self.default or known.allows_everything != was_unrestricted:
                 self.update_all()
+        self._count_memory(name)
+
+    def _count_memory(self, name: bytes) -> None:
+        """Update the tally after the user `name` was created, changed or deleted."""
+        before = self._sizes.pop(name, 0)
+        if name in self._users:
+            self._sizes[name] = self._users[name].memory_bytes
+        self._tally.add(self._sizes.get(name, 0) - before)
 
     def update(self, session: Client) -> None:
         """Apply the permissions of the session's user.
@@ -122,6 +138,7 @@ class Users:
         user = self._users.pop(name, None)
         if user is None:
             return False
+        self._count_memory(name)
         self._disconnect(user)
         return True
 
@@ -151,6 +168,7 @@ class Users:
                         f"Error loading ACL rule '{_text(rule)}' for the user named '{_text(name)}': {error}"
                     ) from None
             self._users[name] = user
+            self._count_memory(name)
             self._note_passwords(name, words)
         self.update_all()
 
@@ -196,6 +214,8 @@ class Users:
         replaced = [user for user in self._users.values() if user not in (self.default, users.get(user.name))]
         self.default.become(users.get(DEFAULT_USER) or User.with_all_permissions(DEFAULT_USER, self.catalog))
         self._users = users | {DEFAULT_USER: self.default}
+        for name in {*self._sizes, *self._users}:
+            self._count_memory(name)
         for user in replaced:
             self._disconnect(user)
         self.update_all()

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 _CLIENTS_PER_STEP = 100
 _RECENT_S = 8
 _MEASURED_ON_DEMAND = 8
-"""How many clients, the newest ones, `BufferCron.client_bytes` measures itself."""
+"""How many clients, the newest ones, `BufferCron.measure` always measures."""
 
 
 class RecentBuffers:
@@ -60,21 +60,27 @@ class BufferCron:
         self.recent = RecentBuffers()
         self._rest = (0, 0)
         """The second of the last run, and the bytes that the server had sent and received until then."""
-        self._measured: dict[Session, int] = {}
-        """The memory of each client in bytes when it was last measured, except replicas."""
+        self._measured: dict[Session, tuple[int, int]] = {}
+        """`ClientMemory.total` and `own` of each client when it was last measured, except replicas."""
         self._measured_bytes = 0
+        self.own_bytes = 0
+        """The sum of `ClientMemory.own`. `measure` brings it up to date."""
         self._growing: set[Session] = set()
         """The clients that may hold an unfinished request or unsent output."""
 
     def client_bytes(self) -> int:
-        """The memory of all connections except replicas. O(clients that hold input or output).
+        """Call `measure`, and return the sum of `ClientMemory.total` for all connections except replicas."""
+        self.measure()
+        return self._measured_bytes
+
+    def measure(self) -> None:
+        """Measure the newest clients, and those that hold input or output. O(these clients).
 
         The figure of another client may be a second old, and a new client may be missing for as long.
         """
         newest = islice(reversed(self._server.sessions.values()), _MEASURED_ON_DEMAND)
         for session in self._growing.union(newest):
             self._measure(session)
-        return self._measured_bytes
 
     def grew(self, session: Session, size: int) -> None:
         """Note that a client holds up to `size` more bytes of input or output, for `maxmemory`."""
@@ -85,15 +91,20 @@ class BufferCron:
 
     def forget(self, session: Session) -> None:
         """Stop counting the memory of a client that has left."""
-        self._measured_bytes -= self._measured.pop(session, 0)
+        total, own = self._measured.pop(session, (0, 0))
+        self._measured_bytes -= total
+        self.own_bytes -= own
         self._growing.discard(session)
 
     def _measure(self, session: Session) -> ClientMemory:
         memory = client_memory(session)
         self.forget(session)
         if session.id in self._server.sessions and not session.gate & GATE_REPLICA:
-            self._measured[session] = memory.total
+            self._measured[session] = memory.total, memory.own
             self._measured_bytes += memory.total
+            self.own_bytes += memory.own
+            if session.transaction is not None:
+                session.transaction.count_memory()
             if memory.query or memory.output:
                 self._growing.add(session)
         return memory

@@ -55,6 +55,13 @@ class ClientMemory(NamedTuple):
     """The number of blocks for unsent output that does not fit into the reply buffer."""
     output: int
     total: int
+    own: int
+    """What the client adds to `used_memory` besides the server's tally: itself, its buffers and its names."""
+
+    @property
+    def listed(self) -> tuple[int, ...]:
+        """The figures of CLIENT LIST from `qbuf` to `tot-mem`: all but `own`."""
+        return self[:-1]
 
     @property
     def input(self) -> int:
@@ -79,16 +86,15 @@ def client_memory(session: Session) -> ClientMemory:
         unsent_bytes = session.connection.output_bytes()
         blocks = max(0, -(-(unsent_bytes - buffers.reply) // _REPLY_BLOCK_BYTES))
         output_bytes = blocks * (_REPLY_BLOCK_BYTES + _REPLY_BLOCK_HEADER_BYTES)
-    total_bytes = (
+    base_bytes = (
         _CLIENT_BYTES
         + buffers.reply
         + output_bytes
         + _allocated_query_bytes(query_buffer_bytes)
         + argument_bytes
         + _POINTER_BYTES * len(argv)
-        + queued_bytes
-        + _overhead_bytes(session, transaction)
     )
+    name_bytes = len(session.name) + len(session.library_name) + len(session.library_version)
     return ClientMemory(
         query=query_bytes,
         free_query=max(0, query_buffer_bytes - query_bytes),
@@ -99,7 +105,8 @@ def client_memory(session: Session) -> ClientMemory:
         in_reply_buffer=min(unsent_bytes, buffers.reply),
         blocks=blocks,
         output=output_bytes,
-        total=total_bytes,
+        total=base_bytes + queued_bytes + _overhead_bytes(session, transaction),
+        own=base_bytes + name_bytes,
     )
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.execution.memory.tally import Tally, word_bytes
+
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -11,11 +13,15 @@ if TYPE_CHECKING:
     from pyredis_cluster.keyspace.database import Database
     from pyredis_cluster.keyspace.keyspace import Keyspace
 
+_KEY_BYTES = 80
+_WATCH_BYTES = 64
+
 
 class Watches:
     """The watched keys of all clients. `observers_changed` is called when their number has changed."""
 
-    def __init__(self, keyspace: Keyspace, observers_changed: Callable[[], None]) -> None:
+    def __init__(self, keyspace: Keyspace, observers_changed: Callable[[], None], tally: Tally) -> None:
+        self._tally = tally
         self._keyspace = keyspace
         self._observers_changed = observers_changed
         self.sessions: dict[tuple[int, bytes], dict[Client, None]] = {}
@@ -29,7 +35,12 @@ class Watches:
             return
         self.client_count += not session.watched
         session.watched[place] = _is_expired(db, key)
-        self.sessions.setdefault(place, {})[session] = None
+        size = _WATCH_BYTES + word_bytes(key)
+        if place not in self.sessions:
+            self.sessions[place] = {}
+            size += _KEY_BYTES
+        self.sessions[place][session] = None
+        self._tally.add(size)
         self._observers_changed()
 
     def unwatch(self, session: Client) -> None:
@@ -37,11 +48,15 @@ class Watches:
         session.is_dirty_cas = False
         if not session.watched:
             return
+        size = 0
         for place in session.watched:
+            size += _WATCH_BYTES + word_bytes(place[1])
             sessions = self.sessions[place]
             del sessions[session]
             if not sessions:
                 del self.sessions[place]
+                size += _KEY_BYTES
+        self._tally.add(-size)
         session.watched.clear()
         self.client_count -= 1
         self._observers_changed()

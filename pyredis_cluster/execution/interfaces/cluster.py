@@ -47,6 +47,9 @@ class Cluster(Protocol):
     def slot_count(self) -> int:
         """The number of slots that this node owns."""
 
+    def link_bytes(self) -> int:
+        """The memory of the links to other nodes, with their buffers. O(links)."""
+
     def primaries(self) -> list[str] | None:
         """The sorted ids of the primaries, except failed ones without slots. None if a slot has no owner."""
 

@@ -20,6 +20,8 @@ class ScriptingFigures(NamedTuple):
     functions_bytes: int = 0
     functions: int = 0
     libraries: int = 0
+    compiled_bytes: int = 0
+    """The part of `eval_vm_bytes` that counts in `used_memory`."""
 
 
 class Scripting(Protocol):

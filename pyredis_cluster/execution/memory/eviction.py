@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.config.events import NOTIFY_EVICTED
 from pyredis_cluster.execution.clients.gate_bits import GATE_MAXMEMORY
 from pyredis_cluster.execution.memory.replication import replication_memory
-from pyredis_cluster.execution.memory.report import STARTUP_BYTES, client_bytes
+from pyredis_cluster.execution.memory.report import STARTUP_BYTES, link_bytes
 from pyredis_cluster.keyspace.eviction import Evictor
 from pyredis_cluster.keyspace.lazy_free import deletion
 from pyredis_cluster.keyspace.memory import MemoryLedger
@@ -49,7 +49,7 @@ class Eviction:
         self._server = server
         self._keyspace = server.keyspace
         self._other_bytes = 0
-        """The memory of clients and of the replication backlog, when it was last measured."""
+        """The memory of clients, cluster links and the replication backlog, when it was last measured."""
         self._measured_ms = 0
         self._is_continuing = False
         self._exceeded_since_ns: int | None = None
@@ -80,10 +80,12 @@ class Eviction:
         server.maxmemory = maxmemory
         if not maxmemory:
             keyspace.ledger = None
+            server.tally.on_change = None
             server.set_gate(GATE_MAXMEMORY, False)
         else:
             if keyspace.ledger is None:
                 self.count_anew()
+            server.tally.on_change = self._set_alarm
             self.refresh()
             server.set_gate(GATE_MAXMEMORY, True)
             if self.used_bytes() > maxmemory and keyspace.key_count():
@@ -97,7 +99,7 @@ class Eviction:
         self._set_alarm()
 
     def refresh(self) -> None:
-        """Measure how much memory clients and the replication backlog use now.
+        """Measure how much memory clients, cluster links and the replication backlog use now.
 
         Must be called regularly, because requests do not update that number.
         """
@@ -112,14 +114,22 @@ class Eviction:
         self._set_alarm()
 
     def _measure_others(self) -> None:
-        replication = replication_memory(self._server)
-        self._other_bytes = client_bytes(self._server) + replication.buffers - replication.uncounted
-        self._measured_ms = self._server.now_ms
+        server = self._server
+        server.buffer_cron.measure()
+        replication = replication_memory(server)
+        self._other_bytes = (
+            server.buffer_cron.own_bytes + link_bytes(server) + replication.buffers - replication.uncounted
+        )
+        self._measured_ms = server.now_ms
+
+    def _overhead_bytes(self) -> int:
+        """The memory that counts towards the limit, except that of the keys."""
+        return STARTUP_BYTES + self._other_bytes + self._server.tally.total
 
     def _set_alarm(self) -> None:
         ledger = self._keyspace.ledger
         if ledger is not None:
-            ledger.alarm_bytes = int(self._server.maxmemory * _NEAR) - STARTUP_BYTES - self._other_bytes
+            ledger.alarm_bytes = int(self._server.maxmemory * _NEAR) - self._overhead_bytes()
             if ledger.total > ledger.alarm_bytes:
                 # Memory is already close to `maxmemory`, so start checking it before each request. The
                 # `alarm_bytes` threshold is only tested when keys grow, so it would miss growing client
@@ -130,9 +140,9 @@ class Eviction:
         self._server.set_gate(GATE_MAXMEMORY, True)
 
     def used_bytes(self) -> int:
-        """The memory that counts towards the limit: data, clients, and what an empty server needs. O(1)."""
+        """The memory that counts towards the limit: an empty server, its data, buffers and tally. O(1)."""
         ledger = self._keyspace.ledger
-        return STARTUP_BYTES + self._other_bytes + (ledger.total if ledger is not None else 0)
+        return self._overhead_bytes() + (ledger.total if ledger is not None else 0)
 
     def evict_to_limit(self) -> bool:
         """Evict keys until the memory is within the limit. Returns False if the policy finds no more keys.

@@ -13,6 +13,7 @@ from itertools import chain, islice
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.execution.clients.memory import client_memory
+from pyredis_cluster.execution.interfaces.scripting import ScriptingFigures
 from pyredis_cluster.execution.memory.replication import ReplicationMemory, replication_memory
 from pyredis_cluster.keyspace.size_counts import SizeCounts
 from pyredis_cluster.keyspace.split_table import dicts_of
@@ -24,6 +25,7 @@ from pyredis_cluster.keyspace.types.sizes import (
     strings_bytes,
     table_bytes,
 )
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
@@ -65,16 +67,21 @@ class MemoryReport:
     startup: int
     clients: int
     cluster_links: int
+    scripting: ScriptingFigures
     key_count: int
     replication: ReplicationMemory
     databases: dict[int, DatabaseOverhead]
     overhead: int
-    """The memory for everything but data: the empty server, clients, replication, and tables of keys."""
+    """The empty server, clients, replication, cluster links, scripts, and the tables of keys.
+
+    As in Redis, the rest counts as data, even if it is a log or a user.
+    """
 
     @property
     def dataset(self) -> int:
         """The memory for data: what is used without `overhead`."""
-        return self.used - self.overhead
+        # `overhead` may still include what a client has released in the last second.
+        return max(self.used - self.overhead, 0)
 
     @property
     def dataset_percentage(self) -> float:
@@ -105,13 +112,17 @@ class MemoryReport:
 def look(server: ServerState, facts: Mapping[str, str]) -> MemoryReport:
     """Measure a server's memory use. `facts` is the result of `Host.information`. O(databases)."""
     clients, replication = client_bytes(server), replication_memory(server)
-    base = _base_bytes(clients, replication)
+    scripting = server.scripting.figures() if server.scripting is not None else ScriptingFigures()
+    cluster_links = int(facts.get("mem_cluster_links", 0))
+    base = _base_bytes(replication, cluster_links)
     filled = [database for database in server.keyspace.databases if database.values]
     tables = {database.index: _overhead(database) for database in filled}
-    used = base + _data_bytes(server, filled)
+    used = base + server.buffer_cron.own_bytes + server.tally.total + _data_bytes(server, filled)
     if used > server.peak_memory:
         server.peak_memory, server.peak_memory_ms = used, server.now_ms
-    cluster_links = int(facts.get("mem_cluster_links", 0))
+    script_bytes = scripting.scripts_bytes + scripting.functions_bytes
+    if has(server.version, "8.0.0"):
+        script_bytes += scripting.compiled_bytes
     return MemoryReport(
         used=used,
         peak=server.peak_memory,
@@ -119,22 +130,30 @@ def look(server: ServerState, facts: Mapping[str, str]) -> MemoryReport:
         startup=STARTUP_BYTES,
         clients=clients,
         cluster_links=cluster_links,
+        scripting=scripting,
         key_count=sum([len(database.values) for database in filled]),
         replication=replication,
         databases=tables,
-        overhead=base + cluster_links + sum([each.total for each in tables.values()]),
+        overhead=base + clients + script_bytes + sum([each.total for each in tables.values()]),
     )
 
 
 def used_bytes(server: ServerState) -> int:
     """`used_memory`: exact if there is a memory limit, else an estimate from a sample of values."""
     filled = [database for database in server.keyspace.databases if database.values]
-    return _base_bytes(client_bytes(server), replication_memory(server)) + _data_bytes(server, filled)
+    server.buffer_cron.measure()
+    base = _base_bytes(replication_memory(server), link_bytes(server))
+    return base + server.buffer_cron.own_bytes + server.tally.total + _data_bytes(server, filled)
 
 
-def _base_bytes(clients: int, replication: ReplicationMemory) -> int:
-    """The memory of a server without keys, whose clients need `clients` bytes."""
-    return STARTUP_BYTES + clients + replication.backlog + replication.replicas
+def _base_bytes(replication: ReplicationMemory, cluster_links: int) -> int:
+    """The memory of an empty server without clients, and of its connections to other servers."""
+    return STARTUP_BYTES + replication.backlog + replication.replicas + cluster_links
+
+
+def link_bytes(server: ServerState) -> int:
+    """The memory of the links of the cluster bus; 0 without a cluster. O(links)."""
+    return server.cluster.link_bytes() if server.cluster is not None else 0
 
 
 def _data_bytes(server: ServerState, filled: list[Database]) -> int:

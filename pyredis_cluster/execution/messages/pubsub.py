@@ -6,12 +6,16 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_SUBSCRIBED
+from pyredis_cluster.execution.memory.tally import Tally, word_bytes
 from pyredis_cluster.protocol.glob import compile_glob
 from pyredis_cluster.protocol.reply import Push, encode
 from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.clients.client import Client
+
+_CHANNEL_BYTES = 80
+_SUBSCRIPTION_BYTES = 56
 
 Matcher = Callable[[bytes], bool]
 
@@ -25,7 +29,8 @@ class PubSub:
     Each session also lists its own subscriptions in `channels`, `patterns` and `shard_channels`.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, tally: Tally) -> None:
+        self._tally = tally
         self.channels: dict[bytes, dict[Client, None]] = {}
         self.patterns: dict[bytes, dict[Client, None]] = {}
         self.shard_channels: dict[bytes, dict[Client, None]] = {}
@@ -145,6 +150,7 @@ class PubSub:
         if name in mine:
             return False
         mine[name] = None
+        self._tally.add(_subscription_bytes(name, is_only=name not in index))
         index.setdefault(name, {})[session] = None
         self.subscribers.add(session)
         return True
@@ -159,9 +165,16 @@ class PubSub:
         del sessions[session]
         if not sessions:
             del index[name]
+        self._tally.add(-_subscription_bytes(name, is_only=not sessions))
         if not is_subscribed(session):
             self.subscribers.discard(session)
         return True
+
+
+def _subscription_bytes(name: bytes, *, is_only: bool) -> int:
+    """The memory of a subscription. `is_only` means that the channel or pattern has no other subscriber."""
+    size = _SUBSCRIPTION_BYTES + word_bytes(name)
+    return size + _CHANNEL_BYTES if is_only else size
 
 
 def update_gate(session: Client) -> None:

@@ -24,6 +24,7 @@ from pyredis_cluster.config.events import NOTIFY_EVICTED, NOTIFY_EXPIRED
 from pyredis_cluster.execution.clients.client import ClientTracking
 from pyredis_cluster.execution.clients.gate_bits import GATE_TRACKING
 from pyredis_cluster.execution.declarations.command import READONLY, RUNS_COMMANDS
+from pyredis_cluster.execution.memory.tally import Share, Tally
 from pyredis_cluster.execution.messages.pubsub import is_subscribed
 from pyredis_cluster.execution.table import key_positions
 from pyredis_cluster.protocol.reply import Push, encode
@@ -42,6 +43,11 @@ _MESSAGE = encode(Push([b"message", b"__redis__:invalidate", b""]), 2).removesuf
 
 _REMOVED_AT_ONCE = 100
 """The nth consecutive call of `limit_keys` that finds too many keys removes at most n times this many."""
+
+_KEY_BYTES = 30
+"""The memory of a remembered key without its name. Unlike here, Redis stores common prefixes only once."""
+_READER_BYTES = 40
+_PREFIX_BYTES = 140
 
 
 class _Prefix:
@@ -65,8 +71,14 @@ class Tracking:
     """
 
     def __init__(
-        self, config: Config, sessions: Mapping[int, Client], on_unused: Callable[[Tracking], None]
+        self,
+        config: Config,
+        sessions: Mapping[int, Client],
+        on_unused: Callable[[Tracking], None],
+        tally: Tally,
     ) -> None:
+        self._tally = tally
+        self._readers_memory = Share(tally)
         self._config = config
         self._sessions = sessions
         self._on_unused = on_unused
@@ -93,7 +105,12 @@ class Tracking:
             wanted.caches_next = before.caches_next
             wanted.prefixes = before.prefixes | wanted.prefixes
         for prefix in wanted.prefixes:
-            self.prefixes.setdefault(prefix, _Prefix()).sessions[session] = None
+            if prefix not in self.prefixes:
+                self.prefixes[prefix] = _Prefix()
+                self._tally.add(_PREFIX_BYTES + len(prefix))
+            if session not in self.prefixes[prefix].sessions:
+                self.prefixes[prefix].sessions[session] = None
+                self._tally.add(_READER_BYTES + len(prefix))
         session.tracking = wanted
         self.clients[session] = None
         self._renew_gates(session, before, wanted)
@@ -108,8 +125,10 @@ class Tracking:
         for prefix in before.prefixes:
             state = self.prefixes[prefix]
             del state.sessions[session]
+            self._tally.add(-_READER_BYTES - len(prefix))
             if not state.sessions:
                 del self.prefixes[prefix]
+                self._tally.add(-_PREFIX_BYTES - len(prefix))
         self._renew_gates(session, before, None)
         self._end_if_unused()
 
@@ -141,8 +160,10 @@ class Tracking:
             return
         session_id = tracking.session.id
         for position in key_positions(entry, argv):
-            ids = self.readers.setdefault(argv[position], {})
+            key = argv[position]
+            ids = self.readers.setdefault(key, {})
             if session_id not in ids:
+                self._readers_memory.add(_READER_BYTES if ids else _READER_BYTES + _KEY_BYTES + len(key))
                 ids[session_id] = None
                 self.item_count += 1
 
@@ -165,6 +186,7 @@ class Tracking:
     def _forget(self, key: bytes, *, has_changed: bool = True) -> None:
         ids = self.readers.pop(key)
         self.item_count -= len(ids)
+        self._readers_memory.add(-_READER_BYTES * len(ids) - _KEY_BYTES - len(key))
         sessions = self._sessions
         for session_id in ids:
             session = sessions.get(session_id)
@@ -187,6 +209,7 @@ class Tracking:
             else:
                 self._send(session, encode(None, session.resp))
         self.readers = {}
+        self._readers_memory.set(0)
         self.item_count = 0
         self._end_if_unused()
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_SLOWLOG_ALL
 from pyredis_cluster.execution.declarations.command import SKIP_SLOWLOG, CommandFlag
+from pyredis_cluster.execution.memory.tally import Share, Tally, argv_bytes
 from pyredis_cluster.execution.monitoring.redaction import redacted
 from pyredis_cluster.execution.monitoring.statistics import Statistics
 from pyredis_cluster.version import is_valkey
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 MAX_ARGUMENTS = 32
 MAX_ARGUMENT_BYTES = 128
 
+_ENTRY_BYTES = 112
 _ENTRY_LIMITS = ("slowlog-entry-max-argc", "slowlog-entry-max-string-len")
 _NEVER_LOGGED = SKIP_SLOWLOG | CommandFlag.SKIP_COMMANDLOG
 _EACH_TIMED_BELOW_US = 1000
@@ -41,11 +43,17 @@ class SlowEntry(NamedTuple):
     argument_count: int
     """The length of the request before it was shortened."""
 
+    @property
+    def memory_bytes(self) -> int:
+        """The memory that Redis needs for the entry."""
+        return _ENTRY_BYTES + argv_bytes(self.argv) + len(self.name)
+
 
 class RequestLog:
     """A log of a limited number of requests, newest first."""
 
-    def __init__(self, config: Config, table: CommandTable, unix_ns: Callable[[], int]) -> None:
+    def __init__(self, config: Config, table: CommandTable, unix_ns: Callable[[], int], tally: Tally) -> None:
+        self._memory = Share(tally)
         self._config = config
         self._table = table
         self._unix_ns = unix_ns
@@ -82,6 +90,7 @@ class RequestLog:
         self._count(entry.command.name if entry is not None else "", amount)
         self._next_id += 1
         self.entries.appendleft(logged)
+        self._memory.add(logged.memory_bytes)
         self._trim()
 
     def _count(self, command: str, amount: int) -> None:
@@ -90,10 +99,11 @@ class RequestLog:
     def clear(self) -> None:
         """Delete all entries. Their numbers are not used again."""
         self.entries.clear()
+        self._memory.set(0)
 
     def _trim(self) -> None:
         while len(self.entries) > self._max_entries:
-            self.entries.pop()
+            self._memory.add(-self.entries.pop().memory_bytes)
 
 
 class SlowLog(RequestLog):
@@ -106,8 +116,9 @@ class SlowLog(RequestLog):
         unix_ns: Callable[[], int],
         set_gate: SetGate,
         statistics: Statistics | None = None,
+        tally: Tally | None = None,
     ) -> None:
-        super().__init__(config, table, unix_ns)
+        super().__init__(config, table, unix_ns, tally or Tally())
         self._set_gate = set_gate
         self._statistics = statistics or Statistics()
         self._threshold_ns = -1

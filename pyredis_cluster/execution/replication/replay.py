@@ -123,5 +123,5 @@ class PrimarySession(ReplaySession):
     def _reject(self, entry: Entry | None, error: CommandError) -> None:
         """As for a client, an unknown command or a wrong number of arguments makes EXEC fail."""
         if self.transaction is not None:
-            self.transaction.is_doomed = True
+            self.transaction.doom()
         super()._reject(entry, error)

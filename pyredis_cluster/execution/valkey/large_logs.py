@@ -12,14 +12,17 @@ if TYPE_CHECKING:
 
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.execution.clients.client import Client
+    from pyredis_cluster.execution.memory.tally import Tally
     from pyredis_cluster.execution.table import CommandTable
 
 
 class LargeLog(RequestLog):
     """The latest requests whose `subject`, which is `request` or `reply`, had at least `threshold` bytes."""
 
-    def __init__(self, config: Config, table: CommandTable, unix_ns: Callable[[], int], subject: str) -> None:
-        super().__init__(config, table, unix_ns)
+    def __init__(
+        self, config: Config, table: CommandTable, unix_ns: Callable[[], int], subject: str, tally: Tally
+    ) -> None:
+        super().__init__(config, table, unix_ns, tally)
         self.threshold = INT64_MAX
         self.directives = (f"commandlog-{subject}-larger-than", f"commandlog-large-{subject}-max-len")
 

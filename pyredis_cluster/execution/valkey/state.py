@@ -22,8 +22,8 @@ class ValkeyState:
     def __init__(self, server: ServerState) -> None:
         self._server = server
         config = server.config
-        self.large_requests = LargeLog(config, server.table, server.unix_ns, "request")
-        self.large_replies = LargeLog(config, server.table, server.unix_ns, "reply")
+        self.large_requests = LargeLog(config, server.table, server.unix_ns, "request", server.tally)
+        self.large_replies = LargeLog(config, server.table, server.unix_ns, "reply", server.tally)
         if config.has("commandlog-reply-larger-than"):
             for name in (*self.large_requests.directives, *self.large_replies.directives):
                 config.on_change(name, self._configure_logs)

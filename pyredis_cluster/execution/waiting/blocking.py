@@ -39,6 +39,9 @@ if TYPE_CHECKING:
 
 _Place = tuple[int, bytes]
 
+_WAIT_BYTES = 160
+"""The memory for one key that a client waits for. Its name counts as an argument of the client's request."""
+
 _UNBLOCKED = CommandError("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 _ROLE_CHANGED = CommandError(
     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
@@ -145,6 +148,7 @@ class Blocking:
                 self._needed[place] = db.values.get(place[1])
                 self._needing.setdefault(place, set()).add(session)
         self.sessions[session] = None
+        self._server.tally.add(_WAIT_BYTES * len(places))
         session.become_blocked(blocked)
         if timeout_ms > 0:
             blocked.timer = self._server.host.call_later(timeout_ms, self.time_out, session)
@@ -295,7 +299,9 @@ class Blocking:
                 self._needing[place].discard(session)
                 if not self._needing[place]:
                     del self._needing[place]
-        self.sessions.pop(session, None)
+        if session in self.sessions:
+            del self.sessions[session]
+            self._server.tally.add(-_WAIT_BYTES * len(blocked.places))
         self._server.observers_changed()
 
     def time_out(self, session: Session) -> None:

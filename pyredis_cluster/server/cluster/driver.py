@@ -172,12 +172,15 @@ class ClusterDriver(Cluster):
 
     def information(self) -> dict[str, str]:
         """The INFO fields about the bus, by name."""
-        # Count messages that wait for the next `flush`, too: a transaction may publish many before that.
-        waiting = sum(len(data) for _, data in self.core.state.out.ready.sends)
         return {
             "cluster_connections": str(self.count_connections()),
-            "mem_cluster_links": str(self.bus.memory_bytes() + waiting),
+            "mem_cluster_links": str(self.link_bytes()),
         }
+
+    def link_bytes(self) -> int:
+        # Count messages that wait for the next `flush`, too: a transaction may publish many before that.
+        waiting = sum(len(data) for _, data in self.core.state.out.ready.sends)
+        return self.bus.memory_bytes() + waiting
 
     def flush(self, *, updates_health: bool = True) -> None:
         """Carry out the pending actions of the cluster logic (`ClusterCore`).
