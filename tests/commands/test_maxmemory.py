@@ -82,6 +82,9 @@ def test_evictions_are_told_and_propagated_one_by_one() -> None:
     listener.session.resp = 3
     harness.run("CONFIG SET notify-keyspace-events Ee")
     harness.state.pubsub.subscribe(listener.session, b"__keyevent@0__:evicted")
+    harness.run("PING")  # makes room for the subscription
+    listener.read_all()
+    listener.pushes.clear()
     effects.clear()
     before = set(harness.state.keyspace.databases[0].values)
     harness.run("SET", "large", "x" * 10_000)

@@ -49,6 +49,7 @@ def test_keys_are_evicted_without_waiting_for_a_timer(name):
     server.run("PING")
     assert not server.state.gate & GATE_MAXMEMORY
     grow(client, name, 450)
+    server.run("PING")
     assert server.state.keyspace.evicted_keys > 0
 
 

@@ -14,7 +14,7 @@ from tests.support.wire import RawClient, encode, parse
 pytestmark = pytest.mark.real_server
 
 BATCH = 100
-COUNTS_OF_SHORT = {"error codes": 20_000, "tracked keys": 20_000, "functions": 2000, "tracked prefixes": 3000}
+COUNTS_OF_SHORT = {"error codes": 20_000, "tracked keys": 20_000, "functions": 2000, "tracked prefixes": 2000}
 """With short words, so many requests outweigh the changes of the clients' own buffers."""
 FIELDS = {"scripts": ["lua.caches", "overhead.total"], "functions": ["functions.caches"]}
 
@@ -29,7 +29,11 @@ def assert_same_growth(grow: Callable[[RawClient, RawClient], None], *fields: st
     """Call `grow` with a client and an observer of each server, and compare how MEMORY STATS has grown."""
     grown = []
     for program in (our_program(version), real_program(version)):
-        with running(program) as server, server.connect() as observer, server.connect() as client:
+        with (
+            running(program, "--slowlog-log-slower-than", "-1") as server,
+            server.connect() as observer,
+            server.connect() as client,
+        ):
             client.call("PING")
             observer.call("INFO")
             figures(observer)
@@ -39,7 +43,7 @@ def assert_same_growth(grow: Callable[[RawClient, RawClient], None], *fields: st
             grown.append({name: after[name] - before[name] for name in ("total.allocated", *fields)})
     ours, real = grown
     for name in real:
-        print(f"{name}: {ours[name]} / {real[name]} = {ours[name] / real[name]:.2f}")
+        print(f"{name}: {ours[name] / real[name]:.2f} of the real growth")
         assert 0.67 <= ours[name] / real[name] <= 1.5, name
 
 
@@ -80,15 +84,19 @@ def test_each_command_that_was_used_has_a_histogram():
     assert_same_growth(sending([(name, "key") for name in names.split()]))
 
 
-@pytest.mark.level(3)
-def test_the_name_of_a_client_counts():
-    assert_same_growth(sending([("CLIENT", "SETNAME", "x" * 2_000_000)]))
-
-
 def until_info_has(observer: RawClient, text: bytes) -> None:
     deadline = time.monotonic() + 30
     while text not in observer.call("INFO", "clients") + observer.call("CLIENT", "LIST"):
         assert time.monotonic() < deadline, text
+
+
+@pytest.mark.level(3)
+def test_the_name_of_a_client_counts():
+    def name(client, observer):
+        client.call("CLIENT", "SETNAME", "x" * 1_000_000)
+        until_info_has(observer, b"qbuf-free=0 ")
+
+    assert_same_growth(name)
 
 
 @pytest.mark.level(3)

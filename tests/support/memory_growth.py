@@ -52,8 +52,8 @@ GROWTHS = {
         release=("ACL", "DELUSER", *words(200, 20)),
     ),
     "acl log": Growth(
-        lambda word: ("AUTH", word, "wrong"),
-        (("CONFIG", "SET", "acllog-max-len", "100000"),),
+        lambda word: ("GET", word),
+        (("CONFIG", "SET", "acllog-max-len", "100000"), ("ACL", "SETUSER", "default", "resetkeys")),
         ("ACL", "LOG", "RESET"),
     ),
     "error codes": Growth(

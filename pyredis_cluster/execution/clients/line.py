@@ -47,7 +47,7 @@ def client_line(session: Session) -> bytes:
         len(session.patterns),
         len(session.shard_channels),
         len(transaction.kept_requests) if transaction is not None else -1,
-        *memory.listed,
+        *memory[:-1],  # all but `own`
         b"rw" if _waits_to_write(session, memory) else b"r",
         entry.command.name.encode() if entry is not None else b"NULL",
         session.user.name,

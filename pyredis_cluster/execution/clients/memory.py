@@ -38,7 +38,7 @@ _PREFIX_BYTES = 32
 
 
 class ClientMemory(NamedTuple):
-    """The memory of one client in bytes, unless said otherwise."""
+    """The memory of one client in bytes, unless said otherwise. CLIENT LIST shows all but `own`."""
 
     query: int
     """Received data that was not processed yet, and the running request."""
@@ -57,11 +57,6 @@ class ClientMemory(NamedTuple):
     total: int
     own: int
     """What the client adds to `used_memory` besides the server's tally: itself, its buffers and its names."""
-
-    @property
-    def listed(self) -> tuple[int, ...]:
-        """The figures of CLIENT LIST from `qbuf` to `tot-mem`: all but `own`."""
-        return self[:-1]
 
     @property
     def input(self) -> int:

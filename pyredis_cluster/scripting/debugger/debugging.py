@@ -19,6 +19,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.execution.interfaces.connection import NoConnection, Receiver, Wire
+from pyredis_cluster.execution.memory.tally import Tally
 from pyredis_cluster.execution.session import Session
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply, encode_into
@@ -87,7 +88,8 @@ class Debugging(Receiver):
 
     def _run(self) -> Reply:
         try:
-            return self._evaluate(self._call, Scripts(self._engine), self._engine)
+            # These scripts end with the session, so the server does not count their memory.
+            return self._evaluate(self._call, Scripts(self._engine, Tally()), self._engine)
         except CommandError as error:
             return error.drop_frames()
 
