@@ -78,7 +78,7 @@ def test_stats_count_hits_misses_and_errors(harness: Harness) -> None:
 
 
 def test_memory_grows_with_data_and_remembers_its_peak(harness: Harness) -> None:
-    harness.run("PING")
+    harness.run("CONFIG SET latency-tracking no")
     before = info(harness, "memory")
     harness.run("SET", "k", b"x" * 1_000_000)
     full = info(harness, "memory")

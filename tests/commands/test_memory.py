@@ -64,6 +64,7 @@ def test_doctor_names_what_is_unusual(harness: Harness, monkeypatch: pytest.Monk
 
 @pytest.mark.parametrize("keys", [64, 65, 128, 1000])
 def test_estimate_of_all_data_looks_at_old_and_new_keys(harness: Harness, keys: int) -> None:
+    harness.run("CONFIG SET latency-tracking no")
     before = harness.run("MEMORY STATS")
     for number in range(keys):
         harness.run("SET", b"k%d" % number, b"x" * (100 if number < keys // 2 else 1100))
