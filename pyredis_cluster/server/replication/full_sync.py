@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
     from pyredis_cluster.server.replication.replica_output import ReplicaOutput
     from pyredis_cluster.server.server import Server
+    from pyredis_cluster.server.storage.background import Kind
 
 
 class CameOnline(Protocol):
@@ -66,6 +67,12 @@ class FullSync:
         self._bulk: dict[ReplicaOutput, BulkTransfer] = {}
         self.unserved_ports: set[int] = set()
         """The ports of the replicas whose latest full sync failed, as their RDB version is too old."""
+        self._just_served: dict[str, Kind] = {}
+        """The replicas whose snapshot began since the last cron tick, by name, with the kind of its job.
+
+        Redis notices the end of a child process only at a tick, which limits a replica that fails again and
+        again to `hz` attempts a second. We make only such a replica wait, so that other syncs stay quick.
+        """
         self._jobs.on_end.append(self.start_pending)
 
     def is_waiting(self, output: ReplicaOutput) -> bool:
@@ -80,8 +87,8 @@ class FullSync:
         if output.replica.wanted_parts is not None:
             self._send_parts(output, output.replica.wanted_parts)
             return
-        kind = self._jobs.kind
         replica = output.replica
+        kind = self._jobs.kind or self._just_served.get(replica.name)
         if kind == "rdb":
             shared = [each for each in self._waiting_for_end() if replica.accepts_snapshot_of(each.replica)]
             if shared and not self._gets_old_format(output):
@@ -131,8 +138,14 @@ class FullSync:
         )
         waiting = self._waiting_for_start()
         ready = ready_to_sync([output.replica for output in waiting], settings, self._state.now_ms)
-        if ready:
+        if ready and any(output.replica.name not in self._just_served for output in waiting):
             self._start(waiting)
+
+    def tick(self, _now_ms: int) -> None:
+        """Start the snapshot for replicas that have asked again since the last cron tick."""
+        if self._just_served:
+            self._just_served.clear()
+            self.start_pending()
 
     @property
     def _delay_s(self) -> int:
@@ -161,6 +174,8 @@ class FullSync:
         outputs = [output for output in outputs if self._gets_old_format(output) == is_old_format]
         self.unserved_ports -= {output.replica.listening_port for output in outputs}
         is_diskless = self._is_diskless(outputs)
+        for output in outputs:
+            self._just_served[output.replica.name] = "replication" if is_diskless else "rdb"
         self._log.notice(
             f"Starting BGSAVE for SYNC with target: {'replicas sockets' if is_diskless else 'disk'}"
         )

@@ -60,6 +60,7 @@ class Replicas(interface.Replicas):
         server.persistence.stream_database = lambda: self._stream.database
         server.freezer.on_thaw.append(self._thaw)
         server.cron.every(0, self._request_acknowledgements)
+        server.cron.every(0, self.full_sync.tick)
         self._config.on_change("appendonly", state.waits.check)
 
     @property
