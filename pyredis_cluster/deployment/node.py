@@ -22,6 +22,7 @@ from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
 from pyredis_cluster.server import real_time
 from pyredis_cluster.server.errors import StartError, StateError
 from pyredis_cluster.server.storage.load_at_start import keep_loading
+from pyredis_cluster.version import title_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
@@ -212,9 +213,12 @@ class LocalNode(ABC):
             if timeline is not None:
                 observe(self._server, timeline, self.address)
 
-    def _record_event(self, kind: str, **fields: float) -> None:
+    def _record_event(self, kind: str, **fields: str | float) -> None:
         if self._timeline is not None:
             self._timeline.add(self.address, kind, **fields)
+
+    def _record_start(self, server: Server) -> None:
+        self._record_event("started", version=title_of(server.config.version))
 
     @final
     def prepare(self) -> Server:
@@ -257,8 +261,7 @@ class LocalNode(ABC):
     async def _start_server(self) -> None:
         # The caller may have created the server with `prepare`. From then on, it counts as up.
         if not (self._is_prepared and self.is_up):
-            self.prepare()
-            self._record_event("started")
+            self._record_start(self.prepare())
         self._is_prepared = False
         server = self.server
         try:
@@ -275,7 +278,7 @@ class LocalNode(ABC):
     async def _start_slowly(self, loading_s: float) -> None:
         """Start the server, and return when it has read its files. It then loads for `loading_s` more."""
         server = self.prepare()
-        self._record_event("started")
+        self._record_start(server)
         has_read_files: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
         async def linger() -> None:

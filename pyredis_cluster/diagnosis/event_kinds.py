@@ -16,12 +16,12 @@ EventKind = Literal[
     "endpoint_moved", "full_sync_began", "full_sync_ended", "keys_lost", "replicated_command_refused",
     "met", "forgot", "suspected", "marked_failed", "heard_again", "asked_for_votes", "voted",
     "became_primary", "became_replica", "slots_gained", "slots_lost", "slot_migrating", "slot_importing",
-    "slot_closed", "cluster_down", "cluster_ok", "sentinel", "note",
+    "slot_closed", "cluster_down", "cluster_ok", "sentinel", "key_evicted", "note",
 ]  # fmt: skip
 """The keys of `KINDS`, for type checkers."""
 
 KINDS: Final[dict[str, tuple[str, str]]] = {
-    "started": ("starts", "The server has started."),
+    "started": ("starts[ as {version}]", "The server has started. `version` is a text such as `Redis 7.2`."),
     "stopped": ("is stopped", "The server has shut down."),
     "killed": ("is killed", "The server has ended without saving."),
     "paused": ("pauses[ for {seconds:g} s]", "The server is suspended."),
@@ -37,6 +37,10 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
     ),
     "client_closed": ("closes the connection of {client}: {reason}", "For bad protocol or too much output."),
     "module_missing": ("{advice}", "A client has sent a command of a module that is not loaded."),
+    "key_evicted": (
+        "evicts a key under {policy}, such as {key}",
+        "The server has reached `maxmemory`. `count` is the number of keys, and `key` the first of them.",
+    ),
     "fault_began": ("fault {number} begins: {fault}", "Also has `peer` if only that node is affected."),
     "fault_ended": ("fault {number} ends", "The fault is healed or used up."),
     "request_hit": ("gets request {number}, with {fault}: {request}", "A fault run injects its fault."),

@@ -22,6 +22,7 @@ _SENTENCES: Final[dict[str, tuple[str, Tone]]] = {
     "became_primary": ("becomes a primary[, epoch {epoch}]", "good"),
     "became_replica": ("becomes a replica of {primary}", ""),
     "keys_lost": ("loses {key_count} key(s) in a full sync", "bad"),
+    "key_evicted": ("evicts a key under {policy}, such as {key}", "warn"),
     "slots_gained": ("takes over slots {slots}", ""),
     # The channels of sentinels.
     "+sdown": ("suspects {peer}: no reply in time", "warn"),

@@ -11,6 +11,7 @@ from typing import Final
 from pyredis_cluster.diagnosis.changes import Changes
 from pyredis_cluster.diagnosis.event_kinds import Fields
 from pyredis_cluster.diagnosis.moves import Moves
+from pyredis_cluster.diagnosis.repeats import KeptLines, Repeats, with_count
 from pyredis_cluster.diagnosis.sentences import Predicate, Tone, predicate_of, sentence
 from pyredis_cluster.diagnosis.survey import Survey
 
@@ -31,10 +32,20 @@ class Entry:
     commands: tuple[str, ...] = ()
     predicate: Predicate | None = None
     names: list[str] = field(default_factory=list)
+    kind: str = ""
+    """The kind of its events, or their channel for sentinels. Empty if it is not about events."""
+    count: int = 1
 
     def say(self, names: list[str], predicate: Predicate) -> Entry:
         """Make this the sentence for these nodes."""
         self.names, self.predicate, self.text = names, predicate, sentence(names, predicate)
+        return self
+
+    def repeat(self) -> Entry:
+        """Count a repetition of the event."""
+        text = self.text.removesuffix(with_count("", self.count))
+        self.count += 1
+        self.text = with_count(text, self.count)
         return self
 
 
@@ -45,18 +56,34 @@ class TextTimeline:
         self._changes = Changes()
         self._numbers = count(1)
         self.moves = Moves()
-        self.entries: deque[Entry] = deque(maxlen=ENTRIES_KEPT)
+        self._repeats: Repeats[Entry] = Repeats(ENTRIES_KEPT)
+        self.entries: deque[Entry] = KeptLines(ENTRIES_KEPT, lambda entry: (entry.kind, *entry.names))
 
     def add(self, now_s: float, text: str, tone: Tone = "", commands: Iterable[str] = ()) -> Entry:
         """Add a sentence."""
         self.entries.append(Entry(next(self._numbers), now_s, text, tone, tuple(commands)))
+        self._repeats.note_line()
         return self.entries[-1]
 
     def note(self, name: str, kind: str, fields: Fields, now_s: float) -> Entry | None:
         """Add an event of a node. Returns the new or extended entry; None if the event gets no sentence."""
+        series = self._repeats.note_event(name, kind, fields, now_s)
+        if series.line is not None:
+            return series.line.repeat()
         predicate = predicate_of(kind, fields)
         if predicate is None:
             return None
+        if series.is_merging:
+            # Without a predicate, no other node can join this sentence, whose count is that of one node.
+            entry = series.line = self.add(now_s, sentence([name], predicate), predicate.tone)
+            entry.names = [name]
+        else:
+            entry = self._join_or_add(name, predicate, now_s)
+        entry.kind = str(fields.get("channel", kind))
+        return entry
+
+    def _join_or_add(self, name: str, predicate: Predicate, now_s: float) -> Entry:
+        """Extend a recent sentence with this node's event if one fits, or else add a sentence."""
         own: list[Entry] = []
         for entry in islice(reversed(self.entries), _JOINED_AMONG):
             if entry.predicate is None or now_s - entry.time_s > _JOINED_WITHIN_S:
@@ -83,3 +110,4 @@ class TextTimeline:
     def begin_again(self) -> None:
         """Compare the next survey with none before it, as after a reset."""
         self._changes, self.moves = Changes(), Moves()
+        self._repeats.clear()

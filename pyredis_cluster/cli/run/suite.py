@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
-from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
@@ -18,7 +17,7 @@ from pyredis_cluster.cli.up.report import client_endpoints, complain, not_ready_
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.request.notes import exposure_notes, file_notes
 from pyredis_cluster.cli.up.shape import UpError
-from pyredis_cluster.deployment.events.timeline import Event
+from pyredis_cluster.deployment.events.timeline import kept_events
 from pyredis_cluster.deployment.shared_ports import SharedPorts
 
 if TYPE_CHECKING:
@@ -88,7 +87,7 @@ async def start_copies(suite: Suite, count: int) -> AsyncIterator[list[Suite]]:
 async def run_once(suite: Suite) -> int:
     """Run the command, and return its exit code. If it fails, print the last events on the nodes."""
     # Collect the events here: each reset empties the timeline, but a test may have failed before a reset.
-    events: deque[Event] = deque(maxlen=_EVENTS_SHOWN)
+    events = kept_events(_EVENTS_SHOWN)
     suite.nodes.fleet.timeline.listeners.append(events.append)
     exit_code = await suite.command.run(suite.environment)
     if exit_code and events and not suite.command.interrupted_by:

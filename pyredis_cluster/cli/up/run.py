@@ -17,6 +17,7 @@ from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.presence import Presence
 from pyredis_cluster.cli.up.report import complain, is_stderr_a_terminal
 from pyredis_cluster.deployment.events.timeline import Event
+from pyredis_cluster.diagnosis.repeats import is_worth_printing
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.nodes.fleet import Fleet
@@ -108,6 +109,7 @@ async def _serve(nodes: PreparedNodes, request: UpRequest, announce: Callable[[s
         if not fleet.is_stopped:
             announce(page_url)
             fleet.timeline.listeners.append(_print_event)
+            fleet.timeline.repetition_listeners.append(_print_repetition)
         if fleet.problems:
             tasks.enter_context(_in_background(announce_when_ready(page_url)))
         return await fleet.wait_until_stopped()
@@ -157,6 +159,12 @@ def _print_event(event: Event) -> None:
     """Print an event of the nodes. Skip error replies, because the client that got one shows it."""
     if not event.is_error:
         complain(str(event))
+
+
+def _print_repetition(event: Event) -> None:
+    """Print an event again when it has happened 10 times, 100 times, and so on."""
+    if is_worth_printing(event.count):
+        _print_event(event)
 
 
 class _SignalHandler:

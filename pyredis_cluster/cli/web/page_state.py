@@ -44,6 +44,7 @@ class PageState:
         self.pace = ClockSpeed(watched.clock) if watched.clock is not None else None
         if watched.timeline is not None:
             watched.timeline.listeners.append(self._on_event)
+            watched.timeline.repetition_listeners.append(self._on_event)
 
     def client(self, limit_s: float) -> NodeClient:
         """Return a new client of the nodes, which waits `limit_s` seconds for each reply."""

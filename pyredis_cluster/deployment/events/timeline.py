@@ -14,6 +14,7 @@ from pyredis_cluster.deployment.events.request_texts import (
     word_text,
 )
 from pyredis_cluster.diagnosis.event_kinds import EventKind, Fields, text_of
+from pyredis_cluster.diagnosis.repeats import KeptLines, Repeats, with_count
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.core import ClusterCore
@@ -38,8 +39,8 @@ class Event:
 
     `kind` names what has happened, and the dictionary `fields` has the details. `what` is the text that is
     made from the two. `time_s` is in seconds after the start of the servers or of the test, `node` the
-    address of the server that reports it, and `count` how often it happened in a row. `is_error` tells that
-    it is an error reply.
+    address of the server that reports it, and `count` how often it happened. `is_error` tells that it is an
+    error reply. An event that stands for several has the time and the fields of the first.
     """
 
     __slots__ = ("count", "fields", "is_error", "kind", "node", "time_s", "what")
@@ -54,11 +55,15 @@ class Event:
         self.count = 1
 
     def __str__(self) -> str:
-        times = f" (×{self.count})" if self.count > 1 else ""
-        return f"{self.time_s:+9.3f}s {self.node} {self.what}{times}"
+        return with_count(f"{self.time_s:+9.3f}s {self.node} {self.what}", self.count)
 
     def __repr__(self) -> str:
         return f"<Event {str(self).strip()}>"
+
+
+def kept_events(capacity: int) -> deque[Event]:
+    """Return an empty list for `capacity` events, in which frequent events do not displace rare ones."""
+    return KeptLines(capacity, lambda event: (event.node, event.kind, event.fields.get("channel")))
 
 
 class Stall(NamedTuple):
@@ -69,23 +74,30 @@ class Stall(NamedTuple):
 
 
 class Timeline:
-    """The latest events of all servers, in order. `now_s` returns the time of the servers."""
+    """The latest events of all servers, in order. `now_s` returns the time of the servers.
+
+    `diagnosis/repeats.py` says which events are merged, and which are dropped first.
+    """
 
     def __init__(self, now_s: Callable[[], float]) -> None:
         self._now_s = now_s
         self._begun_s = now_s()
         self._recent_errors: dict[tuple[str, str], Event] = {}
         """The errors since the last other event, by node and key. A repetition only raises their count."""
-        self.events: deque[Event] = deque(maxlen=_EVENTS_KEPT)
+        self._repeats: Repeats[Event] = Repeats(_EVENTS_KEPT)
+        self.events = kept_events(_EVENTS_KEPT)
         self.stalls: deque[Stall] = deque(maxlen=_STALLS_KEPT)
         """The latest long stalls. They are not events, so that they cannot break assertions about these."""
         self.listeners: list[Callable[[Event], object]] = []
         """Functions that are called with each new event, but not for a repetition."""
+        self.repetition_listeners: list[Callable[[Event], object]] = []
+        """Functions that are called with an event each time that its count has grown by one."""
 
     def begin(self) -> None:
         """Delete all events and stalls, and measure the time of later events from now."""
         self._begun_s = self._now_s()
         self._recent_errors.clear()
+        self._repeats.clear()
         self.events.clear()
         self.stalls.clear()
 
@@ -97,14 +109,21 @@ class Timeline:
         """Add an event of the server at the address `node`. `diagnosis/event_kinds.py` lists the kinds.
 
         Repeated errors (same server, kind, command and error code) are merged into one event with a count.
-        Any event other than an error reply or a refused command of the primary ends the merging.
+        Any new event other than an error reply, a refused command or an eviction ends the merging.
         """
         if kind in _MERGED_KINDS:
             key = f"{kind} {fields['command']} {fields['code']}"
             self._add_error(node, key, kind, fields, is_reply=kind == "error_reply")
-        else:
+            return
+        series = self._repeats.note_event(node, kind, fields, self._now_s())
+        if series.line is not None:
+            self._repeat(series.line)
+            return
+        if kind != "key_evicted":
             self._recent_errors.clear()
-            self._append(node, kind, fields)
+        event = self._append(node, kind, fields)
+        if series.is_merging:
+            series.line = event
 
     def note(self, node: str, what: str) -> None:
         """Add an event of the server at `node` that has only the text `what`, and no other details."""
@@ -120,10 +139,17 @@ class Timeline:
     def _add_error(self, node: str, key: str, kind: str, fields: Fields, *, is_reply: bool) -> None:
         """Add an error event, or count a repetition if the node's recent errors include one with this key."""
         event = self._recent_errors.get((node, key))
-        if event is None:
-            self._recent_errors[node, key] = self._append(node, kind, fields, is_error=is_reply)
-        else:
-            event.count += 1
+        if event is not None:
+            self._repeat(event)
+            return
+        if len(self._recent_errors) >= _EVENTS_KEPT // 2:  # The first of them may be dropped soon.
+            self._recent_errors.clear()
+        self._recent_errors[node, key] = self._append(node, kind, fields, is_error=is_reply)
+
+    def _repeat(self, event: Event) -> None:
+        event.count += 1
+        for listener in self.repetition_listeners:
+            listener(event)
 
     def _append(self, node: str, kind: str, fields: Fields, *, is_error: bool = False) -> Event:
         """Create an event with truncated texts, store it, and pass it to the listeners."""
@@ -136,6 +162,7 @@ class Timeline:
         event.kind = cast(EventKind, kind)  # `text_of` has checked it
         event.fields = fields
         self.events.append(event)
+        self._repeats.note_line()
         for listener in self.listeners:
             listener(event)
         return event
@@ -182,6 +209,10 @@ class NodeObserver:
     def slots_crossed(self, keys: list[bytes]) -> None:
         """Remember the keys and their slots for the event of the CROSSSLOT error that follows."""
         self._cross_slot_fields = {"keys": format_keys_with_slots(pick_one_key_per_slot(keys))}
+
+    def key_evicted(self, key: bytes, policy: str) -> None:
+        """Record that this server has evicted a key."""
+        self._timeline.add(self._node, "key_evicted", policy=policy, key=word_text(key))
 
     def happened(self, kind: str, /, **fields: str | float) -> None:
         """Add an event of this server."""

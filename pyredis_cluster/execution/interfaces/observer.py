@@ -27,6 +27,9 @@ class Observer(Protocol):
     def slots_crossed(self, keys: list[bytes]) -> None:
         """Called with the keys of a request, just before `error_replied` with its CROSSSLOT error."""
 
+    def key_evicted(self, key: bytes, policy: str) -> None:
+        """Called for each key that `maxmemory-policy` evicts."""
+
     def sentinel_published(self, channel: str, message: str) -> None:
         """Called for each event that a sentinel logs as a notice or a warning."""
 

@@ -201,6 +201,8 @@ class Eviction:
         if keyspace.propagate is not None:
             keyspace.propagate(db.index, [deletion(lazily=is_lazy), key])
         db.notify(key, NOTIFY_EVICTED, b"evicted")
+        if self._server.observer is not None:
+            self._server.observer.key_evicted(key, self.evictor.policy)
         self._server.settle_alone()
         return True
 

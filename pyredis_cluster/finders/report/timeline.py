@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from copy import copy
 from typing import Final
 
 from pyredis_cluster.deployment.events.timeline import Event
+from pyredis_cluster.diagnosis.repeats import subject_of
 from pyredis_cluster.diagnosis.wording import counted
 
 _FIRST_LINES: Final = 14
@@ -29,10 +31,10 @@ def summarize_timeline(events: Sequence[Event]) -> list[str]:
     Minor events, such as the single steps of a sentinel failover, are left out. So is the middle of a long
     timeline.
     """
-    equal_events: dict[str, list[Event]] = {}
+    equal_events: dict[object, list[Event]] = {}
     for event in _since_last_faulted_request(events):
         if not _is_detail(event):
-            equal_events.setdefault(event.what, []).append(event)
+            equal_events.setdefault(subject_of(event.kind, event.fields) or event.what, []).append(event)
     lines = [_format_event_group(group) for group in equal_events.values()]
     hidden_count = len(lines) - _FIRST_LINES - _LAST_LINES
     if hidden_count <= 1:  # The notice would take a line, too.
@@ -55,9 +57,10 @@ def _is_detail(event: Event) -> bool:
 
 
 def _format_event_group(equal_events: list[Event]) -> str:
-    """Format the first of several equal events, with the number of other nodes that had it."""
-    first, *others = equal_events
-    other_nodes = {event.node for event in others} - {first.node}
+    """Format the first of several equal events, with its node's count and the number of other nodes."""
+    first = copy(equal_events[0])
+    first.count = sum(event.count for event in equal_events if event.node == first.node)
+    other_nodes = {event.node for event in equal_events} - {first.node}
     if other_nodes:
         return f"{first} (and {counted(len(other_nodes), 'more node')})"
     return str(first)

@@ -30,7 +30,7 @@ async def test_the_steps_of_a_cluster_failover_are_recorded_in_order() -> None:
             f"{witness.address} votes for a replica of {lost.address} in epoch 7",
             f"{replica.address} is a primary, epoch 7",
             f"{replica.address} owns slots 0-5460 now",
-            f"{lost.address} starts",
+            f"{lost.address} starts as Redis 7.2",
             f"{lost.address} is a replica of {replica.address}",
             f"{witness.address} hears {lost.address} again",
         ]
@@ -78,7 +78,7 @@ async def test_error_replies_faults_and_pauses_are_recorded() -> None:
         await client.read()
         events = server.events
         assert [event.what for event in events] == [
-            "starts",
+            "starts as Redis 7.2",
             "error to a client: INCRBY: ERR value is not an integer or out of range",
             "error to a client: unknown command: ERR unknown command 'NOSUCH', with args beginning with: ",
             f"fault {number} begins: reply error, argument BUSY later, commands get, times-left 1",
@@ -101,7 +101,7 @@ async def test_errors_for_optional_handshake_commands_are_not_recorded(version: 
         await client.call("CLIENT", "SETINFO", "LIB-NAME", "redis-py")
         async with server.client() as other:
             await other.ping()
-        assert [event.what for event in server.events] == ["starts"]
+        assert [event.what for event in server.events] == [f"starts as Redis {version}"]
 
 
 async def test_closing_a_client_at_its_output_limit_is_recorded() -> None:

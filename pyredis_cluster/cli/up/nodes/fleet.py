@@ -286,9 +286,10 @@ class Fleet(NodeHost[Any]):
                     stack.enter_context(node.keeping_process())
             return await self.perform(operation, arguments)
 
-    def note(self, event: Event) -> None:
-        """Add an event to the timeline. With --processes, each node's process calls this remotely."""
-        self.timeline.add(event.node, event.kind, **event.fields)
+    def note(self, event: Event, times: int = 1) -> None:
+        """Add an event `times` times. With --processes, each node's process calls this remotely."""
+        for _ in range(times):
+            self.timeline.add(event.node, event.kind, **event.fields)
 
     def discard_cut(self, port: int, trouble: WireTrouble) -> None:
         """Note that the node on `port` has healed a fault of a partition. Its process calls this remotely."""
@@ -417,6 +418,7 @@ class Fleet(NodeHost[Any]):
         self.keeps_running = False
         self.deployment.end()
         self.timeline.listeners.clear()
+        self.timeline.repetition_listeners.clear()
         self._close_control()
         self._stop_all(signal_name, force)
 

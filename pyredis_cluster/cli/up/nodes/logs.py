@@ -5,10 +5,12 @@ from __future__ import annotations
 import contextlib
 import re
 import sys
+import time
 from collections import deque
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.diagnosis.repeats import SEPARATE_LINES, Repeats, is_worth_printing, with_count
 from pyredis_cluster.printable import printable
 from pyredis_cluster.server.log import WARNING, Log, SystemLogger
 from pyredis_cluster.server.process import Syslog
@@ -26,6 +28,32 @@ _FAILOVER_WARNING: Final = re.compile(
     rb"|Failed to read response from the server|Master did not re)"
 )
 """Matches the warnings that every failover causes. The timeline shows these events better."""
+_NUMBER: Final = re.compile(rb"\d+")
+
+
+class WarningFilter:
+    """Shortens a node's warnings, so that they do not bury the events that are printed between them."""
+
+    def __init__(self) -> None:
+        self._repeats: Repeats[None] = Repeats(capacity=0)
+
+    def shorten(self, line: bytes, now_s: float) -> bytes:
+        """Return the text to print for a log line, which may be nothing.
+
+        A warning that repeats, even with other numbers, is printed ten times. After that, it is printed only
+        with a count of 100, 1,000 and so on.
+        """
+        if _FAILOVER_WARNING.search(line):
+            return b""
+        _, is_warning, message = line.partition(b" # ")
+        if not is_warning:
+            return line
+        count = self._repeats.note(_NUMBER.sub(b"", message), now_s).length
+        if count <= SEPARATE_LINES:
+            return line
+        if is_worth_printing(count):
+            return line.rstrip() + with_count("", count).encode() + b"\n"
+        return b""
 
 
 class LogBuffer:
@@ -100,9 +128,12 @@ def start_log(config: Config, node: NodePlan, lines: LogBuffer, clock: ServerClo
     """
     # All nodes have the same process id, so each log line starts with the port of its node.
     prefix = b"%d " % node.port
+    warning_filter = WarningFilter()
 
     def write(line: bytes) -> None:
-        if config.text("loglevel") != "warning" or not _FAILOVER_WARNING.search(line):
+        if config.text("loglevel") == "warning":
+            line = warning_filter.shorten(line, time.monotonic())
+        if line:
             lines.write(prefix + line)
 
     log = Log(clock or SystemClock(), write)

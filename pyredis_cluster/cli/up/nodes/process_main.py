@@ -18,6 +18,7 @@ from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.nodes.up_server import choose_server_class
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.deployment.control.requests import ControlRequests
+from pyredis_cluster.deployment.events.forwarding import Forwarder
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.processes.channel import Channel
 from pyredis_cluster.deployment.shared_ports import open_or_borrow
@@ -61,7 +62,7 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
     if is_joining:  # The other nodes are already running, so there is no need to withhold the log.
         node.release_output()
     channel = Channel(loop, incoming, outgoing, node, lambda: "`up` has ended")
-    timeline.listeners.append(lambda event: channel.tell(Fleet.note, event))
+    Forwarder(timeline, loop.call_later, partial(channel.tell, Fleet.note))
     node.cuts.on_healed = lambda trouble: channel.tell(Fleet.discard_cut, node.port, trouble)
     network = Network(loop)
     note_loan = partial(channel.tell, Fleet.note_loan, node.port)
