@@ -68,7 +68,7 @@ class FullSync:
         self.unserved_ports: set[int] = set()
         """The ports of the replicas whose latest full sync failed, as their RDB version is too old."""
         self._just_served: dict[str, Kind] = {}
-        """The replicas whose snapshot began since the last cron tick, by name, with the kind of its job.
+        """The replicas with an unacknowledged snapshot from this cron tick, and the kind of its job.
 
         Redis notices the end of a child process only at a tick, which limits a replica that fails again and
         again to `hz` attempts a second. We make only such a replica wait, so that other syncs stay quick.
@@ -310,6 +310,8 @@ class FullSync:
 
     def has_taken_all(self, output: ReplicaOutput) -> None:
         """Record that a replica has the whole snapshot, as its REPLCONF ACK has just proved."""
+        if self._just_served:
+            self._just_served.pop(output.replica.name, None)
         if self._diskless is not None and output in self._diskless.outputs:
             self._diskless.acknowledged(output)
 

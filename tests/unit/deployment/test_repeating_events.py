@@ -11,6 +11,7 @@ from pyredis_cluster import SentinelGroup, Server, virtual_time
 from pyredis_cluster.cli.up.nodes.logs import WarningFilter
 from pyredis_cluster.deployment.events.forwarding import Forwarder
 from pyredis_cluster.deployment.events.timeline import Timeline, kept_events
+from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.diagnosis.timeline import TextTimeline
 from pyredis_cluster.finders.report.timeline import summarize_timeline
 
@@ -174,3 +175,18 @@ async def test_a_replica_that_refuses_the_rdb_version_retries_once_per_cron_tick
         assert 29 <= totals(group.events)[replica.address, "full_sync_began"] - before <= 31
         assert [event.what for event in primary.events][-2:] == ["is stopped", "starts as Redis 8.6"]
         assert len(replica.events) <= 12
+
+
+@pytest.mark.level(2)
+async def test_a_successful_sync_can_be_repeated_while_the_clock_is_frozen():
+    async with SentinelGroup(sentinels=0, replicas=1) as group:
+        primary, (replica,) = group.primary, group.replicas
+        group.clock.freeze()
+        for _ in range(3):
+            replica.run("REPLICAOF", "NO", "ONE")
+            replica.run("REPLICAOF", primary.host, primary.port)
+            primary.run("INCR", "round")
+            await until(lambda: replica.run("GET", "round") == primary.run("GET", "round"), 30, "a sync")
+            # This write reaches the replica only after the primary has its acknowledgement.
+            primary.run("INCR", "round")
+            await until(lambda: replica.run("GET", "round") == primary.run("GET", "round"), 30, "the stream")
