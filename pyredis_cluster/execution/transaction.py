@@ -37,6 +37,9 @@ class Transaction:
         self._counted = 0
         """The number of queued requests that `count_memory` has added to the server's tally."""
         self._counted_bytes = 0
+        self._summed = 0
+        """The number of queued requests that `queued_bytes` has already added up."""
+        self._summed_bytes = 0
         self.is_doomed = False
         self.execution: Execution | None = None
         """The execution of the transaction, after EXEC."""
@@ -101,8 +104,13 @@ class Transaction:
 
     @property
     def queued_bytes(self) -> int:
-        """The size of the queued arguments with Redis's overhead for them."""
-        return sum(8 * len(argv) + sum(map(len, argv)) for _, argv in self.kept_requests)
+        """The size of the queued arguments with Redis's overhead for them. Amortised O(1)."""
+        if not self.kept_requests:
+            return 0
+        for _, argv in self.requests[self._summed :]:
+            self._summed_bytes += 8 * len(argv) + sum(map(len, argv))
+        self._summed = len(self.requests)
+        return self._summed_bytes
 
     def discard(self) -> None:
         """End the transaction without running it, and forget the watched keys."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable
 
@@ -84,10 +85,10 @@ def test_each_command_that_was_used_has_a_histogram():
     assert_same_growth(sending([(name, "key") for name in names.split()]))
 
 
-def until_info_has(observer: RawClient, text: bytes) -> None:
+def until_info_has(observer: RawClient, pattern: bytes) -> None:
     deadline = time.monotonic() + 30
-    while text not in observer.call("INFO", "clients") + observer.call("CLIENT", "LIST"):
-        assert time.monotonic() < deadline, text
+    while not re.search(pattern, observer.call("INFO", "clients") + observer.call("CLIENT", "LIST")):
+        assert time.monotonic() < deadline, pattern
 
 
 @pytest.mark.level(3)
@@ -106,6 +107,15 @@ def test_the_keys_of_a_blocked_client_count():
         until_info_has(observer, b"blocked_clients:1")
 
     assert_same_growth(block)
+
+
+@pytest.mark.level(3)
+def test_an_unfinished_request_counts():
+    def begin(client, observer):
+        client.send_bytes(encode(("SET", "key", "x" * 2_000_000))[:-10])
+        until_info_has(observer, rb"qbuf=(19999|20000)")
+
+    assert_same_growth(begin)
 
 
 @pytest.mark.level(3)

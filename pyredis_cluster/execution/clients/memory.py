@@ -65,7 +65,7 @@ class ClientMemory(NamedTuple):
 
 
 def client_memory(session: Session) -> ClientMemory:
-    """Measure the memory of a client. O(unsent replies + queued requests)."""
+    """Measure the memory of a client. O(unsent replies + tracked prefixes)."""
     buffers = session.buffers
     argv = _held_request(session)
     query_bytes = _query_bytes(session, argv)

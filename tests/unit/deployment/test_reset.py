@@ -14,6 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
+from tests.support.memory_growth import GROWTHS, words
 
 CHANGES = [
     line.split("|")
@@ -138,3 +139,17 @@ def test_a_single_server_imports_no_cluster_or_sentinel_modules():
     loaded = subprocess.check_output([sys.executable, "-c", script], text=True).split()
     spared = r"pyredis_cluster(?!\.config).*\.(cluster|sentinel|maintenance|program_loop|rdb\.reader)\b"
     assert [name for name in loaded if re.match(spared, name)] == []
+
+
+def test_a_reset_releases_the_memory_of_scripts_users_and_logs():
+    with Server() as server:
+        before = server.client().info("memory")["used_memory"]
+        for name in ("scripts", "functions", "users", "slow log", "acl log"):
+            growth = GROWTHS[name]
+            pipeline = server.client().pipeline(transaction=False)
+            for request in (*growth.prepare, *map(growth.request, words(20, 20_000))):
+                pipeline.execute_command(*request)
+            pipeline.execute(raise_on_error=False)
+        assert server.client().info("memory")["used_memory"] > before + 1_600_000
+        server.reset()
+        assert server.client().info("memory")["used_memory"] < before + 200_000

@@ -17,6 +17,7 @@ from pyredis_cluster.cluster.messages import Extensions, Gossip, Header, Publish
 from pyredis_cluster.cluster.ready import SlotsLost
 from pyredis_cluster.cluster.topology import links
 from pyredis_cluster.cluster.wire import MessageType
+from pyredis_cluster.execution.memory.report import used_bytes
 from pyredis_cluster.server.cluster.driver import ClusterStartError
 from pyredis_cluster.server.cluster.effects import carry_out
 from pyredis_cluster.server.net.listeners import ListenError
@@ -338,6 +339,18 @@ async def test_memory_of_links_includes_messages_of_a_transaction(make: NodeFact
         for text in one.run("EXEC")
     )
     assert after > before + 10_000
+
+
+@pytest.mark.level(2)
+async def test_messages_for_other_nodes_count_towards_the_memory_limit(make: NodeFactory) -> None:
+    one, _ = await pair(make)
+    one.run("CONFIG", "SET", "maxmemory", "100mb")
+    state = one.server.state
+    before = used_bytes(state)
+    state.pubsub.broadcast(b"ch", bytes(500_000), sharded=False)
+    state.eviction.refresh()
+    assert used_bytes(state) > before + 400_000
+    assert state.eviction.used_bytes() > before + 400_000
 
 
 @pytest.mark.level(2)
