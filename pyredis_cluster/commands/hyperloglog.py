@@ -63,6 +63,7 @@ def pfadd(call: Call, argv: list[bytes]) -> Reply:
         raise _NOT_ONE
     changes += hll.add(value.editable(), argv[2:], db.keyspace.limits.hll_sparse_max_bytes)
     if not changes:
+        db.resized(argv[1])
         return 0
     hll.invalidate(value.editable())
     db.changed(argv[1], NOTIFY_STRING, b"pfadd", changes)
@@ -172,6 +173,7 @@ def pfdebug(call: Call, argv: list[bytes]) -> Reply:
     if value is None:
         raise _NO_KEY
     data = value.editable()
+    db.resized(argv[2])
     is_sparse = hll.is_sparse(data)
     subcommand = argv[1].lower()
     if subcommand == b"encoding":
@@ -185,6 +187,7 @@ def pfdebug(call: Call, argv: list[bytes]) -> Reply:
     if is_sparse:
         hll.make_dense(data)
         db.keyspace.dirty += 1
+        db.resized(argv[2])
     return list(hll.registers(data)) if subcommand == b"getreg" else int(is_sparse)
 
 

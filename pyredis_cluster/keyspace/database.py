@@ -71,7 +71,6 @@ class Database:
         "index",
         "key_order",
         "keyspace",
-        "measured_lengths",
         "size_counts",
         "sizes",
         "slot_keys",
@@ -100,8 +99,7 @@ class Database:
         self.had_field_times = False
         """False if no hash here has expiry times for fields. If True, the values must be searched for one."""
         self.sizes: KeyTable[int] = {}
-        self.measured_lengths: KeyTable[int] = {}
-        """For `MemoryLedger`: the size of each key, and each container's length when it was last measured."""
+        """The size of each key, for `MemoryLedger`."""
         self.size_counts: SizeCounts | None = None
         """The histograms of INFO keysizes, once they were requested for many keys."""
         self.unsaved: dict[bytes, Value | None] | FrozenTable[Value] | None = None
@@ -309,10 +307,7 @@ class Database:
         if self.keyspace.chores is None or not isinstance(self.values, dict):
             return
         self.values = SplitTable(self.values)
-        self.sizes, self.measured_lengths = (
-            self._like_values(self.sizes),
-            self._like_values(self.measured_lengths),
-        )
+        self.sizes = self._like_values(self.sizes)
         index = self._scan_index
         walk = index.walk if isinstance(index, ScanIndex) else index
         self._scan_index = SplitIndex(self.values, walk) if isinstance(walk, Walk) else None
@@ -322,8 +317,8 @@ class Database:
         return SplitTable(table) if isinstance(table, dict) and isinstance(self.values, SplitTable) else table
 
     def forget_sizes(self) -> None:
-        """Empty `sizes` and `measured_lengths`."""
-        self.sizes, self.measured_lengths = self._like_values({}), self._like_values({})
+        """Empty `sizes`."""
+        self.sizes = self._like_values({})
 
     def forget_caches(self) -> None:
         """Drop the sizes and the index for SCAN, which a database that was just loaded does not have."""
@@ -457,6 +452,11 @@ class Database:
         if observer is not None:
             observer(self, key, event_class, event)
 
+    def resized(self, key: bytes) -> None:
+        """Update the memory of `key` after a change that publishes no event: XACK, or a new encoding."""
+        if self.keyspace.ledger is not None:
+            self.keyspace.ledger.note(self, key)
+
     def notify_fields(self, key: bytes, event: bytes, fields: Sequence[bytes]) -> None:
         """Publish the fields that the event of a hash concerns. Call this right after the event itself."""
         if (observer := self.keyspace.field_observer) is not None:
@@ -482,7 +482,7 @@ class Database:
         self.expires = {}
         self.deadlines = []
         self.had_field_times = False
-        self.sizes, self.measured_lengths = {}, {}
+        self.sizes = {}
         self.size_counts = self.key_order = None
         self._scan_index = None
         self._replaced()
@@ -496,7 +496,7 @@ class Database:
         """Delete all keys as `clear` does, but free their memory later if there are many (FLUSHALL ASYNC)."""
         chores = self.keyspace.chores
         if chores is not None and len(self.values) >= MANY_KEYS:
-            chores.add(freeing_tables([self.values, self.expires, self.sizes, self.measured_lengths]))
+            chores.add(freeing_tables([self.values, self.expires, self.sizes]))
             chores.add(freeing(self.deadlines, *filter(None, self.slot_keys or ())))
             if self._scan_index is not None:
                 chores.add(freeing(*self._scan_index.tables()))

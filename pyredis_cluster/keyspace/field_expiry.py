@@ -78,6 +78,7 @@ class TimedDatabase(Database):
             value = self.values[key] = TimedHash.from_hash(value)
             self.had_field_times = True
             self._start_expiring(value)
+            self.resized(key)
         return value
 
     def _start_expiring(self, value: TimedHash) -> None:

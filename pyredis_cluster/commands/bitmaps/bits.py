@@ -63,6 +63,7 @@ def reach(call: Call, key: bytes, last_bit: int, *, only_last: bool = False) -> 
     data = value.editable()
     missing = length - len(data)
     if missing <= 0:
+        db.resized(key)
         return data, False
     data.extend(bytes(missing))
     return data, True
@@ -167,6 +168,7 @@ def bitcount(call: Call, argv: list[bytes]) -> Reply:
         return 0
     if len(value.data) >= COUNTED_BYTES and type(value.data) is not CountedBits:
         value.data = CountedBits(value.data)
+        call.db.resized(argv[1])
     return count_bits(value.data, first, last)
 
 

@@ -85,7 +85,7 @@ def _set_fields(call: Call, argv: list[bytes], count: int) -> int:
     if count == 4:
         field = argv[2]
         data = argv[3]
-        if field in value.fields and len(data) <= limits.hash_max_listpack_value:
+        if field in value.fields and len(data) <= limits.hash_max_listpack_value and value.tally is None:
             value.fields[field] = data
             db.changed(key, NOTIFY_HASH, b"hset")
             if call.keyspace.field_observer is not None:

@@ -218,6 +218,7 @@ def _sorted(call: Call, key: bytes, options: _Options) -> list[bytes | None]:
         # Like Redis, encode the sorted set as a skip list from now on. OBJECT ENCODING shows that.
         db.prepare_change(key, value)
         value.is_listpack = False
+        db.resized(key)
     if (
         not options.is_sorted
         and isinstance(value, Set)

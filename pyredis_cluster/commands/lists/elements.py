@@ -135,6 +135,7 @@ def lset(call: Call, argv: list[bytes], *, truncates_index: bool = True) -> Repl
     if index < 0:
         index += length
     if not 0 <= index < length:
+        db.resized(argv[1])
         raise INDEX_OUT_OF_RANGE
     value.set(index, argv[3])
     value.shrink(fill)
@@ -173,6 +174,7 @@ def linsert(call: Call, argv: list[bytes]) -> Reply:
         return 0
     value.make_room(argv[4:], db.keyspace.limits.list_max_listpack_size)
     if not value.insert(argv[3], argv[4], before=where == b"before"):
+        db.resized(argv[1])
         return -1
     db.changed(argv[1], NOTIFY_LIST, b"linsert")
     return len(value)

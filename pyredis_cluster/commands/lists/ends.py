@@ -33,6 +33,7 @@ def elements_removed(call: Call, key: bytes, value: List, event: bytes, count: i
         db.delete_if_empty(key, value)
     elif value.quicklist is not None:
         value.shrink(db.keyspace.limits.list_max_listpack_size)
+        db.resized(key)
 
 
 @lists.command(

@@ -51,6 +51,8 @@ def sadd(call: Call, argv: list[bytes]) -> Reply:
     added = len(value.members) - before
     if added:
         db.changed(key, NOTIFY_SET, b"sadd", added)
+    else:
+        db.resized(key)
     return added
 
 

@@ -128,6 +128,7 @@ def add_members(call: Call, key: bytes, scores: list[float], members: list[bytes
         db.add(key, value)
     elif value.is_listpack:
         value.expect(len(members), limits)
+        db.resized(key)
     added = changed = 0
     score: float | None = None
     known = value.scores

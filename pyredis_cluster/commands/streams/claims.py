@@ -241,6 +241,7 @@ def xclaim(call: Call, argv: list[bytes]) -> Reply:
     if is_last_id_new:
         propagate_last_id(call, key, argv[2], group)
         call.keyspace.dirty += 1
+    call.db.resized(key)
     call.propagate_nothing()
     return found
 
@@ -325,6 +326,7 @@ def xautoclaim(call: Call, argv: list[bytes]) -> Reply:
         call.keyspace.dirty += 1
         if len(found) + len(deleted) == count:
             break
+    call.db.resized(key)
     next_entry = next(pending, None)
     call.propagate_nothing()
     return [id_text(MIN_ID if next_entry is None else next_entry[0]), found, deleted]

@@ -91,6 +91,8 @@ def xdelex(call: Call, argv: list[bytes]) -> Reply:
     results = [_delete(call, stream, entry_id, policy) for entry_id in ids]
     if _DELETED in results:
         call.db.changed(argv[1], NOTIFY_STREAM, b"xdel", results.count(_DELETED))
+    else:
+        call.db.resized(argv[1])
     return results
 
 
@@ -127,4 +129,5 @@ def xackdel(call: Call, argv: list[bytes]) -> Reply:
         call.db.changed(argv[1], NOTIFY_STREAM, b"xdel", acknowledged)
     else:
         call.keyspace.dirty += acknowledged
+        call.db.resized(argv[1])
     return results

@@ -37,7 +37,8 @@ def consumer_of(call: Call, key: bytes, group: StreamGroup, name: bytes) -> Stre
     """Return the consumer `name` of `group`, creating it if necessary, and update its last-seen time."""
     consumer = group.consumers.get(name)
     if consumer is None:
-        consumer = group.consumers[name] = StreamConsumer(name, call.now_ms)
+        consumer = StreamConsumer(name, call.now_ms)
+        group.add_consumer(consumer)
         call.db.changed(key, GROUP_EVENT, b"xgroup-createconsumer")
     else:
         consumer.seen_ms = call.now_ms
@@ -123,7 +124,7 @@ def xgroup_create(call: Call, argv: list[bytes]) -> Reply:
         call.server.watches.touch(call.db.index, key)
     if name in stream.groups:
         raise _GROUP_EXISTS
-    stream.groups[name] = StreamGroup(last_id, entries_read)
+    stream.add_group(name, StreamGroup(last_id, entries_read))
     call.db.changed(key, GROUP_EVENT, b"xgroup-create")
     return OK
 
@@ -199,7 +200,7 @@ def xgroup_destroy(call: Call, argv: list[bytes]) -> Reply:
     1 if the group was deleted, 0 if there is no such group. Raises an error if there is no stream.
     """
     stream = _stream(call, argv[2])
-    if stream.groups.pop(argv[3], None) is None:
+    if not stream.remove_group(argv[3]):
         return 0
     call.db.changed(argv[2], GROUP_EVENT, b"xgroup-destroy")
     # Clients that wait for entries of the deleted group now get an error.
@@ -309,6 +310,8 @@ def xack(call: Call, argv: list[bytes]) -> Reply:
     else:
         acknowledged = sum(map(group.forget, [parse_id(text) for text in argv[3:]]))
     call.keyspace.dirty += acknowledged
+    if call.keyspace.ledger is not None:
+        call.db.resized(argv[1])
     return acknowledged
 
 

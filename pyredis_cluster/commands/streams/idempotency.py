@@ -119,6 +119,7 @@ def xadd_once(call: Call, argv: list[bytes]) -> Reply:
     if stream is not None:
         producers = _producers(stream)
         known = producers.find(options.producer, message, call.now_ms)
+        call.db.resized(argv[1])
         # In a replicated XADD or one from the AOF, the id `*` marks a duplicate, and an explicit id a new
         # message. Trust that mark, because this server may forget message ids at a different time than the
         # primary did.
@@ -130,6 +131,7 @@ def xadd_once(call: Call, argv: list[bytes]) -> Reply:
     added = add_entry(call, argv, options, entry)
     if isinstance(added, bytes):
         _producers(call.db.peek(argv[1])).record(options.producer, message, parse_id(added))
+        call.db.resized(argv[1])
     return added
 
 
@@ -164,7 +166,8 @@ def xcfgset(call: Call, argv: list[bytes]) -> Reply:
     )
     if settings != (producers.duration_s, producers.max_size):
         producers.duration_s, producers.max_size = settings
-        producers.messages.clear()
+        producers.clear()
+        call.db.resized(argv[1])
         call.keyspace.dirty += 1
     return OK
 
@@ -215,7 +218,8 @@ def xidmprecord(call: Call, argv: list[bytes]) -> Reply:
     if known is None:
         producers.record(producer, message, entry_id)
         call.keyspace.dirty += 1
-    elif known != entry_id:
+    call.db.resized(key)
+    if known not in (None, entry_id):
         raise _OTHER_ENTRY
     return OK
 
@@ -225,6 +229,7 @@ def _showing_producers(handler: HandlerOf[dict[str, Reply]], call: Call, argv: l
     facts = handler(call, argv)
     producers = _producers(call.db.peek(argv[2]))
     producers.expire(call.now_ms)
+    call.db.resized(argv[2])
     fields = list(facts.items())
     at = list(facts).index("recorded-first-entry-id") + 1
     fields[at:at] = [

@@ -201,6 +201,8 @@ def xreadgroup(
         elif entries := (read or read_new)(call, rules, options, key, stream, group, consumer):
             found.append((key, entries))
             keyspace.dirty += 1
+        if keyspace.ledger is not None:
+            call.db.resized(key)
         if is_new and rules.propagates_consumers and (options.is_acknowledged or not consumer.pending):
             call.propagate(b"XGROUP", b"CREATECONSUMER", key, options.group, options.consumer)
     if keyspace.propagate is not None:

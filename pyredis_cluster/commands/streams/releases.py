@@ -93,6 +93,7 @@ def xnack(call: Call, argv: list[bytes]) -> Reply:
         released += 1
     if released:
         call.keyspace.dirty += released
+        call.db.resized(argv[1])
         call.signal_ready(argv[1])
     return released
 

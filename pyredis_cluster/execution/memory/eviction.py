@@ -75,10 +75,12 @@ class Eviction:
             self._exceeded_since_ns = self._server.monotonic_ns()
 
     def set_limit(self, maxmemory: int) -> None:
-        """Set the limit in bytes; 0 means no limit. O(keys) if there was none before."""
+        """Set the limit in bytes; 0 means no limit. O(data) if there was none before, or is none now."""
         server, keyspace = self._server, self._keyspace
         server.maxmemory = maxmemory
         if not maxmemory:
+            if keyspace.ledger is not None:
+                keyspace.ledger.close()
             keyspace.ledger = None
             server.tally.on_change = None
             server.set_gate(GATE_MAXMEMORY, False)
@@ -94,7 +96,7 @@ class Eviction:
         server.observers_changed()
 
     def count_anew(self) -> None:
-        """Measure all data again after a data set was loaded, since loading does not count it. O(keys)."""
+        """Measure all data again after a data set was loaded, since loading does not count it. O(data)."""
         self._keyspace.ledger = MemoryLedger(self._keyspace, self._come_near)
         self._set_alarm()
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, Self
 
 from pyredis_cluster.keyspace.types.array_layout import ArrayLayout
 from pyredis_cluster.keyspace.types.order import Order, PlainOrder, has_outgrown, ordered
-from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.keyspace.types.value import Container
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.limits import EncodingLimits
@@ -21,7 +21,7 @@ _READ_AHEAD = 256
 _HEADER_BYTES = 64
 
 
-class Array(Value):
+class Array(Container[bytes]):
     """An array. Read `elements` freely, but change it only with the methods, which take O(log n)."""
 
     __slots__ = ("_order", "cursor", "elements", "layout")
@@ -29,6 +29,7 @@ class Array(Value):
     type_name = b"array"
 
     def __init__(self, slice_size: int) -> None:
+        self.tally = None
         self.elements: dict[int, bytes] = {}
         self.cursor = 0
         """The index that ARINSERT writes next; above MAX_INDEX if there is none left."""
@@ -46,6 +47,10 @@ class Array(Value):
     def set(self, index: int, element: bytes, limits: EncodingLimits) -> bool:
         """Store an element. Returns whether its place was empty."""
         is_new = index not in self.elements
+        if self.tally is not None:
+            if not is_new:
+                self.tally.remove(self.elements[index])
+            self.tally.add(element)
         self.elements[index] = element
         if is_new:
             self._order.add(index)
@@ -56,8 +61,11 @@ class Array(Value):
 
     def delete(self, index: int, limits: EncodingLimits) -> bool:
         """Delete an element. Returns whether there was one."""
-        if self.elements.pop(index, None) is None:
+        element = self.elements.pop(index, None)
+        if element is None:
             return False
+        if self.tally is not None:
+            self.tally.remove(element)
         self._order.remove(index)
         self.layout.removed(index, self._order, limits)
         return True
@@ -81,6 +89,7 @@ class Array(Value):
     def restart(self, elements: list[bytes], limits: EncodingLimits) -> None:
         """Replace all elements by these, from index 0 on, and put the cursor behind them."""
         self.elements, self._order = {}, PlainOrder()
+        self.tally = None
         self.layout = ArrayLayout(limits.array_slice_size)
         for index, element in enumerate(elements):
             self.set(index, element, limits)
@@ -96,6 +105,14 @@ class Array(Value):
         return made
 
     def memory_bytes(self, samples: int = 5) -> int:
-        lengths = list(map(len, islice(self.elements.values(), samples or None)))
-        outside = sum(length + 8 for length in lengths if length > INLINE_BYTES)
-        return _HEADER_BYTES + self.layout.memory_bytes() + outside * len(self) // max(len(lengths), 1)
+        sizes = list(map(_outside_bytes, islice(self.elements.values(), samples or None)))
+        return _HEADER_BYTES + self.layout.memory_bytes() + sum(sizes) * len(self) // max(len(sizes), 1)
+
+    def counted_bytes(self) -> int:
+        outside = self._sum_of(_outside_bytes, self.elements.values())
+        return _HEADER_BYTES + self.layout.memory_bytes() + outside
+
+
+def _outside_bytes(element: bytes) -> int:
+    """The bytes that an element needs besides its place in a slice."""
+    return len(element) + 8 if len(element) > INLINE_BYTES else 0

@@ -3,17 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from itertools import islice
+from itertools import chain, islice
 from typing import Self
 
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.scan_index import ScanIndex
-from pyredis_cluster.keyspace.types.sizes import OBJECT_BYTES, listpack_bytes, string_bytes, table_bytes
-from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.keyspace.types.listpack import entry_bytes
+from pyredis_cluster.keyspace.types.sizes import (
+    OBJECT_BYTES,
+    allocated_listpack_bytes,
+    listpack_bytes,
+    string_bytes,
+    table_bytes,
+)
+from pyredis_cluster.keyspace.types.value import Container
 from pyredis_cluster.system import Random
 
 
-class Hash(Value):
+class Hash(Container[bytes]):
     """A hash. `fields` are in insertion order, which is also the order of a listpack.
 
     `is_table` is true once the hash has exceeded the limits of a listpack; it never becomes a listpack again.
@@ -27,6 +34,7 @@ class Hash(Value):
 
     def __init__(self) -> None:
         self.lru = 0
+        self.tally = None
         self.fields: dict[bytes, bytes] = {}
         self.is_table = False
         self._index: ScanIndex | None = None
@@ -76,6 +84,10 @@ class Hash(Value):
     def set(self, field: bytes, value: bytes, limits: EncodingLimits) -> bool:
         """Set a field. Returns whether it is new. O(1)."""
         fields = self.fields
+        if self.tally is not None:
+            if field in fields:
+                self.tally.remove(field, fields[field])
+            self.tally.add(field, value)
         if self.is_table:
             is_new = field not in fields
             fields[field] = value
@@ -94,8 +106,11 @@ class Hash(Value):
 
     def delete(self, field: bytes) -> bool:
         """Remove a field. Returns whether it existed. O(1)."""
-        if self.fields.pop(field, None) is None:
+        value = self.fields.pop(field, None)
+        if value is None:
             return False
+        if self.tally is not None:
+            self.tally.remove(field, value)
         if self._index is not None:
             self._index.discard(field)
         return True
@@ -159,6 +174,13 @@ class Hash(Value):
         sampled = list(islice(fields.items(), samples or None))
         strings = sum(string_bytes(field) + string_bytes(value) for field, value in sampled)
         return OBJECT_BYTES + table_bytes(len(fields)) + strings * len(fields) // max(len(sampled), 1)
+
+    def counted_bytes(self) -> int:
+        """The bytes that Redis would allocate for the listpack or the table. Amortised O(1)."""
+        strings = chain(self.fields, self.fields.values())
+        if self.is_table:
+            return OBJECT_BYTES + table_bytes(len(self.fields)) + self._sum_of(string_bytes, strings)
+        return OBJECT_BYTES + allocated_listpack_bytes(self._sum_of(entry_bytes, strings))
 
     def _check(self, limits: EncodingLimits | None = None) -> None:
         """Assert that the hash is in a valid state.

@@ -10,11 +10,15 @@ from typing import Self
 from pyredis_cluster.keyspace.types.listpack import EMPTY_LISTPACK_BYTES, entries_bytes, entry_bytes
 from pyredis_cluster.keyspace.types.plain_nodes import ListFill, PlainNode, PlainQuicklist, quicklist_for
 from pyredis_cluster.keyspace.types.quicklist import Quicklist, exceeds_node, node_limits
-from pyredis_cluster.keyspace.types.sizes import OBJECT_BYTES
-from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.keyspace.types.sizes import OBJECT_BYTES, allocated_bytes
+from pyredis_cluster.keyspace.types.value import Container
 
 _QUICKLIST_BYTES = 40
 _NODE_BYTES = 32
+_ALLOCATED_NODE_BYTES = 56
+"""A quicklist node with the header of its listpack, as they are allocated."""
+_ROUNDING_SHARE = 16
+"""The allocator rounds the listpacks of nodes up. On average, this adds one byte for that many."""
 
 _MAX_PENDING = 256
 """Maximum number of pushed elements that are not yet counted in the quicklist's node sizes.
@@ -29,7 +33,7 @@ If the other has at most this many elements, `pop(0)` on it is cheaper than reba
 """
 
 
-class List(Value):
+class List(Container[bytes]):
     """A list of byte strings.
 
     The elements are in two Python lists, the first of them reversed. So pushing and popping at both ends is
@@ -48,6 +52,7 @@ class List(Value):
 
     def __init__(self) -> None:
         self.lru = 0
+        self.tally = None
         self._head: list[bytes] = []
         self._tail: list[bytes] = []
         self._bytes = EMPTY_LISTPACK_BYTES
@@ -169,6 +174,16 @@ class List(Value):
         node_bytes = _NODE_BYTES + sum(sampled) // max(len(sampled), 1)
         return OBJECT_BYTES + _QUICKLIST_BYTES + len(nodes) * node_bytes
 
+    def counted_bytes(self) -> int:
+        """The bytes that Redis would allocate for the list, if its nodes were full. Amortised O(1)."""
+        if self._quicklist is None:
+            return OBJECT_BYTES + allocated_bytes(self._bytes)
+        size = self._sum_of(entry_bytes, self)
+        size_limit, count_limit = node_limits(self._quicklist.fill)
+        nodes = 1 + max(size // size_limit, len(self) // count_limit)
+        listpacks = size + size // _ROUNDING_SHARE
+        return OBJECT_BYTES + _QUICKLIST_BYTES + nodes * _ALLOCATED_NODE_BYTES + listpacks
+
     def change_plain_bytes(self, plain_bytes: int) -> None:
         """From now on, put each new element of at least `plain_bytes` into a node of its own."""
         quicklist = self.quicklist
@@ -181,6 +196,8 @@ class List(Value):
 
         Returns the new length.
         """
+        if self.tally is not None:
+            self.tally.add(*elements)
         pending = self._pending
         head = self._head
         if self._quicklist is None or not 0 <= pending < _MAX_PENDING:
@@ -197,6 +214,8 @@ class List(Value):
 
     def push_tail(self, elements: list[bytes], fill: int) -> int:
         """Push elements to the tail one by one. Returns the new length. O(pushed)."""
+        if self.tally is not None:
+            self.tally.add(*elements)
         pending = self._pending
         tail = self._tail
         if self._quicklist is None or not -_MAX_PENDING < pending <= 0:
@@ -218,6 +237,8 @@ class List(Value):
             return self.push_head([element], fill)
         head = self._head
         head.append(element)
+        if self.tally is not None:
+            self.tally.add(element)
         self._pending = pending + 1
         return len(head) + len(self._tail)
 
@@ -228,6 +249,8 @@ class List(Value):
             return self.push_tail([element], fill)
         tail = self._tail
         tail.append(element)
+        if self.tally is not None:
+            self.tally.add(element)
         self._pending = pending - 1
         return len(tail) + len(self._head)
 
@@ -252,6 +275,8 @@ class List(Value):
             self._bytes -= entry_bytes(element)
         else:
             quicklist.pop_head(element)
+        if self.tally is not None:
+            self.tally.remove(element)
         return element
 
     def pop_tail(self) -> bytes:
@@ -275,6 +300,8 @@ class List(Value):
             self._bytes -= entry_bytes(element)
         else:
             quicklist.pop_tail(element)
+        if self.tally is not None:
+            self.tally.remove(element)
         return element
 
     def range(self, start: int, stop: int) -> list[bytes]:
@@ -308,6 +335,9 @@ class List(Value):
             self._bytes += growth
         else:
             quicklist.replace(index, len(self), element, growth, self._bytes_between)
+        if self.tally is not None:
+            self.tally.remove(self[index])
+            self.tally.add(element)
         count = len(self._head)
         if index < count:
             self._head[count - 1 - index] = element
@@ -327,6 +357,8 @@ class List(Value):
             self._bytes += entry_bytes(element)
         else:
             self.quicklist.insert(place, element, self._bytes_between, before=before)
+        if self.tally is not None:
+            self.tally.add(element)
         if not before:
             place += 1
         self._splice(place, place, [element])
@@ -349,6 +381,8 @@ class List(Value):
             self._bytes -= size * len(places)
         else:
             self.quicklist.remove_each(places, length, size)
+        if self.tally is not None:
+            self.tally.remove(*[element] * len(places))
         start, stop = places[0], places[-1] + 1
         between = self.range(start, stop) if stop - start > len(places) else ()
         self._splice(start, stop, list(filter(element.__ne__, between)))
@@ -365,6 +399,8 @@ class List(Value):
             self._bytes -= self._bytes_between(start, stop)
         else:
             self.quicklist.remove_range(start, stop, len(self), self._bytes_between)
+        if self.tally is not None:
+            self.tally.remove(*self.range(start, stop))
         self._splice(start, stop, [])
 
     def _splice(self, start: int, stop: int, elements: list[bytes]) -> None:

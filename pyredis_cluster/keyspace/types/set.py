@@ -9,13 +9,24 @@ from typing import Self
 
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.scan_index import ScanIndex
-from pyredis_cluster.keyspace.types.sizes import OBJECT_BYTES, listpack_bytes, string_bytes, table_bytes
-from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.keyspace.types.listpack import entry_bytes
+from pyredis_cluster.keyspace.types.sizes import (
+    OBJECT_BYTES,
+    allocated_bytes,
+    allocated_listpack_bytes,
+    listpack_bytes,
+    string_bytes,
+    table_bytes,
+)
+from pyredis_cluster.keyspace.types.value import Container
 from pyredis_cluster.protocol.numbers import integer_or_none
 from pyredis_cluster.system import Random
 
 _INTSET_HEADER_BYTES = 8
 _INTSET_MAX_ENTRIES = 1 << 30
+_ENTRY_BYTES = 8
+"""The average entry of a set's hash table: the last member of a bucket needs none, the others 16 bytes."""
+_WEIGHT_OF_64_BITS = _INTSET_MAX_ENTRIES + 1
 
 
 class SetEncoding(IntEnum):
@@ -34,7 +45,7 @@ LISTPACK = SetEncoding.LISTPACK
 HASHTABLE = SetEncoding.HASHTABLE
 
 
-class Set(Value):
+class Set(Container[bytes]):
     """A set. Other modules may read `members`, but must use `ordered` where the order matters, as in replies.
 
     In replies, an intset is ordered by value, a listpack by insertion, and a hash table has no defined order.
@@ -48,6 +59,7 @@ class Set(Value):
 
     def __init__(self, kind: SetEncoding = INTSET) -> None:
         self.lru = 0
+        self.tally = None
         self.kind = kind
         self.members: dict[bytes, None] = {}
         self._is_sorted = True
@@ -103,6 +115,8 @@ class Set(Value):
         members = self.members
         if member in members:
             return False
+        if self.tally is not None:
+            self.tally.add(member)
         kind = self.kind
         if kind is HASHTABLE:
             members[member] = None
@@ -152,6 +166,8 @@ class Set(Value):
         if member not in self.members:
             return False
         del self.members[member]
+        if self.tally is not None:
+            self.tally.remove(member)
         if self._index is not None:
             self._index.discard(member)
         return True
@@ -174,11 +190,13 @@ class Set(Value):
             member = index.random(random)
             del members[member]
             index.discard(member)
-            return member
-        if len(members) == 1:
-            return members.popitem()[0]
-        member = self.random_member(random)
-        del members[member]
+        elif len(members) == 1:
+            member = members.popitem()[0]
+        else:
+            member = self.random_member(random)
+            del members[member]
+        if self.tally is not None:
+            self.tally.remove(member)
         return member
 
     def pop_sample(self, random: Random, count: int, limits: EncodingLimits) -> list[bytes]:
@@ -197,6 +215,7 @@ class Set(Value):
         popped = [member for member in self.ordered() if member not in kept]
         rest = Set.of(kept, limits, INTSET if self.kind is INTSET else LISTPACK)
         self.kind, self.members, self._is_sorted, self._index = rest.kind, rest.members, rest._is_sorted, None
+        self.tally = None
         return popped
 
     def random_member(self, random: Random) -> bytes:
@@ -262,6 +281,19 @@ class Set(Value):
         strings = sum(map(string_bytes, sampled))
         return OBJECT_BYTES + table_bytes(len(members)) + strings * len(members) // max(len(sampled), 1)
 
+    def counted_bytes(self) -> int:
+        """The bytes that Redis would allocate for the set. Amortised O(1)."""
+        members = self.members
+        if self.kind is HASHTABLE:
+            return (
+                OBJECT_BYTES + table_bytes(len(members), _ENTRY_BYTES) + self._sum_of(string_bytes, members)
+            )
+        if self.kind is LISTPACK:
+            return OBJECT_BYTES + allocated_listpack_bytes(self._sum_of(entry_bytes, members))
+        weight = self._sum_of(_width_weight, members)
+        width = 8 if weight >= _WEIGHT_OF_64_BITS else 4 if weight else 2
+        return OBJECT_BYTES + allocated_bytes(_INTSET_HEADER_BYTES + width * len(members))
+
     def _integer_bytes(self) -> int:
         """Bytes of each member of an intset: 2, 4 or 8, depending on the largest number."""
         widest = max((number if number >= 0 else ~number for number in map(int, self.members)), default=0)
@@ -286,3 +318,14 @@ class Set(Value):
         if limits is not None and self.kind is LISTPACK:
             assert len(members) <= limits.set_max_listpack_entries
             assert all(len(member) <= limits.set_max_listpack_value for member in members)
+
+
+def _width_weight(member: bytes) -> int:
+    """A weight whose sum over an intset tells the width of its widest member.
+
+    It is 0 for 16 bits and 1 for 32 bits. One member of 64 bits outweighs all narrower ones.
+    """
+    number = integer_or_none(member) or 0
+    if -(1 << 15) <= number < 1 << 15:
+        return 0
+    return 1 if -(1 << 31) <= number < 1 << 31 else _WEIGHT_OF_64_BITS

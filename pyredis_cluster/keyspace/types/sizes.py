@@ -5,10 +5,13 @@ Sources: `dict.h` and `sds.h` of Redis 7.2; jemalloc's size classes.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import lru_cache
+from typing import Generic, TypeVar
 
 from pyredis_cluster.keyspace.types.listpack import EMPTY_LISTPACK_BYTES, entries_bytes
+
+Element = TypeVar("Element")
 
 OBJECT_BYTES = 16
 DICT_BYTES = 56
@@ -19,6 +22,27 @@ _POINTER_BYTES = 8
 
 STRING_HEADERS = {5: 1, 8: 3, 16: 5, 32: 9, 64: 17}
 """Sizes of the headers of strings, by the number of bits for the length."""
+
+
+class ElementTally(Generic[Element]):
+    """The sum of `size_of` over the elements of a container, which must report each change."""
+
+    __slots__ = ("size_of", "total")
+
+    def __init__(self, size_of: Callable[[Element], int], elements: Iterable[Element]) -> None:
+        """Count the present elements. O(n)."""
+        self.size_of = size_of
+        self.total = sum(map(size_of, elements))
+
+    def add(self, *elements: Element) -> None:
+        """Count new elements."""
+        for element in elements:
+            self.total += self.size_of(element)
+
+    def remove(self, *elements: Element) -> None:
+        """Subtract elements that were counted before."""
+        for element in elements:
+            self.total -= self.size_of(element)
 
 
 def allocated_bytes(size: int) -> int:
@@ -37,16 +61,21 @@ def listpack_bytes(elements: Iterable[bytes]) -> int:
     return EMPTY_LISTPACK_BYTES + entries_bytes(elements)
 
 
-def table_bytes(count: int) -> int:
+def allocated_listpack_bytes(entries_size: int) -> int:
+    """The bytes that are allocated for a listpack whose entries have `entries_size` bytes together."""
+    return allocated_bytes(EMPTY_LISTPACK_BYTES + entries_size)
+
+
+def table_bytes(count: int, entry_bytes: int = DICT_ENTRY_BYTES) -> int:
     """Bytes of a dict with `count` entries, without keys and values.
 
     The number of buckets is a power of two, at least 4.
     """
     buckets = max(4, 1 << max(count - 1, 0).bit_length())
-    return DICT_BYTES + _POINTER_BYTES * buckets + DICT_ENTRY_BYTES * count
+    return DICT_BYTES + _POINTER_BYTES * buckets + entry_bytes * count
 
 
-def string_bytes(data: bytes) -> int:
+def string_bytes(data: bytes | bytearray) -> int:
     """Bytes of a string in Redis: its own header, the data and a terminator, but no object header."""
     return _string_bytes(len(data))
 

@@ -12,8 +12,13 @@ from pyredis_cluster.keyspace.scan_index import ScanIndex
 from pyredis_cluster.keyspace.types.lex_range import LexRange
 from pyredis_cluster.keyspace.types.listpack import EMPTY_LISTPACK_BYTES, entry_bytes
 from pyredis_cluster.keyspace.types.order import PLAIN_MAX, Order, PlainOrder, has_outgrown, ordered
-from pyredis_cluster.keyspace.types.sizes import OBJECT_BYTES, string_bytes, table_bytes
-from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.keyspace.types.sizes import (
+    OBJECT_BYTES,
+    allocated_listpack_bytes,
+    string_bytes,
+    table_bytes,
+)
+from pyredis_cluster.keyspace.types.value import Container
 
 Entry = tuple[float, bytes]
 """Score and member. Tuples are compared in Redis's order: by score, then by the bytes of the member."""
@@ -23,9 +28,11 @@ _UNSIGNED_ZERO = 0.0
 
 _SKIPLIST_BYTES = 80
 _NODE_BYTES = 56
+_HEAD_NODE_BYTES = 640
+"""The first node of a skip list, which has all 32 levels."""
 
 
-class SortedSet(Value):
+class SortedSet(Container[Entry]):
     """Members with scores, ordered by score and then by member.
 
     Other modules may read `scores`, which is in no defined order. Change the set only by its methods. They
@@ -39,6 +46,7 @@ class SortedSet(Value):
 
     def __init__(self, *, is_listpack: bool = True) -> None:
         self.lru = 0
+        self.tally = None
         self.is_listpack = is_listpack
         self.scores: dict[bytes, float] = {}
         self._order: Order[Entry] = PlainOrder()
@@ -95,13 +103,18 @@ class SortedSet(Value):
         For a skip list, the average size is taken from `samples` members (0: all).
         """
         if self.is_listpack:
-            entries = self._order[:]
-            used = sum(entry_bytes(member) + _score_bytes(score) for score, member in entries)
-            return OBJECT_BYTES + EMPTY_LISTPACK_BYTES + used
+            return OBJECT_BYTES + EMPTY_LISTPACK_BYTES + sum(map(_packed_bytes, self._order))
         count = len(self.scores)
         sampled = self._order[: samples or count]
         strings = sum(string_bytes(member) for _, member in sampled) * count // max(len(sampled), 1)
         return OBJECT_BYTES + _SKIPLIST_BYTES + table_bytes(count) + _NODE_BYTES * count + strings
+
+    def counted_bytes(self) -> int:
+        """The bytes that Redis would allocate for the sorted set. Amortised O(1)."""
+        if self.is_listpack:
+            return OBJECT_BYTES + allocated_listpack_bytes(self._sum_of(_packed_bytes, self._order))
+        nodes = _HEAD_NODE_BYTES + self._sum_of(_node_bytes, self._order)
+        return OBJECT_BYTES + _SKIPLIST_BYTES + table_bytes(len(self.scores)) + nodes
 
     def expect(self, count: int, limits: EncodingLimits) -> None:
         """Convert to a skip list in advance if `count`, the number of members to add, exceeds the limit.
@@ -123,6 +136,8 @@ class SortedSet(Value):
         scores[member] = score
         order = self._order
         order.add((score, member))
+        if self.tally is not None:
+            self.tally.add((score, member))
         if self._index is not None:
             self._index.add(member)
         if len(scores) > PLAIN_MAX and isinstance(order, list):
@@ -134,6 +149,9 @@ class SortedSet(Value):
         order = self._order
         if self.is_listpack:
             score += _UNSIGNED_ZERO
+        if self.tally is not None:
+            self.tally.remove((scores[member], member))
+            self.tally.add((score, member))
         order.remove((scores[member], member))
         order.add((score, member))
         scores[member] = score
@@ -144,6 +162,8 @@ class SortedSet(Value):
         if score is None:
             return False
         self._order.remove((score, member))
+        if self.tally is not None:
+            self.tally.remove((score, member))
         if self._index is not None:
             self._index.discard(member)
         return True
@@ -155,6 +175,8 @@ class SortedSet(Value):
         """
         entry = self._order.pop(0 if lowest else -1)
         del self.scores[entry[1]]
+        if self.tally is not None:
+            self.tally.remove(entry)
         if self._index is not None:
             self._index.discard(entry[1])
         return entry
@@ -165,7 +187,10 @@ class SortedSet(Value):
         `start` and `stop` must be from 0 to the number of members.
         """
         scores = self.scores
-        for _, member in self._order[start:stop]:
+        removed = self._order[start:stop]
+        if self.tally is not None:
+            self.tally.remove(*removed)
+        for _, member in removed:
             del scores[member]
             if self._index is not None:
                 self._index.discard(member)
@@ -267,6 +292,15 @@ class SortedSet(Value):
 
 def _member_of(entry: tuple[float, bytes]) -> bytes:
     return entry[1]
+
+
+def _packed_bytes(entry: Entry) -> int:
+    score, member = entry
+    return entry_bytes(member) + _score_bytes(score)
+
+
+def _node_bytes(entry: Entry) -> int:
+    return _NODE_BYTES + string_bytes(entry[1])
 
 
 def _score_bytes(score: float) -> int:

@@ -9,7 +9,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Self
 
 from pyredis_cluster.keyspace.types.radix_tree import radix_tree_bytes, radix_tree_nodes
-from pyredis_cluster.keyspace.types.sizes import OBJECT_BYTES, allocated_bytes
+from pyredis_cluster.keyspace.types.sizes import OBJECT_BYTES, ElementTally, allocated_bytes
 from pyredis_cluster.keyspace.types.stream_group import PendingEntry as PendingEntry
 from pyredis_cluster.keyspace.types.stream_group import StreamConsumer as StreamConsumer
 from pyredis_cluster.keyspace.types.stream_group import StreamGroup as StreamGroup
@@ -17,7 +17,7 @@ from pyredis_cluster.keyspace.types.stream_id import MAX_ID, MIN_ID, StreamId, n
 from pyredis_cluster.keyspace.types.stream_node import Item
 from pyredis_cluster.keyspace.types.stream_node import StreamNode as StreamNode
 from pyredis_cluster.keyspace.types.stream_replies import entry_reply
-from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.keyspace.types.value import Container
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.limits import EncodingLimits
@@ -28,6 +28,8 @@ _GROUP_BYTES = 40
 _CONSUMER_BYTES = 32
 _PENDING_BYTES = 24
 _ROOM_BYTES = 4096
+_RADIX_ENTRY_BYTES = 48
+"""What the radix tree of a stream allocates for each listpack."""
 
 _master_id = attrgetter("master_id")
 
@@ -38,12 +40,14 @@ FrozenNode = tuple[StreamNode, int, int]
 """A stream node, with its entry count and its bitmap of deleted entries at the time of a snapshot."""
 
 
-class Stream(Value):
+class Stream(Container[int]):
     """A stream: entries in ascending order of their ids, divided among `nodes`.
 
     `length` counts the entries. `last_id` is the greatest id there ever was, `first_id` that of the first
     entry (0-0 if there is none), `max_deleted_id` the greatest one that XDEL removed;
     `entries_added` counts all entries ever added.
+
+    `tally` adds up the sizes of the groups, the producers, and all nodes but the last, which still grows.
     """
 
     __slots__ = (
@@ -64,6 +68,7 @@ class Stream(Value):
 
     def __init__(self, producers: Producers | None = None) -> None:
         self.lru = 0
+        self.tally = None
         self.nodes: list[StreamNode] = []
         self.length = 0
         self.last_id = MIN_ID
@@ -102,6 +107,22 @@ class Stream(Value):
         """The (name, consumer group) pairs, sorted by name as Redis lists them."""
         return sorted(self.groups.items())
 
+    def add_group(self, name: bytes, group: StreamGroup) -> None:
+        """Add a consumer group that has a new name."""
+        self.groups[name] = group
+        if self.tally is not None:
+            group.tally = self.tally
+            self.tally.add(group.counted_bytes(name))
+
+    def remove_group(self, name: bytes) -> bool:
+        """Remove a consumer group. Returns whether it existed."""
+        group = self.groups.pop(name, None)
+        if group is None:
+            return False
+        if self.tally is not None:
+            self.tally.remove(group.counted_bytes(name))
+        return True
+
     def append(self, entry_id: StreamId, item: Item, limits: EncodingLimits) -> None:
         """Add an entry, whose id must be greater than `last_id`. O(fields), amortized."""
         nodes = self.nodes
@@ -127,7 +148,7 @@ class Stream(Value):
             node = nodes[-1].without_tombstones()
             self._remove_node(len(nodes) - 1)
             if len(node):
-                nodes.append(node)
+                self._push_node(node)
                 self.length += len(node)
 
     def _add_node(self, master_id: StreamId, master_fields: tuple[bytes, ...]) -> None:
@@ -139,11 +160,19 @@ class Stream(Value):
             # node has only just become full, and its entries may still be read often.
             if len(nodes) > 1:
                 nodes[-2].pack()
-        nodes.append(StreamNode(master_id, master_fields))
+        self._push_node(StreamNode(master_id, master_fields))
+
+    def _push_node(self, node: StreamNode) -> None:
+        if self.tally is not None and self.nodes:
+            self.tally.add(_node_bytes(self.nodes[-1]))
+        self.nodes.append(node)
         self._radix_nodes = 0
 
     def _remove_node(self, place: int) -> None:
         node = self.nodes.pop(place)
+        if self.tally is not None and self.nodes:
+            # The last node is not in the tally. If it was removed, the one before it leaves the tally.
+            self.tally.remove(_node_bytes(node if place < len(self.nodes) else self.nodes[-1]))
         self.length -= node.live_count
         self._radix_nodes = 0
 
@@ -456,6 +485,32 @@ class Stream(Value):
         groups = self.groups.values()
         return used + _estimate((_group_bytes(group, samples) for group in groups), len(groups), samples)
 
+    def counted_bytes(self) -> int:
+        """The bytes that Redis would allocate for the stream and all its parts. Amortised O(1)."""
+        tally = self.tally
+        if tally is None:
+            tally = ElementTally(int, self._part_sizes())
+            self._share_tally(tally)
+        last_node = max(_node_bytes(self.nodes[-1]), _ROOM_BYTES) if self.nodes else 0
+        return OBJECT_BYTES + _STREAM_BYTES + tally.total + last_node
+
+    def stop_counting(self) -> None:
+        self._share_tally(None)
+
+    def _part_sizes(self) -> Iterator[int]:
+        yield from map(_node_bytes, self.nodes[:-1])
+        for name, group in self.groups.items():
+            yield group.counted_bytes(name)
+        if self.producers is not None:
+            yield self.producers.counted_bytes()
+
+    def _share_tally(self, tally: ElementTally[int] | None) -> None:
+        self.tally = tally
+        for group in self.groups.values():
+            group.tally = tally
+        if self.producers is not None:
+            self.producers.tally = tally
+
     def _check(self) -> None:
         """Assert that the stream is in a valid state. O(n)."""
         ids = [entry_id for entry_id, _ in self]
@@ -474,6 +529,10 @@ class Stream(Value):
             for name, consumer in group.consumers.items():
                 assert consumer.name == name
                 assert all(entry.consumer is consumer for entry in consumer.pending.values())
+
+
+def _node_bytes(node: StreamNode) -> int:
+    return _RADIX_ENTRY_BYTES + node.counted_bytes()
 
 
 def _estimate(sizes: Iterable[int], count: int, samples: int) -> int:

@@ -5,10 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyredis_cluster.keyspace.types.order import Order, PlainOrder, has_outgrown, ordered
+from pyredis_cluster.keyspace.types.sizes import ElementTally, string_bytes
 from pyredis_cluster.keyspace.types.stream_id import MIN_ID, StreamId
 
 _READ_AHEAD = 64
 """How many ids `PendingEntries.items` copies at a time."""
+
+_GROUP_BYTES = 136
+"""A group with its two empty radix trees, and its place in the tree of groups."""
+_CONSUMER_BYTES = 96
+"""A consumer with its empty radix tree, and its place in the tree of consumers."""
+_PENDING_BYTES = 96
+"""A pending entry with its places in the radix trees of the group and of the consumer.
+
+Redis needs less for ids that share their milliseconds, and more for those that do not.
+"""
 
 
 class PendingEntry:
@@ -109,7 +120,7 @@ class StreamGroup:
     added to the stream up to and including that entry, or None if the number is unknown.
     """
 
-    __slots__ = ("_by_time", "consumers", "entries_read", "last_id", "nobody", "pending", "released")
+    __slots__ = ("_by_time", "consumers", "entries_read", "last_id", "nobody", "pending", "released", "tally")
 
     def __init__(self, last_id: StreamId, entries_read: int | None) -> None:
         self.last_id = last_id
@@ -121,6 +132,19 @@ class StreamGroup:
         self.nobody = StreamConsumer(b"", 0)
         """The owner of the released entries. It is not one of `consumers`."""
         self._by_time: Order[tuple[int, StreamId]] | None = None
+        self.tally: ElementTally[int] | None = None
+        """The tally of the stream, to which the group reports the sizes of its parts."""
+
+    def counted_bytes(self, name: bytes) -> int:
+        """The bytes that Redis would allocate for this group, if it has that name. O(consumers)."""
+        consumers = sum(map(_consumer_bytes, self.consumers))
+        return _GROUP_BYTES + len(name) + consumers + _PENDING_BYTES * len(self.pending)
+
+    def add_consumer(self, consumer: StreamConsumer) -> None:
+        """Add a consumer that has a new name and no pending entries."""
+        self.consumers[consumer.name] = consumer
+        if self.tally is not None:
+            self.tally.add(_consumer_bytes(consumer.name))
 
     def sorted_consumers(self) -> list[StreamConsumer]:
         """The consumers in the order of their names, in which Redis lists them."""
@@ -141,6 +165,8 @@ class StreamGroup:
     def _add(self, entries: dict[StreamId, PendingEntry], consumer: StreamConsumer) -> None:
         self.pending.add(entries)
         consumer.pending.add(entries)
+        if self.tally is not None:
+            self.tally.add(_PENDING_BYTES * len(entries))
         if self._by_time is not None:
             self.by_time().update([(entry.delivery_time_ms, each) for each, entry in entries.items()])
 
@@ -179,6 +205,8 @@ class StreamGroup:
         if entry is None:
             return False
         entry.consumer.pending.pop(entry_id)
+        if self.tally is not None:
+            self.tally.remove(_PENDING_BYTES)
         if entry.consumer is self.nobody:
             del self.released[entry_id]
         if self._by_time is not None:
@@ -188,6 +216,8 @@ class StreamGroup:
     def remove_consumer(self, consumer: StreamConsumer) -> int:
         """Remove a consumer with its pending entries. Returns how many entries were pending."""
         del self.consumers[consumer.name]
+        if self.tally is not None:
+            self.tally.remove(_consumer_bytes(consumer.name))
         return sum(map(self.forget, list(consumer.pending)))
 
     def copy(self) -> StreamGroup:
@@ -200,3 +230,8 @@ class StreamGroup:
             made.add(entry_id, PendingEntry(owner, entry.delivery_time_ms, entry.delivery_count))
         made.released = dict(self.released)
         return made
+
+
+def _consumer_bytes(name: bytes) -> int:
+    """Redis has the name twice: in the consumer, and in the group's radix tree."""
+    return _CONSUMER_BYTES + string_bytes(name) + len(name)

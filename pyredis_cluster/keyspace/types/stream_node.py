@@ -25,6 +25,7 @@ from pyredis_cluster.keyspace.types.listpack import (
     entry_bytes,
     integer_bytes,
 )
+from pyredis_cluster.keyspace.types.sizes import allocated_listpack_bytes
 from pyredis_cluster.keyspace.types.stream_id import HIGHEST, StreamId
 from pyredis_cluster.keyspace.types.stream_replies import entry_reply
 
@@ -227,15 +228,23 @@ class StreamNode:
     @property
     def size_bytes(self) -> int:
         """The size that the node's listpack has in Redis. O(entries added since the last call)."""
+        live = self.live_count
+        size = EMPTY_LISTPACK_BYTES + integer_bytes(live) + integer_bytes(len(self) - live) + self._measure()
+        self._most_bytes = size
+        return size
+
+    def counted_bytes(self) -> int:
+        """The bytes that Redis allocates for the listpack. Deleting entries does not change the result."""
+        return allocated_listpack_bytes(2 * _SMALLEST_INTEGER_BYTES + self._measure())
+
+    def _measure(self) -> int:
+        """The size of the listpack's entries, without its two counters. O(entries added since last time)."""
         count = len(self.sequences)
         if self._measured < count:
             places = range(self._measured, count)
             self._measured = count
             self._exact_bytes += sum(map(self._entry_bytes, places, self.items(places)))
-        live = self.live_count
-        size = EMPTY_LISTPACK_BYTES + integer_bytes(live) + integer_bytes(count - live) + self._exact_bytes
-        self._most_bytes = size
-        return size
+        return self._exact_bytes
 
     def _entry_bytes(self, place: int, item: Item) -> int:
         ms, seq = self.master_id

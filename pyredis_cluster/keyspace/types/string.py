@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import Self
 
+from pyredis_cluster.keyspace.types.sizes import OBJECT_BYTES, STRING_HEADERS, allocated_bytes, string_bytes
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.protocol.numbers import integer_or_none
 
 EMBSTR_MAX_BYTES = 44
+_MOST_SPARE_BYTES = 1 << 20
 
 
 class PlainText(bytes):
@@ -75,3 +77,17 @@ class String(Value):
         if kind == b"int":
             return 16
         return 16 + len(self.data) + (3 if kind == b"embstr" else 9) + 1
+
+    def counted_bytes(self) -> int:
+        """The bytes that Redis would allocate for the string. O(1)."""
+        kind, data = self.encoding(), self.data
+        if kind == b"int":
+            return OBJECT_BYTES
+        if kind == b"embstr":
+            return allocated_bytes(OBJECT_BYTES + STRING_HEADERS[8] + len(data) + 1)
+        size = OBJECT_BYTES + string_bytes(data)
+        if isinstance(data, bytearray):
+            # When a string outgrows its allocation, Redis reserves as much again, up to a limit. How much of
+            # that is left depends on the string's history; a third is never far from the truth.
+            size += min(len(data), _MOST_SPARE_BYTES) // 3
+        return size

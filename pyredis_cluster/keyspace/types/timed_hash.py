@@ -165,6 +165,9 @@ class TimedHash(Hash):
         when_ms = self.times.get(field)
         if when_ms is None:
             return self.set(field, value, limits)
+        if self.tally is not None:
+            self.tally.remove(self.fields[field])
+            self.tally.add(value)
         dict.__setitem__(self.fields, field, value)
         if len(value) > limits.hash_max_listpack_value:
             self.is_table = True
@@ -250,6 +253,10 @@ class TimedHash(Hash):
             part for field, value in self.fields.items() for part in (field, value, b"%d" % find(field, 0))
         )
         return OBJECT_BYTES + _HEADER_BYTES + listpack_bytes(parts)
+
+    def counted_bytes(self) -> int:
+        """The bytes that Redis would allocate for the hash and its times. Amortised O(1)."""
+        return super().counted_bytes() + _HEADER_BYTES + _TIME_BYTES * len(self.times)
 
     def copy(self) -> Self:
         """An independent copy of the hash, with the same encoding and times. O(n)."""

@@ -1,10 +1,11 @@
-"""The base class of all values."""
+"""The base classes of all values."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, ClassVar, Self, TypeVar
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, ClassVar, Generic, Self, TypeVar
 
+from pyredis_cluster.keyspace.types.sizes import Element, ElementTally
 from pyredis_cluster.protocol.errors import WRONG_TYPE
 
 if TYPE_CHECKING:
@@ -30,7 +31,7 @@ class Value:
     """Whether this is a `TimedHash`, the class of hashes with fields that may expire."""
 
     knows_size: ClassVar[bool] = False
-    """Whether the value is measured after every change: that is cheap, and its length says nothing."""
+    """Whether only `memory_bytes` tells how large the value is, and its length says nothing."""
 
     lru: int
 
@@ -71,3 +72,39 @@ class Value:
         The average size is taken from `samples` elements, 0 for all.
         """
         raise NotImplementedError
+
+    def counted_bytes(self) -> int:
+        """The bytes that count towards `maxmemory`: what Redis would allocate for the value. Never sampled.
+
+        This is called after each change, so only the first call may take O(n). A type whose `memory_bytes`
+        samples, or is not O(1), must override it.
+        """
+        return self.memory_bytes()
+
+    def stop_counting(self) -> None:
+        """Drop what `counted_bytes` has set up, so that changes no longer pay for it."""
+
+
+class Container(Value, Generic[Element]):
+    """A value whose elements differ in size.
+
+    `tally` is None unless there is a memory limit. Otherwise each method that adds or removes an element
+    must report it there.
+    """
+
+    __slots__ = ("tally",)
+
+    tally: ElementTally[Element] | None
+
+    def _sum_of(self, size_of: Callable[[Element], int], elements: Iterable[Element]) -> int:
+        """The sum of `size_of` over `elements`, which must be all elements of the container.
+
+        O(1), but O(n) the first time, and when `size_of` has changed with the encoding.
+        """
+        tally = self.tally
+        if tally is None or tally.size_of is not size_of:
+            tally = self.tally = ElementTally(size_of, elements)
+        return tally.total
+
+    def stop_counting(self) -> None:
+        self.tally = None

@@ -54,6 +54,7 @@ class VectorSet(ModuleValue):
     __slots__ = (
         "_layers",
         "_shortlist",
+        "_text_bytes",
         "attributes",
         "insertions",
         "max_links",
@@ -86,6 +87,8 @@ class VectorSet(ModuleValue):
         Built on demand, and cleared by each change.
         """
         self._shortlist = Shortlist[bytes]("unit IP")
+        self._text_bytes = 0
+        """The length of all names and attributes."""
 
     def __len__(self) -> int:
         return len(self.vectors)
@@ -95,6 +98,7 @@ class VectorSet(ModuleValue):
         is_new = self.vectors.pop(name, None) is None
         if is_new:
             self.names.add(name)
+            self._text_bytes += len(name)
         self.vectors[name] = vector
         self._shortlist.added(name)
         self.insertions += 1
@@ -104,14 +108,15 @@ class VectorSet(ModuleValue):
     def remove(self, name: bytes) -> None:
         """Remove an existing element. O(log n)."""
         del self.vectors[name]
-        self.attributes.pop(name, None)
+        self._text_bytes -= len(name) + len(self.attributes.pop(name, b""))
         self.names.remove(name)
         self._shortlist.removed(name)
         self._layers = []
 
-    def set_attributes(self, name: bytes, attributes: bytes) -> None:
-        """Set the attributes of an existing element, or remove them if the text is empty."""
-        if attributes:
+    def set_attributes(self, name: bytes, attributes: bytes, *, keeps_empty: bool = False) -> None:
+        """Set the attributes of an existing element. An empty text removes them, unless `keeps_empty`."""
+        self._text_bytes += len(attributes) - len(self.attributes.get(name, b""))
+        if attributes or keeps_empty:
             self.attributes[name] = attributes
         else:
             self.attributes.pop(name, None)
@@ -222,7 +227,13 @@ class VectorSet(ModuleValue):
         texts = sum(len(name) + len(self.attributes.get(name, b"")) for name in sampled) // max(
             len(sampled), 1
         )
-        element = _ELEMENT_BYTES + _BYTES_PER_MAX_LINK * self.max_links + self.quantization.size_bytes + texts
+        return self._bytes_without_texts() + len(self) * texts
+
+    def counted_bytes(self) -> int:
+        return self._bytes_without_texts() + self._text_bytes
+
+    def _bytes_without_texts(self) -> int:
+        element = _ELEMENT_BYTES + _BYTES_PER_MAX_LINK * self.max_links + self.quantization.size_bytes
         matrix = float32.SIZE * len(self.projection.matrix) if self.projection is not None else 0
         return _SET_BYTES + matrix + len(self) * element
 

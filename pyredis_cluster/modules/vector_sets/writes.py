@@ -80,10 +80,7 @@ def vadd(call: Call, argv: list[bytes]) -> Reply:
     is_new = value.put(addition.name, value.quantization.encode(_fitted(addition, value)))
     if addition.attributes is not None:
         # An empty SETATTR is stored for a new element, but removes the attributes of an existing one.
-        if is_new:
-            value.attributes[addition.name] = addition.attributes
-        else:
-            value.set_attributes(addition.name, addition.attributes)
+        value.set_attributes(addition.name, addition.attributes, keeps_empty=is_new)
     _touch(call, key, changes=1)
     return TRUE if is_new else FALSE
 

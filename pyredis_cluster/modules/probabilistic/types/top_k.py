@@ -44,7 +44,7 @@ class Leader(NamedTuple):
 class TopK(Sketch):
     """Counting and asking are O(depth + log k)."""
 
-    __slots__ = ("_positions", "counters", "decay", "depth", "heap", "seed", "width")
+    __slots__ = ("_item_bytes", "_positions", "counters", "decay", "depth", "heap", "seed", "width")
 
     type_name = b"TopK-TYPE"
     rdb_name = "TopK-TYPE"
@@ -59,6 +59,7 @@ class TopK(Sketch):
         """Fingerprints and counts, in turn."""
         self.heap = heap
         self._positions = {each.item: position for position, each in enumerate(heap) if each.item is not None}
+        self._item_bytes = sum(len(each.item or b"") for each in heap)
         self.seed = seed
 
     @classmethod
@@ -95,6 +96,9 @@ class TopK(Sketch):
         expelled = self.heap[0].item if position is None else None
         if expelled is not None:
             self._positions.pop(expelled, None)
+            self._item_bytes -= len(expelled)
+        if position is None:
+            self._item_bytes += len(item)
         self._sink(position or 0, Leader(item, fingerprint, score))
         return expelled
 
@@ -141,6 +145,10 @@ class TopK(Sketch):
 
     def memory_bytes(self, samples: int = 5) -> int:
         return 2088 + _LEADER.size * len(self.heap) + 4 * len(self.counters)
+
+    def counted_bytes(self) -> int:
+        """The real module allocates the items, too, but leaves them out of MEMORY USAGE."""
+        return self.memory_bytes() + self._item_bytes
 
     def rdb_fields(self) -> Iterator[Sequence[Field]]:
         yield len(self.heap), self.width, self.depth, self.decay, packed(self.counters)
