@@ -90,6 +90,14 @@ _WORDINGS: Final[Mapping[Code, _Wording]] = {
     ),
 }
 
+LABELS: Final[Mapping[str, str]] = {
+    **{code: wording.label for code, wording in _WORDINGS.items()},
+    # These two show only in a comparison of several servers.
+    "read-only": "read-only",
+    "replica-login": "replica cannot log in",
+}
+"""A few words for each reason why clients are refused, by its code."""
+
 
 class Refusal(NamedTuple):
     """Why one server refuses or delays requests. `detail` completes the sentence for some codes."""

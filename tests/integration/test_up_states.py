@@ -11,7 +11,7 @@ from pyredis_cluster.cli.up.background.selection import list_detached_clusters
 from tests.deployment.drivers import ask
 from tests.support.program import wait_until
 from tests.support.project import KILL, Project, listens
-from tests.support.wire import ConnectionClosedError
+from tests.support.wire import ConnectionClosedError, RawClient
 
 SHAPES = {
     "standalone": "--standalone",
@@ -167,3 +167,21 @@ def test_logs_of_a_copied_data_folder_can_be_limited_to_their_last_lines(project
     lines = project.run("logs --dir copy").stdout.splitlines()
     assert len(lines) > 2
     assert project.run("logs --dir copy --tail 2").stdout.splitlines() == lines[-2:]
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+@pytest.mark.parametrize(
+    ("setting", "code", "health"),
+    [
+        ("maxmemory 1", "out-of-memory", "out of memory"),
+        ("maxclients 1", "max-clients", "too many clients"),
+    ],
+)
+def test_ps_and_status_name_a_refusal_but_up_does_not_wait_for_its_end(project, shape, setting, code, health):
+    up = f"up -d --port {project.port} {SHAPES[shape]}"
+    with RawClient(project.json(up)["nodes"][0]["port"]) as client:
+        client.call("CONFIG", "SET", *setting.split())
+        (entry,) = project.json("ps")
+        assert (entry["ok"], entry["codes"], entry["health"]) == (False, [code], health)
+        assert project.json("status", code=1)["reason"] == {"code": code, "text": entry["problems"][0]}
+        assert project.json(up)["ready"]

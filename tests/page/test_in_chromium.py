@@ -205,6 +205,19 @@ def test_sentinels_by_keyboard(browser: Browser, tmp_path: Path) -> None:
         expect(user.reason).to_have_text(f"The primary serves clients, but {user.ports[0]} is down.")
 
 
+def test_a_refusing_node_is_marked_and_versions_appear_when_they_differ(
+    browser: Browser, tmp_path: Path
+) -> None:
+    with user_of_up(browser, tmp_path) as user, connect(int(user.ports[0])) as client:
+        expect(user.node(0)).not_to_contain_text("Redis 7.2")
+        client.call("FAULT", "NODE", user.ports[5], "REBOOT", "VALKEY-VERSION", "9.1")
+        client.call("CONFIG", "SET", "maxmemory", 1)
+        expect(user.reason).to_contain_text(f"{user.ports[0]} refuses writes with OOM")
+        expect(user.node(0)).to_have_attribute("aria-label", re.compile(r"Redis 7\.2, .* out of memory"))
+        expect(user.node(0).locator(".badge.bad")).to_have_text("!")
+        expect(user.node(5)).to_contain_text("Valkey 9.1")
+
+
 def test_the_page_keeps_only_the_latest_events(browser: Browser, tmp_path: Path) -> None:
     with user_of_up(browser, tmp_path, "--standalone") as user, connect(int(user.ports[0])) as control:
         for last in (150, 300):

@@ -11,7 +11,8 @@ from pyredis_cluster.deployment.node_state import collect_states
 from pyredis_cluster.deployment.readiness import Kind, Obstacle, exclude_removed_nodes, find_obstacles
 from pyredis_cluster.deployment.surveying import collect_node_facts, describe_problems, take_survey
 from pyredis_cluster.diagnosis.gaps import gaps, remarks
-from pyredis_cluster.diagnosis.outlook import Outlook
+from pyredis_cluster.diagnosis.reasons import reasons
+from pyredis_cluster.diagnosis.refusals import LABELS
 from pyredis_cluster.diagnosis.survey import Survey
 
 AT_START: Final = Kind.NOT_SERVING | Kind.SECOND_PRIMARY
@@ -48,12 +49,10 @@ async def check_completeness(nodes: Sequence[Any], kinds: Kind = AT_START) -> Re
 
 async def list_refusals(nodes: Sequence[Any]) -> list[dict[str, str]]:
     """Return the code, label and sentence of each reason why a running server refuses or delays clients."""
-    survey = await take_survey(nodes)
-    if survey.viewer is None:
-        return []
     return [
-        {"code": refusal.code, "label": refusal.label, "text": str(refusal.reason(name))}
-        for name, refusal, _ in Outlook(survey, survey.viewer).refusals()
+        {"code": reason.code, "label": LABELS[reason.code], "text": str(reason)}
+        for reason in reasons(await take_survey(nodes))
+        if reason.code in LABELS
     ]
 
 
