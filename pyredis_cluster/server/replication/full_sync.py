@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import contextlib
 import os
+from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Final, Protocol
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_LOADING
 from pyredis_cluster.replication.primary import ReplicaState, SyncSettings, ready_to_sync
@@ -23,6 +24,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.replication.replica_output import ReplicaOutput
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.server.storage.background import Kind
+
+_FAILING_AFTER_SNAPSHOTS: Final = 10
+"""One is not enough: after a snapshot from a file, a replica acknowledges only when time has passed."""
 
 
 class CameOnline(Protocol):
@@ -67,8 +71,10 @@ class FullSync:
         self._bulk: dict[ReplicaOutput, BulkTransfer] = {}
         self.unserved_ports: set[int] = set()
         """The ports of the replicas whose latest full sync failed, as their RDB version is too old."""
+        self._unacknowledged: Counter[str] = Counter()
+        """For each replica, the number of its snapshots since its last REPLCONF ACK."""
         self._just_served: dict[str, Kind] = {}
-        """The replicas with an unacknowledged snapshot from this cron tick, and the kind of its job.
+        """The failing replicas that have had a snapshot in this cron tick, and the kind of its job.
 
         Redis notices the end of a child process only at a tick, which limits a replica that fails again and
         again to `hz` attempts a second. We make only such a replica wait, so that other syncs stay quick.
@@ -175,7 +181,10 @@ class FullSync:
         self.unserved_ports -= {output.replica.listening_port for output in outputs}
         is_diskless = self._is_diskless(outputs)
         for output in outputs:
-            self._just_served[output.replica.name] = "replication" if is_diskless else "rdb"
+            name = output.replica.name
+            self._unacknowledged[name] += 1
+            if self._unacknowledged[name] >= _FAILING_AFTER_SNAPSHOTS:
+                self._just_served[name] = "replication" if is_diskless else "rdb"
         self._log.notice(
             f"Starting BGSAVE for SYNC with target: {'replicas sockets' if is_diskless else 'disk'}"
         )
@@ -310,8 +319,8 @@ class FullSync:
 
     def has_taken_all(self, output: ReplicaOutput) -> None:
         """Record that a replica has the whole snapshot, as its REPLCONF ACK has just proved."""
-        if self._just_served:
-            self._just_served.pop(output.replica.name, None)
+        if self._unacknowledged:
+            self._unacknowledged.pop(output.replica.name, None)
         if self._diskless is not None and output in self._diskless.outputs:
             self._diskless.acknowledged(output)
 
