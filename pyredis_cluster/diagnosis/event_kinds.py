@@ -12,11 +12,12 @@ Happening = tuple[str, Fields]
 
 EventKind = Literal[
     "started", "stopped", "killed", "paused", "resumed", "reset", "safety_copy", "error_reply",
-    "client_closed", "module_missing", "fault_began", "fault_ended", "request_hit", "expired_early",
-    "endpoint_moved", "full_sync_began", "full_sync_ended", "keys_lost", "replicated_command_refused",
+    "client_closed", "module_missing", "key_evicted", "fault_began", "fault_ended", "request_hit",
+    "expired_early", "endpoint_moved",
+    "full_sync_began", "full_sync_ended", "keys_lost", "replicated_command_refused",
     "met", "forgot", "suspected", "marked_failed", "heard_again", "asked_for_votes", "voted",
     "became_primary", "became_replica", "slots_gained", "slots_lost", "slot_migrating", "slot_importing",
-    "slot_closed", "cluster_down", "cluster_ok", "sentinel", "key_evicted", "note",
+    "slot_closed", "cluster_down", "cluster_ok", "sentinel", "note",
 ]  # fmt: skip
 """The keys of `KINDS`, for type checkers."""
 

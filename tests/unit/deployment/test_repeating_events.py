@@ -178,8 +178,9 @@ async def test_a_replica_that_refuses_the_rdb_version_retries_once_per_cron_tick
 
 
 @pytest.mark.level(2)
-async def test_a_successful_sync_can_be_repeated_while_the_clock_is_frozen():
-    async with SentinelGroup(sentinels=0, replicas=1) as group:
+@pytest.mark.parametrize("is_diskless", [True, False])
+async def test_a_successful_sync_can_be_repeated_while_the_clock_is_frozen(is_diskless):
+    async with SentinelGroup(sentinels=0, replicas=1, config={"repl-diskless-sync": is_diskless}) as group:
         primary, (replica,) = group.primary, group.replicas
         group.clock.freeze()
         for _ in range(3):
