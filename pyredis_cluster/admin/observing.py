@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -130,6 +131,8 @@ class Observer:
             # Query all nodes, including the one that supplied the list of members, so that all answers are
             # equally recent.
             list(threads.map(self._fill, members))
+            # A replica that has answered before its primary may only seem to lag.
+            list(threads.map(self._fill, _find_lagging(members)))
         return members
 
     def _fill(self, member: Member) -> None:
@@ -139,7 +142,7 @@ class Observer:
         try:
             member.answers = self.ask(address)
         except AdminError as error:
-            member.failure, member.error = error.cause, error
+            member.answers, member.failure, member.error = None, error.cause, error
 
     def ask(self, address: Address) -> Answers:
         """Query one node. Threads may ask different nodes at once.
@@ -165,29 +168,47 @@ class Observer:
         """Find the primary and replicas of the non-cluster server at `address`, using INFO.
 
         Returns the primary's address, or `address` if the primary cannot be asked, and a list of the primary
-        and its replicas. Raises AdminError.
+        and its replicas. In a chain of replicas, the primary is the server at its top. Raises AdminError.
         """
         if answers.is_sentinel:
             raise _SentinelError(f"{address} is a sentinel: give the address of a server or a cluster node.")
-        primary = answers.primary_address
-        if primary is None:
-            return address, _family(address, answers.replica_addresses)
-        replica = address._replace(bus_port=0)
-        try:
-            replicas = self._query(primary).replica_addresses
-        except (UnreachableError, ReplyError):
-            others = dict.fromkeys([replica, *self._known])
-            return address, _family(primary, [each for each in others if str(each) != str(primary)])
-        # A primary does not list a replica that cannot connect. One that can may announce another address.
-        if answers.text("master_link_status") != "up" and replica.port not in [
-            each.port for each in replicas
-        ]:
-            replicas.append(replica)
-        return primary, _family(primary, replicas)
+        top = address._replace(bus_port=0)
+        visited = {top}
+        replicas = _replicas(top, answers.replica_addresses)
+        while (primary := answers.primary_address) is not None and primary not in visited:
+            is_linked = answers.text("master_link_status") == "up"
+            try:
+                answers = self._query(primary)
+            except (UnreachableError, ReplyError):
+                listed = {str(each) for each in (primary, *replicas)}
+                others = [each for each in dict.fromkeys([top, *self._known]) if str(each) not in listed]
+                return address, [_server(primary, None), *_replicas(primary, others), *replicas]
+            siblings = answers.replica_addresses
+            # A primary does not list a replica that cannot connect. Others may announce another address.
+            if not is_linked and top.port not in [each.port for each in siblings]:
+                siblings.append(top)
+            replicas += _replicas(primary, siblings)
+            top = primary
+            visited.add(top)
+        return top, [_server(top, None), *[each for each in replicas if each.address != top]]
 
 
-def _family(primary: Address, replicas: Iterable[Address]) -> list[Node]:
-    return [_server(primary, None), *[_server(each, str(primary)) for each in replicas]]
+def _replicas(primary: Address, addresses: Iterable[Address]) -> list[Node]:
+    return [_server(each, str(primary)) for each in addresses]
+
+
+def _find_lagging(members: Iterable[Member]) -> list[Member]:
+    """The replicas with a link that have reported a lower offset than another server of their stream."""
+    answered = [(member, member.answers) for member in members if member.answers is not None]
+    newest: Counter[str] = Counter()
+    for _, answers in answered:
+        newest |= Counter({answers.text("master_replid"): answers.number("master_repl_offset")})
+    return [
+        member
+        for member, answers in answered
+        if answers.text("master_link_status") == "up"
+        and answers.number("slave_repl_offset") < newest[answers.text("master_replid")]
+    ]
 
 
 def _assign_roles(servers: list[Member]) -> Member:

@@ -138,3 +138,15 @@ def test_a_cluster_names_the_node_that_refuses_clients(name):
             assert client.call("CONFIG", "SET", directive, value) == OK
             reason = status(first)["reason"]
             assert (reason["code"], reason["text"].split()[0]) == (code, str(second))
+
+
+@pytest.mark.parametrize("name", [OURS, REAL[0]])
+def test_a_chain_of_replicas_is_followed_to_its_top(name):
+    with polled_pair(name) as pair:
+        middle = pair.replica_address
+        with start_server(program(name), "--replicaof", middle.host, str(middle.port)) as leaf:
+            pair.replica_address = Address("127.0.0.1", leaf.port, 0)
+            pair.expect("ok", "{primary} is the primary")
+            assert len(status(pair.replica_address)["nodes"]) == 3
+            pair.primary.send("SHUTDOWN", "NOSAVE", "NOW")
+            pair.expect("no-sentinel", "No failover: {primary} does not answer")
