@@ -105,7 +105,9 @@ def test_databases_come_one_after_the_other(harness: Harness) -> None:
     ],
 )
 @pytest.mark.parametrize("written", range(6))
-def test_holds_what_there_was(harness: Harness, request_: str, written: int) -> None:
+def test_a_snapshot_has_the_data_from_its_start_despite_later_writes(
+    harness: Harness, request_: str, written: int
+) -> None:
     snapshot = Snapshot(harness.state.keyspace, Lines())
     head = _take(snapshot, written)
     harness.run(request_)

@@ -17,12 +17,9 @@ def _long_wait_for_loop(monkeypatch):
 
 @pytest.fixture(scope="module")
 def _nothing_frozen():
-    """Undo this suite's `gc.freeze`, after which the servers' thread is not protected from finalizers."""
+    """Undo another test's `gc.freeze`, after which the servers' thread is not protected from finalizers."""
     gc.unfreeze()
     SHARED._finalizers._user_has_frozen = False
-    yield
-    gc.collect()
-    gc.freeze()
 
 
 @pytest.fixture

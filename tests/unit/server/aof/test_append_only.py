@@ -373,7 +373,9 @@ class TestRewrite:
         async with serving(disk=disk, **options) as server, peer(server) as client:
             assert await client.call("LLEN", "l") == b":70\r\n"
 
-    async def test_history_is_kept_if_so_wanted(self, disk: SimulatedDisk) -> None:
+    async def test_old_files_stay_in_the_manifest_until_aof_disable_auto_gc_is_turned_off(
+        self, disk: SimulatedDisk
+    ) -> None:
         async with (
             serving(disk=disk, appendonly=True, aof_disable_auto_gc=True) as server,
             peer(server) as client,
