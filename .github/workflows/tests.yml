@@ -29,7 +29,7 @@ jobs:
       - name: Quick tests
         run: python -m pytest -q -n auto
       - name: A cluster and sentinels through a failover and a restart
-        run: python -m pytest -q tests/integration/test_up_restarts.py
+        run: python -m pytest -q tests/integration/up/test_restarts.py
 
   run:
     uses: ./.github/workflows/script.yml

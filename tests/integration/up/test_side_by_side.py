@@ -14,8 +14,8 @@ from pyredis_cluster.cli.up.background.selection import list_detached_clusters
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import Shape
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
-from tests.integration.test_up_detached import call as call
-from tests.integration.test_up_detached import listens
+from tests.integration.up.test_detached import call as call
+from tests.integration.up.test_detached import listens
 from tests.support.program import LIMIT_S, wait_until
 from tests.support.servers import our_program
 

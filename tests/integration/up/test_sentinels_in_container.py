@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 import redis
 
-from tests.integration.test_up_announces import forwarded
+from tests.integration.up.test_announces import forwarded
 from tests.support.namespaces import CONTAINER_ADDRESS, host_and_container
 from tests.support.program import LIMIT_S, started, wait_until
 from tests.support.servers import our_program
@@ -56,7 +56,7 @@ def test_clients_follow_a_failover(tmp_path: Path, options: str, host: str, firs
             process.wait_for('"url"')
             argv = [*namespaces.host, sys.executable, "-m", __name__, host, str(first_port)]
             client = subprocess.run(
-                argv, cwd=Path(__file__).parents[2], capture_output=True, text=True, timeout=4 * LIMIT_S
+                argv, cwd=Path(__file__).parents[3], capture_output=True, text=True, timeout=4 * LIMIT_S
             )
             assert client.returncode == 0, client.stderr + process.text()
 

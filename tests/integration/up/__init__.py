@@ -1,0 +1,1 @@
+"""Tests of `up`, `down`, `ps` and `node`, which run as processes."""
