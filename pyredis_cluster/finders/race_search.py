@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Final
 
 from pyredis_cluster.finders.inject.call_scheduler import CallScheduler, ScheduledRun
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.races import Race, find_race, may_hide_race
+from pyredis_cluster.finders.judge.write_backs import Rewrite, find_rewrite
 from pyredis_cluster.finders.plan.pauses import choose_pauses
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
 from pyredis_cluster.finders.record.runs import Call, PairEvidence, Run
@@ -24,6 +26,9 @@ _DIVERGED: Final = Obstacle(
 )
 _STUCK: Final = Obstacle(
     "the two calls hang when they overlap", "This may be a deadlock. Use try_interleavings instead."
+)
+_PROBE_IS_STUCK: Final = Obstacle(
+    "the calls hang if another field of their record has changed", "Use try_interleavings instead."
 )
 _VALUE_IS_RANDOM: Final = Obstacle(
     "the calls overwrite a value that varies between runs",
@@ -72,6 +77,8 @@ class _RaceSearch:
         """Whether a call has lost its turn twice in a row, as it does if it waits for the other's lock."""
         self._has_hung = False
         self._may_have_missed_race = False
+        self._rewrites: dict[object, Rewrite] = {}
+        """The unprotected updates of records that the overlaps have shown, by the identity of their race."""
 
     async def try_pauses(self, pausable: Sequence[int]) -> None:
         """Run the calls one after the other, and then with each useful pause, and collect the races.
@@ -87,6 +94,9 @@ class _RaceSearch:
                     self._races[race.identity] = race
         if self._has_hung:
             raise NotReachedError(_STUCK)
+        for rewrite in self._rewrites.values():
+            if not any(race.is_harmful for race in self._races.values()):
+                await self._probe(rewrite)
         if self._may_have_missed_race:
             raise NotReachedError(_VALUE_IS_RANDOM)
 
@@ -112,13 +122,44 @@ class _RaceSearch:
                 return None
             knows_random_parts = len(self._serial_runs[0]) > 1
             if knows_random_parts and self._find_new_race(paused, runs) is None:
-                return None
+                break
             # Runs without overlap, before and after this one, show which values are random or depend on time.
             await self._run_serial_orders()
             race = self._find_new_race(paused, runs)
             if race is None:
-                return None
-        return race
+                break
+        else:
+            return race
+        self._note_rewrite(paused, runs)
+        return None
+
+    def _note_rewrite(self, paused: int, runs: list[Run]) -> None:
+        """Keep an overlap without a race for a probe, if the paused call has overwritten a record in it."""
+        overlap = self._evidence(paused, runs)
+        if rewrite := self._scheduler.run_own_code(lambda: find_rewrite(overlap, self._caches)):
+            self._rewrites.setdefault(rewrite.race.identity, rewrite)
+
+    async def _probe(self, rewrite: Rewrite) -> None:
+        """Repeat a call on edited copies of its record. Add a race if it writes an edited field back."""
+        race = rewrite.race
+        paused = race.overlap.paused
+        edits = self._scheduler.run_own_code(rewrite.probe_edits)
+        for edit in edits:
+            async with self._scheduler.run_schedule([paused], is_serial=True, edit=edit) as scheduled:
+                probe = scheduled.run.calls[paused]
+            if scheduled.is_stuck:
+                raise NotReachedError(_PROBE_IS_STUCK)
+            if self._scheduler.run_own_code(partial(rewrite.copied_field, probe)):
+                self._races[race.identity] = race._replace(overlap=race.overlap._replace(probe=probe))
+                break
+        if edits:  # The application may keep the last record that it has read in memory.
+            async with self._scheduler.run_schedule([paused], is_serial=True):
+                pass
+
+    def _evidence(self, paused: int, runs: list[Run]) -> PairEvidence:
+        """Return these overlapping runs together with the serial runs so far."""
+        serial = tuple(tuple(order) for order in self._serial_runs)
+        return PairEvidence(paused, tuple(runs), serial)
 
     async def _run_overlap(self, turns: list[int]) -> ScheduledRun:
         """Run the calls in the order of `turns`. Try again if a chance delay may have changed that order."""
@@ -134,8 +175,7 @@ class _RaceSearch:
 
         If there is none, also record whether a random value could have hidden one.
         """
-        serial = tuple(tuple(order) for order in self._serial_runs)
-        overlap = PairEvidence(paused, tuple(runs), serial)
+        overlap = self._evidence(paused, runs)
         race: Race | None = self._scheduler.run_own_code(lambda: find_race(overlap, self._caches))
         if race is None and self._scheduler.run_own_code(lambda: may_hide_race(overlap, self._caches)):
             self._may_have_missed_race = True

@@ -18,7 +18,7 @@ ENTRIES = [
 pytestmark = [pytest.mark.level(3), pytest.mark.parametrize("entry", ENTRIES, ids=lambda entry: entry.name)]
 
 APP = """
-import os, redis
+import json, os, redis
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from threading import Event, Thread

@@ -17,6 +17,9 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pyredis_cluster.execution.gate import routed_keys
+from pyredis_cluster.execution.interfaces.connection import NoConnection
+from pyredis_cluster.execution.interfaces.replicas import is_replica
+from pyredis_cluster.execution.replication.replay import ReplaySession
 from pyredis_cluster.finders import frameworks
 from pyredis_cluster.finders.callers import Caller, common_caller, is_application
 from pyredis_cluster.finders.frameworks.base import ThreadSetUp
@@ -27,7 +30,7 @@ from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.gates import GATE
 from pyredis_cluster.finders.record.incoming import IncomingRequest
 from pyredis_cluster.finders.record.recorder import Recorder
-from pyredis_cluster.finders.record.runs import Call, Run, SentRequest
+from pyredis_cluster.finders.record.runs import Call, Run, SentRequest, Words
 from pyredis_cluster.finders.stacks import Stack, frames_from, stack_awaiting
 from pyredis_cluster.finders.values import Value
 from pyredis_cluster.server import real_time
@@ -183,6 +186,8 @@ class _CurrentRun(NamedTuple):
     schedule: Schedule
     scheduled_calls: list[ScheduledCall]
     recorder: Recorder
+    pending_edits: dict[bytes, Words]
+    """By key, a request to run just before the calls first use that key."""
 
 
 class CallScheduler:
@@ -222,12 +227,13 @@ class CallScheduler:
 
     @contextlib.asynccontextmanager
     async def run_schedule(
-        self, plan: Sequence[int], *, is_serial: bool = False, stop_at: int = -1
+        self, plan: Sequence[int], *, is_serial: bool = False, stop_at: int = -1, edit: Words = ()
     ) -> AsyncIterator[ScheduledRun]:
         """Restore the data, run all calls concurrently, and yield the result.
 
         `plan` lists the numbers of the calls that send the first requests. With `is_serial`, each call ends
-        before the next begins. The calls are aborted after `stop_at` round trips, if that is given.
+        before the next begins. The calls are aborted after `stop_at` round trips, if that is given. `edit`
+        is a write, such as a SET, that changes one key before the calls use it.
 
         Raises NotReachedError if the calls cannot overlap in this test. For blocking calls, this never
         suspends.
@@ -245,7 +251,7 @@ class CallScheduler:
                 stack.enter_context(framework.allow_overlap())
                 for framework in frameworks.imported_frameworks()
             ]
-            self._current = _CurrentRun(schedule, scheduled_calls, recorder)
+            self._current = _CurrentRun(schedule, scheduled_calls, recorder, {edit[1]: edit} if edit else {})
             try:
                 if self._is_async:
                     have_all_ended = await _run_in_tasks(scheduled_calls, schedule)
@@ -306,6 +312,8 @@ class CallScheduler:
         if incoming is None or current is None or not current.schedule.turns:
             proceed(session, argv)
             return
+        if current.pending_edits:
+            _apply_edits(current.pending_edits, incoming)
         turn = current.schedule.turns[-1]
         recorder = current.recorder
         number = recorder.add(incoming).number
@@ -342,6 +350,19 @@ class CallScheduler:
         current = self._current
         if current is not None and is_application(caller):
             current.recorder.note_keys(routed_keys(caller, entry, argv))
+
+
+def _apply_edits(pending_edits: dict[bytes, Words], incoming: IncomingRequest) -> None:
+    """Run and remove the edits of a request's keys. The request shows in which database a key is."""
+    session = incoming.session
+    if is_replica(session.server):  # Only the data of primaries is restored afterwards.
+        return
+    db = session.call.db
+    for key in incoming.keys:
+        if key in pending_edits and key in db.values:
+            # If an edit fails, the key's recorded state shows that it is unchanged.
+            editor = ReplaySession(session.server, NoConnection(), session_id=0, failed=lambda *_: None)
+            editor.apply([[b"SELECT", b"%d" % db.index], list(pending_edits.pop(key))])
 
 
 def _share_blocked_loop(scheduled_calls: list[ScheduledCall]) -> bool:

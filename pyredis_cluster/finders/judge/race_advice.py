@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from pyredis_cluster.finders.command_sets import DELETES
-from pyredis_cluster.finders.judge.races import Pattern, Race
-from pyredis_cluster.finders.record.runs import SentRequest
+from pyredis_cluster.finders.command_sets import DELETES, PUSHES
+from pyredis_cluster.finders.judge.races import Pattern, Race, watched_keys
+from pyredis_cluster.finders.judge.records import parse_document
+from pyredis_cluster.finders.record.runs import Call, SentRequest, filter_writes_to
 
 _GENERAL_ADVICE: Final = "WATCH the key before you read it and write with MULTI, or do both in a script."
 _STRING_SETS: Final = frozenset({"set", "setex", "psetex"})
@@ -22,27 +23,65 @@ def choose_race_advice(race: Race) -> str:
         return "Do both writes in one command, MULTI or script."
     if race.pattern is Pattern.TORN_READ:
         return "Read everything in one command or MULTI, and expect that a value may be missing."
-    if advice := _suggest_single_command(race.first, race.second):
+    call = race.overlap.runs[0].calls[race.overlap.paused]
+    if advice := _correct_use_of_watch(call, race.first, race.second):
+        return advice
+    if advice := _suggest_single_command(race):
         return f"{advice} Or {_GENERAL_ADVICE}"
     return _GENERAL_ADVICE
 
 
-def _suggest_single_command(read: SentRequest, write: SentRequest) -> str:
+def _correct_use_of_watch(call: Call, read: SentRequest, write: SentRequest) -> str:
+    """Return why the call's WATCH has not prevented the race, or "" if there was none during the read."""
+    connections = {sent.connection for sent in call.requests}
+    watched = {key for connection in connections for key in watched_keys(call, read, connection)}
+    if not watched:
+        return ""
+    if not watched.issuperset(read.keys):
+        return "WATCH this key, too, before you read it. Send every write that depends on it with MULTI."
+    return "WATCH protects only the next MULTI on its connection. Move this write into that transaction."
+
+
+def _suggest_single_command(race: Race) -> str:
     """Return the advice to use a command that does both the read and the write, or "" if there is none."""
+    read = race.first
+    write = race.second
     is_same_key = read.keys == write.keys
     if read.command in ("lindex", "lrange") and (write.command in _LIST_REMOVALS or not is_same_key):
-        return "Take the element with LPOP or LMOVE."
+        return "" if _rebuilds_list(race) else "Take the element with LPOP or LMOVE."
     if not is_same_key:
         return ""
     if write.command in _STRING_SETS:
         return _suggest_set_replacement(read, write, create="SET NX", increment="INCRBY or DECRBY")
     if write.command in _HASH_SETS:
         return _suggest_set_replacement(read, write, create="HSETNX", increment="HINCRBY")
-    if write.command in DELETES and read.command in ("get", "exists") and read.reply:
-        return "Use GETDEL."
-    if write.command in _COUNTING_WRITES and write.reply == 0:
+    if write.command in DELETES and read.command == "get":
+        return "Use GETDEL." if _takes_whole_value(race) else ""
+    is_checked_delete = write.command in DELETES and read.command == "exists"
+    if (is_checked_delete or write.command in _COUNTING_WRITES) and write.reply == 0:
         return f"Continue only if {write.command.upper()} returns 1."
     return ""
+
+
+def _rebuilds_list(race: Race) -> bool:
+    """Return whether the paused call deletes the list that it has read, and pushes elements to it again."""
+    call = race.overlap.runs[0].calls[race.overlap.paused]
+    commands = {sent.command for sent in filter_writes_to(set(race.first.keys), call.requests)}
+    return bool(commands & DELETES and commands & PUSHES)
+
+
+def _takes_whole_value(race: Race) -> bool:
+    """Return whether a GET and a DEL seem to remove a value whatever it is, as GETDEL does.
+
+    JSON may be a collection that is deleted only because its last element is gone. And if one of the calls
+    stores a value, the DEL may be meant only for the value that was read.
+    """
+    value = race.first.reply
+    if not isinstance(value, bytes) or parse_document(value) is not None:
+        return False
+    runs = [race.overlap.runs[0], *(order[0] for order in race.overlap.serial)]
+    writes = [sent for run in runs for sent in filter_writes_to(set(race.first.keys), run.requests)]
+    return all(sent.command in DELETES or sent.command == "getdel" for sent in writes)
 
 
 def _suggest_set_replacement(read: SentRequest, write: SentRequest, *, create: str, increment: str) -> str:

@@ -40,6 +40,7 @@ from pyredis_cluster.finders.record.runs import (
 from pyredis_cluster.finders.values import Composite, Response, Value
 
 _CONDITIONAL_SETS: Final = frozenset({"set", "setnx", "msetnx", "hsetnx", "json.set"})
+_INCREMENTS: Final = frozenset({"incr", "incrby", "hincrby"})
 _EXIT_SUCCESS: Final = 0
 """The status in the `Response` of a command that has succeeded."""
 
@@ -53,6 +54,8 @@ class Pattern(Enum):
     """A call mixes data that it read before and after the other call's changes."""
     HALF_WRITTEN = auto()
     """The other call crashes on data that the paused call has only partly written."""
+    WRITE_BACK = auto()
+    """A call writes back fields that it has only read. The outcome is serial; see `write_backs.py`."""
 
 
 class Race(NamedTuple):
@@ -74,7 +77,7 @@ class Race(NamedTuple):
         """A value that is equal for all repetitions of this race, so that it is reported once."""
         if not self.is_harmful:
             return None  # One warning is enough for a pair of calls.
-        return _code_path_key(self.first), _code_path_key(self.second)
+        return self.pattern is Pattern.WRITE_BACK, _code_path_key(self.first), _code_path_key(self.second)
 
 
 def find_race(overlap: PairEvidence, caches: Caches) -> Race | None:
@@ -94,7 +97,7 @@ def may_hide_race(overlap: PairEvidence, caches: Caches) -> bool:
     paused = PausedCall(overlap, overlap.runs[0], caches)
     if not paused.after_pause:
         return False
-    for read, write in _writes_after_stale_reads(paused):
+    for read, write in writes_after_stale_reads(paused):
         keys = set(read.keys).intersection(write.keys)
         if write.effect is not Effect.CHANGE or all(caches.is_declared(key) for key in keys):
             continue
@@ -140,7 +143,7 @@ def _find_stale_write(paused: PausedCall) -> Race | None:
                         B: DECR stock -> 4
     A: SET stock 4
     """
-    pairs = list(_writes_after_stale_reads(paused))
+    pairs = list(writes_after_stale_reads(paused))
     if not pairs or _has_used_winners_value(paused):
         return None
     damaged = paused.outcome.damaged
@@ -183,10 +186,10 @@ def _find_half_written(paused: PausedCall) -> Race | None:
     return None
 
 
-def _writes_after_stale_reads(paused: PausedCall) -> Iterator[tuple[SentRequest, SentRequest]]:
+def writes_after_stale_reads(paused: PausedCall) -> Iterator[tuple[SentRequest, SentRequest]]:
     """Yield (read, write) for each write after the pause that may be based on an outdated read.
 
-    A read no longer counts once the call has repeated it.
+    A read no longer counts once the call has repeated it. Drawing an id that stays unused is no such write.
     """
     stale_reads_by_request = {command_and_keys(read): read for read in paused.stale_reads}
     # The reply to a write that changes nothing tells the call that it came too late. If the call still
@@ -198,9 +201,37 @@ def _writes_after_stale_reads(paused: PausedCall) -> Iterator[tuple[SentRequest,
         if sent.command in WAITING:
             return  # The call has waited in a blocking command, and so may know of the other call.
         stale_reads_by_request.pop(command_and_keys(sent), None)  # A repeated read is up to date.
+        if _draws_unused_id(paused, sent):
+            continue
         if sent.effect is Effect.CHANGE or (sent.is_write and ignores_replies):
             for read in reversed(stale_reads_by_request.values()):
                 yield read, sent
+
+
+def _draws_unused_id(paused: PausedCall, sent: SentRequest) -> bool:
+    """Return whether a request draws an id for a write that then fails, which only leaves a gap in the ids.
+
+    That write is in a transaction that WATCH aborts, or is conditional, like SET NX. The call must also
+    store the number when it runs first, or it may be a count that only happens to equal an argument.
+    """
+    if sent.command not in _INCREMENTS:
+        return False
+    use = _first_write_with_reply(paused.call, sent)
+    if use is None or use.effect is Effect.CHANGE:
+        return False
+    call = paused.when_first[0]
+    draws = [draw for draw in call.requests if _code_path_key(draw) == _code_path_key(sent)]
+    uses = [_first_write_with_reply(call, draw) for draw in draws]
+    return any(other and _code_path_key(other) == _code_path_key(use) for other in uses)
+
+
+def _first_write_with_reply(call: Call, increment: SentRequest) -> SentRequest | None:
+    """Return the first later write of a call that contains the number which `increment` has returned."""
+    number = re.compile(rf"(?<!\d){increment.reply!r}(?!\d)".encode())
+    for sent in call.requests[call.requests.index(increment) + 1 :]:
+        if sent.effect is not Effect.READ and any(map(number.search, sent.arguments)):
+            return sent
+    return None
 
 
 def _has_used_winners_value(paused: PausedCall) -> bool:
@@ -273,8 +304,8 @@ def _may_be_intended(paused: PausedCall, read: SentRequest, write: SentRequest) 
         return True
     # Different operations may be meant to overlap, as a cancellation may come too late for a running job.
     return not (
-        _races_with_itself(paused, read, write)
-        or _relies_on_watch(paused, read, write)
+        races_with_itself(paused, read, write)
+        or watched_keys(paused.call, read, write.connection)
         or _undoes_other_write(paused)
         or paused.crashes_only_when_overlapped(paused.call)
     )
@@ -348,20 +379,24 @@ def _has_visible_damage(paused: PausedCall) -> bool:
     return not (outcome.has_serial_results() and outcome.has_serial_key_count())
 
 
-def _races_with_itself(paused: PausedCall, read: SentRequest, write: SentRequest) -> bool:
+def races_with_itself(paused: PausedCall, read: SentRequest, write: SentRequest) -> bool:
     """Return whether the other call sends the same read and write from the same lines of code."""
     other_requests = (*paused.other.requests, *paused.other_when_first.requests)
     other_code = {_code_path_key(sent) for sent in other_requests}
     return _code_path_key(read) in other_code and _code_path_key(write) in other_code
 
 
-def _relies_on_watch(paused: PausedCall, read: SentRequest, write: SentRequest) -> bool:
-    """Return whether the connection of `write` had an active WATCH when the call sent `read`."""
-    is_watching = False
-    for sent in paused.before_pause[: paused.before_pause.index(read)]:
-        if sent.connection == write.connection and sent.command in ("watch", "unwatch", "exec"):
-            is_watching = sent.command == "watch"
-    return is_watching
+def watched_keys(call: Call, read: SentRequest, connection: object) -> set[bytes]:
+    """Return the keys that a connection was watching when the call sent `read`."""
+    keys: set[bytes] = set()
+    for sent in call.requests[: call.requests.index(read)]:
+        if sent.connection != connection:
+            continue
+        if sent.command == "watch":
+            keys.update(sent.keys)
+        elif sent.command in ("unwatch", "exec", "discard"):
+            keys.clear()
+    return keys
 
 
 def _undoes_other_write(paused: PausedCall) -> bool:

@@ -67,6 +67,8 @@ class TimeBudget:
         self._overrun_keys: set[object] = set()
         """The `wait_key` of each of these steps, except for race searches."""
         self._raced_functions: set[str] = set()
+        self._unnoticed_silences: set[object] = set()
+        """The `wait_key` of each step in which the client kept waiting on a silent connection."""
 
     def note_normal(self, test: Test, duration_s: float) -> None:
         """Record how long a test took without a fault, while it was traced."""
@@ -137,10 +139,13 @@ class TimeBudget:
             self._spent_s[fault] += run.duration_s
             if run.faulted_request is not None:
                 self._raced_functions.update(step.functions)
+        is_timeout = run.failure is not None and run.failure.is_timeout
+        if is_timeout and fault.has(Trait.SILENT) and not run.connection_failures:
+            self._unnoticed_silences.add(wait_key(step))
         waited_s = run.duration_s - 2 * self._normal_duration_s(step.test)
         if not fault.has(Trait.SLOW) or waited_s < _MIN_WAIT_S:
             return
-        if run.failure and run.failure.is_timeout:  # Hangs have their own limit.
+        if is_timeout:  # Hangs have their own limit.
             return
         if _has_application_waited(run):
             self._spent_s[fault] += waited_s
@@ -161,10 +166,10 @@ class TimeBudget:
         max_hangs = 1 if self._is_hurried else _MAX_HANGS
         if hangs >= max_hangs:
             kind = step.point.fault.kind
-            return Obstacle(
-                f"because an earlier {kind} fault caused a hang",
-                f"Fix the hang that follows the {kind} fault, and search again.",
-            )
+            advice = f"Fix the hang that follows the {kind} fault, and search again."
+            if wait_key(step) in self._unnoticed_silences:
+                advice = "Make the client time out on a silent connection (no_timeout), and search again."
+            return Obstacle(f"because an earlier {kind} fault caused a hang", advice)
         if self._is_hurried and wait_key(step) in self._long_wait_keys:
             return Obstacle("because they would repeat a long wait", RAISE_BUDGET)
         return None

@@ -296,6 +296,10 @@ class PairEvidence(NamedTuple):
     serial: Sequence[Sequence[Run]]
     shares_state: bool = False
     """Whether both calls get the same object and change its attributes. It may not be meant for sharing."""
+    string_arguments: frozenset[str] = frozenset()
+    """The strings among the arguments of the paused call."""
+    probe: Call | None = None
+    """A repetition of the paused call, without overlap, on a record in which one field was edited."""
 
     @property
     def other(self) -> int:

@@ -17,7 +17,12 @@ _MAX_LISTED: Final = 8
 _WIDTH: Final = 200
 _HEADLINE_WIDTH: Final = 100
 _LABEL_WIDTH: Final = 11
-_RULES_THAT_IGNORE_CACHE_KEYS: Final = ("race_condition", "lost_data", "swallowed_error")
+_RULES_THAT_IGNORE_CACHE_KEYS: Final = (
+    "race_condition",
+    "record_written_back",
+    "lost_data",
+    "swallowed_error",
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

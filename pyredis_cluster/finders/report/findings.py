@@ -58,7 +58,7 @@ class SearchFindings:
         self.known = _group_into_findings(run for run in self.reported_runs if run.is_known)
 
         new_runs = [run for run in self.reported_runs if not run.is_known]
-        self.new = _group_into_findings(run for run in new_runs if not run.is_flaky)
+        self.new = _drop_duplicates(_group_into_findings(run for run in new_runs if not run.is_flaky))
         self.failing = [finding for finding in self.new if finding.example.fails]
 
         # Do not report a flaky run if another run with the same cause already fails the search.
@@ -74,6 +74,17 @@ def _group_into_findings(matched_runs: Iterable[MatchedRun]) -> list[SearchFindi
     for matched in sorted(matched_runs, key=_rank_as_example):
         groups.setdefault(matched.group, []).append(matched)
     return sorted(map(SearchFinding, groups.values()), key=_position_in_report)
+
+
+def _drop_duplicates(findings: list[SearchFinding]) -> list[SearchFinding]:
+    """Leave out each finding whose rule yields to that of an error with the same cause."""
+    errors = {finding.example.group for finding in findings if finding.example.level == Level.ERROR.value}
+    kept = []
+    for finding in findings:
+        cause = finding.example.group.removeprefix(finding.rule.name)
+        if finding.rule.yields_to + cause not in errors:
+            kept.append(finding)
+    return kept
 
 
 def _rank_as_example(matched: MatchedRun) -> tuple[str, bool, bool, list[int]]:

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Collection, Iterator, Sequence
+from itertools import combinations
 from typing import Final
 
 from pyredis_cluster.deployment.events.request_texts import request_text, word_text
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.finders.faults import When
-from pyredis_cluster.finders.judge.races import Race
+from pyredis_cluster.finders.judge.races import Pattern, Race
 from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.finders.record.runs import Call, Effect, Run, SentRequest
 from pyredis_cluster.finders.report.texts import reply_text, result_text
@@ -21,6 +22,9 @@ from pyredis_cluster.finders.values import Value
 _MAX_ROWS: Final = 14
 _MAX_KEYS: Final = 2
 _VALUE_WIDTH: Final = 50
+_HEAD_WIDTH: Final = 14
+_CONTEXT_WIDTH: Final = 16
+"""The number of characters that are shown on each side of a difference between long values."""
 _COLUMN_GAP: Final = 3
 _REQUEST_WIDTH: Final = 40
 _REPLY_WIDTH: Final = 16
@@ -39,6 +43,8 @@ def format_race(race: Race) -> str:
     names = [_call_name(call, raced_keys) for call in run.calls]
     rows = _select_rows(race, raced_keys.union(damaged_keys[:1]))
     lines = [*format_columns(run, order, names, rows), ""]
+    if race.pattern is Pattern.WRITE_BACK:  # Its outcome is that of a serial order.
+        return "\n".join(lines)
 
     runs_by_label = {
         "this order:": run,
@@ -188,11 +194,11 @@ def _final_state_text(run: Run, key: bytes, varying_fields: Collection[object]) 
     content = _content_text(state, varying_fields)
     if content is None:
         return f"is a {state.type} of size {state.size}"
-    if state.type != "string":
-        return f"= [{content}]"
+    is_string = state.type == "string"
+    text = f"= {content}" if is_string else f"= [{content}]"
     if len(content) > _VALUE_WIDTH:
-        return f"({state.size} bytes) = {content}"
-    return f"= {content}"
+        return f"({counted(state.size, 'byte' if is_string else 'element')}) {text}"
+    return text
 
 
 def _content_text(state: KeyState, varying_fields: Collection[object]) -> str | None:
@@ -224,13 +230,27 @@ def _element_text(element: Value) -> str:
 
 
 def _truncate_keeping_difference(texts: list[str]) -> list[str]:
-    """Truncate the texts so that their first difference stays visible."""
-    shared_length = len(os.path.commonprefix(texts))  # noqa: RUF071 - no paths
-    are_different = len(set(texts)) > 1
-    if are_different and shared_length > _VALUE_WIDTH - 10:
-        # Keep the beginning, and some context before the difference.
-        texts = [f"{text[:11]}...{text[shared_length - 16 :]}" for text in texts]
-    return [_truncate(text, _VALUE_WIDTH) for text in texts]
+    """Shorten the texts to their beginning, and the places at which any two of them first differ."""
+    if max(map(len, texts)) <= _VALUE_WIDTH:
+        return texts
+    differences = {len(os.path.commonprefix(pair)) for pair in combinations(set(texts), 2)}  # noqa: RUF071
+    if max(differences, default=0) <= _VALUE_WIDTH - _CONTEXT_WIDTH:
+        return [_truncate(text, _VALUE_WIDTH) for text in texts]
+    spans = [(0, _HEAD_WIDTH)]
+    for position in sorted(differences):
+        start = position - _CONTEXT_WIDTH
+        if start <= spans[-1][1] + len("..."):
+            start, _ = spans.pop()
+        spans.append((start, position + _CONTEXT_WIDTH))
+    return [_excerpt(text, spans) for text in texts]
+
+
+def _excerpt(text: str, spans: Sequence[tuple[int, int]]) -> str:
+    """Return these (start, end) parts of a text, with "..." for each part that is left out."""
+    shown = [(start, end) for start, end in spans if start < len(text)]
+    excerpt = "...".join(text[start:end] for start, end in shown)
+    _, last_end = shown[-1]
+    return excerpt if len(text) <= last_end else f"{excerpt}..."
 
 
 def _letter(column: int) -> str:

@@ -110,7 +110,13 @@ class PairTracer(Tracer):
     @property
     def overlaps(self) -> tuple[PairEvidence, ...]:
         """The evidence for each race that was found: the runs with and without overlap of the two calls."""
-        return tuple(race.overlap._replace(shares_state=self._shares_state) for race in self._races.values())
+        return tuple(self._add_arguments(race.overlap) for race in self._races.values())
+
+    def _add_arguments(self, overlap: PairEvidence) -> PairEvidence:
+        """Return the evidence with the facts about the calls' arguments that the rules need."""
+        arguments = all_arguments(self._starts[self._pair[overlap.paused]].invocation)
+        strings = frozenset(argument for argument in arguments if type(argument) is str)
+        return overlap._replace(shares_state=self._shares_state, string_arguments=strings)
 
     @contextlib.contextmanager
     def trace(self) -> Iterator[None]:

@@ -301,6 +301,7 @@ def test_the_search_skips_similar_faults_after_a_client_without_timeout_hangs_on
         {"because an earlier black_hole fault caused a hang": 2},
     )
     assert report["rules"] == ["no_timeout"]
+    report["result"].stdout.fnmatch_lines(["*Make the client time out on a silent connection*"])
 
 
 DETACHED_CLIENT = """

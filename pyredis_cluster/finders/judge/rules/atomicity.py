@@ -11,6 +11,7 @@ from pyredis_cluster.finders.judge.lost_data import CrashAnalysis
 from pyredis_cluster.finders.judge.race_advice import choose_race_advice
 from pyredis_cluster.finders.judge.races import find_race
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
+from pyredis_cluster.finders.judge.write_backs import find_rewrite
 
 
 @rule(
@@ -29,6 +30,40 @@ def race_condition(evidence: Evidence) -> Iterator[Match]:
             is_proven = race.is_harmful and not overlap.shares_state
             match = Match("{}", (race,), advice=choose_race_advice(race), is_proven=is_proven)
             yield match.blame_requests(race.first, race.second)
+
+
+@rule(
+    Level.ERROR,
+    "a whole record is written back",
+    advice=(
+        "Keep the fields in a hash, and write only those that change. Or WATCH the key before you read it"
+        " and write with MULTI, or do both in a script."
+    ),
+    outcome="wrong_result",
+    formerly=("race_condition",),
+    alias="race_condition",
+    yields_to="race_condition",
+)
+def record_written_back(evidence: Evidence) -> Iterator[Match]:
+    """A call reads JSON or a hash, changes a field, and writes the other fields back, without protection.
+
+    That undoes any change of those fields in between. It is an error if an argument of the call names the
+    changed field, because two calls of this function can then lose an update. Otherwise, it is a warning:
+    the other fields may never change. Caches, and records in which only a time changes, do not count.
+    """
+    for overlap in evidence.run.overlaps:
+        if overlap.probe is None:
+            continue
+        rewrite = find_rewrite(overlap, evidence.caches)
+        if rewrite is None or (copied := rewrite.copied_field(overlap.probe)) is None:
+            continue
+        match = Match(
+            "{0}\nA changes `{1}`, but also writes back `{2}` as it has read it."
+            "\nIf B had changed `{2}`, that change would be lost.",
+            (rewrite.race, rewrite.changed_fields[0], copied),
+            is_proven=rewrite.is_field_chosen_by_caller and not overlap.shares_state,
+        )
+        yield match.blame_requests(rewrite.read, rewrite.write)
 
 
 @rule(

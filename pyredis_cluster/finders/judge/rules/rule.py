@@ -101,6 +101,8 @@ class Rule:
     """The rule names under which a baseline file from an earlier version may list this rule's findings."""
     alias: str = ""
     """Another rule name that an ignore comment may use, because an earlier version reported that name."""
+    yields_to: str = ""
+    """A rule whose error in the same function shows the same bug, so that the report leaves this one out."""
     suits_any_client: bool = False
     """Whether it can prove a bug without tracing the client, as with GLIDE or `pyredis-cluster run`."""
     follow_up: Callable[[Evidence], FollowUp | None] | None = None

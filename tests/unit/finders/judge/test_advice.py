@@ -9,7 +9,8 @@ from pyredis_cluster.finders.faults import BROKEN, Fault, When
 from pyredis_cluster.finders.judge.advice import POPPED, choose_advice
 from pyredis_cluster.finders.judge.race_advice import choose_race_advice
 from pyredis_cluster.finders.judge.races import Pattern, Race
-from tests.unit.finders.judge.examples import EXIT, NOSCRIPT, WRONG, faulted, run_of
+from tests.unit.finders.judge.examples import EXIT, NOSCRIPT, WRONG, faulted
+from tests.unit.finders.judge.pairs import overlap_of, sends
 
 
 def advice_on(*scripts, **fields):
@@ -53,9 +54,14 @@ def test_the_advice_for_a_restart_mentions_scripts_or_subscriptions_if_the_test_
     assert advice_on("lost_request", "SUBSCRIBE news") == BROKEN
 
 
-def fix_of(script, pattern=Pattern.STALE_WRITE):
-    data = "SET number -5; SET text hi; HSET hash n 5; RPUSH list a; SADD set a"
-    return choose_race_advice(Race(pattern, *run_of(script, data=data).requests, damaged=[], overlap=None))
+def fix_of(script, pattern=Pattern.STALE_WRITE, other="GET other"):
+    """The advice for a race between the first two requests of `script`, apart from WATCH."""
+    data = 'SET number -5; SET text hi; HSET hash n 5; RPUSH list a; SADD set a; SET json {"a":[1]}'
+    requests = script.split("; ")
+    watches = script.count("WATCH")
+    overlap = overlap_of(sends(*requests), sends(other), pause=watches + 1, data=data)
+    read, write = overlap.runs[0].calls[0].requests[watches : watches + 2]
+    return choose_race_advice(Race(pattern, read, write, damaged=[], overlap=overlap))
 
 
 @pytest.mark.parametrize(
@@ -67,6 +73,9 @@ def fix_of(script, pattern=Pattern.STALE_WRITE):
         ("GET number; SET number -4", "Change the number with INCRBY"),
         ("HGET hash n; HSET hash n 6", "Change the number with HINCRBY"),
         ("GET text; DEL text", "Use GETDEL"),
+        ("LRANGE list 0 -1; DEL list", "Take the element"),
+        ("WATCH text; GET text; INCR number", "WATCH protects only the next MULTI"),
+        ("WATCH number; GET text; INCR number", "WATCH this key, too"),
         ("LINDEX list 0; LPOP list", "Take the element"),
         ("LINDEX list 0; SET new a", "Take the element"),
         ("SCARD set; SADD set a", "Continue only if SADD returns 1"),
@@ -84,6 +93,9 @@ def test_race_advice_names_the_atomic_command_that_replaces_the_read_and_the_wri
         "GET number; SET other 1",
         "GET text; APPEND text ho",
         "GET new; DEL new",
+        "GET json; DEL json",
+        "GET text; DEL text; SET text ho",
+        "LRANGE list 0 -1; DEL list; RPUSH list a",
         "SCARD set; DEL set",
         "SCARD set; SADD set b",
         "LINDEX list 0; RPUSH list b",
@@ -91,6 +103,14 @@ def test_race_advice_names_the_atomic_command_that_replaces_the_read_and_the_wri
 )
 def test_race_advice_suggests_watch_if_no_single_command_can_fix_the_race(script):
     assert fix_of(script).startswith("WATCH the key")
+
+
+def test_getdel_is_not_suggested_if_the_other_call_stores_a_value():
+    assert fix_of("GET text; DEL text", other="SET text ho").startswith("WATCH the key")
+
+
+def test_exists_and_del_get_the_advice_to_check_the_reply_because_getdel_needs_a_string():
+    assert fix_of("EXISTS hash; DEL hash", other="DEL hash").startswith("Continue only if DEL returns 1")
 
 
 def test_the_advice_for_torn_reads_and_half_written_data_is_to_combine_the_requests():

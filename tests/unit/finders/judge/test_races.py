@@ -225,6 +225,37 @@ class TestCallThatLosesTheRace:
         assert verdict(claim, data="SET a 1") == expected
 
 
+class TestUnusedId:
+    @staticmethod
+    def enqueue(redis, element="job:{}", attempts=1):
+        for _ in range(attempts):
+            redis("WATCH queue")
+            if redis("SCARD queue") >= attempts:
+                return None
+            number = redis("INCR n")
+            sends("MULTI", f"SADD queue {element.format(number)}")(redis)
+            if redis("EXEC"):
+                return number
+        return None
+
+    @pytest.mark.parametrize("attempts", [1, 2])
+    def test_an_id_that_is_skipped_because_watch_aborts_its_transaction_is_no_race(self, attempts):
+        assert verdict(partial(self.enqueue, attempts=attempts), pause=2) is None
+
+    @pytest.mark.parametrize("element", ["job", "job:2"])
+    def test_a_count_outside_the_watched_transaction_is_an_error(self, element):
+        assert verdict(partial(self.enqueue, element=element), pause=2) == ERROR
+
+    @pytest.mark.parametrize(("write", "expected"), [("SETNX", None), ("SET", ERROR)])
+    def test_a_second_id_is_harmless_only_if_it_is_not_stored(self, write, expected):
+        def register(redis):
+            if not redis("GET id"):
+                redis(f"{write} id {redis('INCR ids')}")
+            return redis("GET id")
+
+        assert verdict(register) == expected
+
+
 def start(redis):
     if not redis("EXISTS cancelled"):
         redis("INCR started")
