@@ -7,7 +7,7 @@ from typing import Final
 from pyredis_cluster.finders.command_sets import DELETES, PUSHES
 from pyredis_cluster.finders.judge.races import Pattern, Race, watched_keys
 from pyredis_cluster.finders.judge.records import parse_document
-from pyredis_cluster.finders.record.runs import Call, SentRequest, filter_writes_to
+from pyredis_cluster.finders.record.runs import Call, Effect, SentRequest, filter_writes_to, keys_written_by
 
 _GENERAL_ADVICE: Final = "WATCH the key before you read it and write with MULTI, or do both in a script."
 _STRING_SETS: Final = frozenset({"set", "setex", "psetex"})
@@ -23,12 +23,33 @@ def choose_race_advice(race: Race) -> str:
         return "Do both writes in one command, MULTI or script."
     if race.pattern is Pattern.TORN_READ:
         return "Read everything in one command or MULTI, and expect that a value may be missing."
-    call = race.overlap.runs[0].calls[race.overlap.paused]
-    if advice := _correct_use_of_watch(call, race.first, race.second):
+    if advice := _correct_use_of_watch(_paused_call(race), race.first, race.second):
         return advice
+    if _updates_other_keys(race):
+        return "WATCH all keys that the call reads and then changes, and write with MULTI, or use a script."
     if advice := _suggest_single_command(race):
         return f"{advice} Or {_GENERAL_ADVICE}"
     return _GENERAL_ADVICE
+
+
+def _paused_call(race: Race) -> Call:
+    return race.overlap.runs[0].calls[race.overlap.paused]
+
+
+def _updates_other_keys(race: Race) -> bool:
+    """Return whether the paused call also reads and then overwrites another key that the other call changes.
+
+    A single command for the race's own key would leave that update unprotected.
+    """
+    other = race.overlap.runs[0].calls[race.overlap.other]
+    contested = keys_written_by(other.requests).difference(race.first.keys)
+    read_keys: set[bytes] = set()
+    for sent in _paused_call(race).requests:
+        if sent.effect is Effect.READ:
+            read_keys.update(sent.keys)
+        elif sent.is_write and contested.intersection(read_keys, sent.keys):
+            return True
+    return False
 
 
 def _correct_use_of_watch(call: Call, read: SentRequest, write: SentRequest) -> str:
@@ -65,8 +86,8 @@ def _suggest_single_command(race: Race) -> str:
 
 def _rebuilds_list(race: Race) -> bool:
     """Return whether the paused call deletes the list that it has read, and pushes elements to it again."""
-    call = race.overlap.runs[0].calls[race.overlap.paused]
-    commands = {sent.command for sent in filter_writes_to(set(race.first.keys), call.requests)}
+    writes = filter_writes_to(set(race.first.keys), _paused_call(race).requests)
+    commands = {sent.command for sent in writes}
     return bool(commands & DELETES and commands & PUSHES)
 
 

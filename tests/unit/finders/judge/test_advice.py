@@ -109,6 +109,13 @@ def test_getdel_is_not_suggested_if_the_other_call_stores_a_value():
     assert fix_of("GET text; DEL text", other="SET text ho").startswith("WATCH the key")
 
 
+def test_no_single_command_is_suggested_if_the_call_also_reads_and_rewrites_another_contested_key():
+    leave = "GET text; DEL text; GET number; SET number 1"
+    assert fix_of(leave, other="INCR number").startswith("WATCH all keys")
+    assert fix_of(leave, other="DEL text").startswith("Use GETDEL")
+    assert fix_of("GET text; DEL text; INCR number", other="INCR number").startswith("Use GETDEL")
+
+
 def test_exists_and_del_get_the_advice_to_check_the_reply_because_getdel_needs_a_string():
     assert fix_of("EXISTS hash; DEL hash", other="DEL hash").startswith("Continue only if DEL returns 1")
 
