@@ -301,6 +301,19 @@ def test_the_search_skips_similar_faults_after_a_client_without_timeout_hangs_on
         {"because an earlier black_hole fault caused a hang": 2},
     )
     assert report["rules"] == ["no_timeout"]
+
+
+@pytest.mark.level(3)
+def test_the_summary_asks_for_a_timeout_if_faults_were_skipped_because_the_client_has_none(search):
+    suite = """
+    def test_it(redis_server):
+        client = redis_server.client(socket_timeout=None, socket_keepalive=None)
+        app.load(client)
+        app.store(client)
+    """
+    app = "def load(r): r.get('a')\ndef store(r): r.set('a', 1)"
+    report = search(suite, "--redis-fault-kinds=black_hole", "--redis-fail-on=error", app=app)
+    assert report["rules"] == ["no_timeout"]
     report["result"].stdout.fnmatch_lines(["*Make the client time out on a silent connection*"])
 
 
