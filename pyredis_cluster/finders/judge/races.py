@@ -229,7 +229,9 @@ def _first_write_with_reply(call: Call, increment: SentRequest) -> SentRequest |
     """Return the first later write of a call that contains the number which `increment` has returned."""
     number = re.compile(rf"(?<!\d){increment.reply!r}(?!\d)".encode())
     for sent in call.requests[call.requests.index(increment) + 1 :]:
-        if sent.effect is not Effect.READ and any(map(number.search, sent.arguments)):
+        if sent.effect is Effect.READ or sent.command == "watch":
+            continue
+        if any(map(number.search, sent.arguments)):
             return sent
     return None
 

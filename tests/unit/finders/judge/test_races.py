@@ -246,6 +246,13 @@ class TestUnusedId:
     def test_a_count_outside_the_watched_transaction_is_an_error(self, element):
         assert verdict(partial(self.enqueue, element=element), pause=2) == ERROR
 
+    def test_watching_a_key_with_the_number_in_its_name_is_not_a_failed_write(self):
+        def start_once(redis):
+            if not redis("EXISTS n"):
+                redis(f"WATCH job:{redis('INCR n')}")
+
+        assert verdict(start_once) == ERROR
+
     @pytest.mark.parametrize(("write", "expected"), [("SETNX", None), ("SET", ERROR)])
     def test_a_second_id_is_harmless_only_if_it_is_not_stored(self, write, expected):
         def register(redis):
