@@ -19,7 +19,7 @@ import pyredis_cluster
 
 CLIENT_LIBRARIES: Final = frozenset({"redis", "valkey", "coredis", "aioredis", "glide", "glide_shared"})
 _MACHINERY_PACKAGES: Final = frozenset(
-    {"_pytest", "pluggy", "pytest_asyncio", "pyredis_cluster", "anyio", "uvloop"}
+    {"_pytest", "pluggy", "pytest_asyncio", "pyredis_cluster", "anyio", "uvloop", "gevent"}
 )
 _TEST_FOLDERS: Final = frozenset({"test", "tests"})
 _is_test_name = re.compile(r"(tests?|test_.*|.*_test)\.py").fullmatch

@@ -1,4 +1,4 @@
-"""Finds the thread or asyncio task that has sent a request, if the client runs in this process.
+"""Finds the thread, asyncio task or greenlet that has sent a request, if the client runs in this process.
 
 While a server works on a request, the sender waits for the reply. The sender is therefore the stack in which
 a client library holds the other end of the request's connection.
@@ -18,6 +18,7 @@ from itertools import chain
 from types import FrameType
 from typing import Any, Final
 
+from pyredis_cluster.finders import greenlets
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
 from pyredis_cluster.finders.stacks import (
     Stack,
@@ -51,7 +52,8 @@ def find_sender_stacks(address: str) -> list[Stack]:
     for _ in range(_MAX_READINGS):
         threads = [this_thread, *other_threads()]
         stacks = []
-        for stack in chain(threads, _task_stacks(find_event_loops(threads))):
+        greenlet_stacks = map(frames_from, greenlets.waiting_frames())
+        for stack in chain(threads, _task_stacks(find_event_loops(threads)), greenlet_stacks):
             if port != _UNIX_PORT and _is_sender(stack, port):
                 return [stack]
             stacks.append(stack)

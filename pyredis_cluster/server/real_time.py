@@ -7,10 +7,15 @@ import contextlib
 import importlib.util
 import sys
 import threading
+import traceback
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future
+from functools import cache, partial
 from importlib.machinery import BuiltinImporter, ModuleSpec
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
+
+_T = TypeVar("_T")
 
 _time: Final[Any] = importlib.util.module_from_spec(ModuleSpec("time", BuiltinImporter))  # type: ignore[arg-type]
 """A second instance of the module `time`, whose functions nobody has replaced, even before this import."""
@@ -46,6 +51,11 @@ class RealTimeLoop(_DefaultLoop):
 
     time = staticmethod(monotonic)
 
+    async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
+        """Look up an address without the loop's thread pool, whose threads gevent turns into greenlets."""
+        look_up = partial(unpatched("socket", "getaddrinfo"), host, port, **options)
+        return await asyncio.wrap_future(call_in_thread(look_up, "pyredis-cluster resolver"), loop=self)
+
 
 class Cancellable(Protocol):
     """A timer."""
@@ -61,16 +71,15 @@ def call_later(loop: asyncio.AbstractEventLoop, delay_s: float, callback: Callab
         return loop.call_later(delay_s, callback)
 
     # freezegun and time-machine 2 can stop the timers of the test's own loop, even those already set.
-    cancelled = unpatched("_thread", "allocate_lock")()
-    cancelled.acquire()
+    cancelled = Flag()
 
     def ring() -> None:
-        if not cancelled.acquire(timeout=min(max(delay_s, 0), threading.TIMEOUT_MAX)):
+        if not cancelled.wait(delay_s):
             with contextlib.suppress(RuntimeError):  # the loop is closed
                 loop.call_soon_threadsafe(callback)
 
     start_thread(ring, "pyredis-cluster timer")
-    return SimpleNamespace(cancel=lambda: cancelled.locked() and cancelled.release())
+    return SimpleNamespace(cancel=cancelled.set)
 
 
 async def sleep(delay_s: float) -> None:
@@ -85,8 +94,42 @@ async def sleep(delay_s: float) -> None:
 
 def unpatched(module: str, name: str) -> Any:
     """An attribute of a module of the standard library, as it was before gevent replaced it."""
-    monkey = sys.modules.get("gevent.monkey")
-    return monkey.get_original(module, name) if monkey else getattr(importlib.import_module(module), name)
+    # Another thread may be in the middle of importing gevent.
+    if get_original := getattr(sys.modules.get("gevent.monkey"), "get_original", None):
+        return get_original(module, name)
+    return getattr(importlib.import_module(module), name)
+
+
+def is_patched_by_gevent(*modules: str) -> bool:
+    """Whether gevent has patched one of these modules of the standard library."""
+    is_patched = getattr(sys.modules.get("gevent.monkey"), "is_module_patched", None)
+    return is_patched is not None and any(map(is_patched, modules))
+
+
+def thread_id() -> int:
+    """The ID of the operating system's thread. Under gevent, `threading.get_ident` names a greenlet."""
+    return unpatched("_thread", "get_ident")()  # type: ignore[no-any-return]
+
+
+class Flag:
+    """Like `threading.Event`, but a wait blocks the operating system's thread, even under gevent."""
+
+    def __init__(self) -> None:
+        self.is_set = False
+        self._lock = unpatched("_thread", "allocate_lock")()
+        self._lock.acquire()
+
+    def set(self) -> None:
+        """End all waits. Only one thread may call this."""
+        if not self.is_set:
+            self.is_set = True
+            self._lock.release()
+
+    def wait(self, timeout_s: float = threading.TIMEOUT_MAX) -> bool:
+        """Block until the flag is set or the time is up. Returns whether it is set."""
+        if not self.is_set and self._lock.acquire(timeout=min(max(timeout_s, 0), threading.TIMEOUT_MAX)):
+            self._lock.release()
+        return self.is_set
 
 
 if TYPE_CHECKING:
@@ -120,26 +163,102 @@ def large_stacks() -> Iterator[None]:
 def start_thread(run: Callable[[], object], name: str) -> Callable[[], object]:
     """Call `run` in a daemon thread of the operating system. Returns a function that waits for its end.
 
-    Under gevent, a `threading.Thread` is a greenlet, whose event loop the caller would see as its own.
+    Where gevent is installed, the thread is hidden from `threading`. After gevent's patch, a `Thread` is a
+    greenlet, whose event loop the caller would see as its own. Before the patch, a `Thread` would keep gevent
+    from repairing the import locks, so a module that begins with `patch_all()` would fail to import.
     """
-    monkey = sys.modules.get("gevent.monkey")
-    get_hub = sys.modules["gevent"].get_hub if monkey and monkey.is_module_patched("threading") else None
-    if get_hub is not None:
-        get_hub()  # The first hub imports modules. Two threads that do so at once deadlock.
-    elif _has_real_methods():
-        thread: threading.Thread = _Thread(target=run, name=name, daemon=True)
+    if _has_real_methods() and not _is_gevent_installed():
+        thread: threading.Thread = _Thread(target=_run_named, args=(run, name), name=name, daemon=True)
         thread.start()
         return thread.join
-    running = unpatched("_thread", "allocate_lock")()
-    running.acquire()
+    ended = Flag()
+    unpatched("_thread", "start_new_thread")(_run_hidden, (run, name, ended))
+    return ended.wait
 
-    def run_and_release() -> None:
+
+@cache
+def _is_gevent_installed() -> bool:
+    return "gevent" in sys.modules or importlib.util.find_spec("gevent") is not None
+
+
+def _run_hidden(run: Callable[[], object], name: str, ended: Flag) -> None:
+    """The main function of a thread that `threading` does not know."""
+    try:
+        # Like a `Thread`, install the hooks of coverage tools and profilers.
+        if trace := threading.gettrace():
+            sys.settrace(trace)
+        if profile := threading.getprofile():
+            sys.setprofile(profile)
+        _run_named(run, name)
+        # Do not create a hub just to destroy it. The first one imports modules, which can deadlock.
+        find_hub = getattr(sys.modules.get("gevent.hub"), "_get_hub", lambda: None)
+        if (hub := find_hub()) is not None:
+            hub.destroy(destroy_loop=True)
+    finally:
+        stay_hidden()
+        ended.set()
+
+
+def _run_named(run: Callable[[], object], name: str) -> None:
+    """Call `run`. `find_threads` reads `name` from this frame."""
+    run()
+
+
+def find_threads(name: str) -> set[int]:
+    """The IDs of the running threads that `start_thread` has started with this name, even if hidden."""
+    found = set()
+    for identifier, innermost in sys._current_frames().items():
+        for frame, _ in traceback.walk_stack(innermost):
+            if frame.f_code is _run_named.__code__ and frame.f_locals["name"] == name:
+                found.add(identifier)
+    return found
+
+
+def stay_hidden() -> None:
+    """Remove the dummy that `threading` lists for a hidden thread once that has logged a message."""
+    threads = getattr(threading, "_active", {})
+    if type(threads.get(threading.get_ident())).__name__ == "_DummyThread":
+        del threads[threading.get_ident()]
+
+
+def is_thread_hidden() -> bool:
+    """Whether `threading` does not know the current thread. It would, once that has used a thread pool."""
+    return all(thread.ident != threading.get_ident() for thread in threading.enumerate())
+
+
+def new_future() -> Future[Any]:
+    """A future that threads can share under gevent. Wait for it with `wait_for` or `asyncio.wrap_future`."""
+    future: Future[Any] = Future()
+    # A lock of gevent needs the hub of the thread that took it first, and the hubs of our threads do not run.
+    future._condition = threading.Condition(unpatched("_thread", "RLock")())
+    return future
+
+
+def wait_for(future: Future[Any]) -> None:
+    """Block until a future from `new_future` is done. Under gevent, other greenlets run meanwhile."""
+    if is_patched_by_gevent("threading"):
+        gevent = sys.modules["gevent"]
+        done = gevent.event.Event()
+        hub_loop = gevent.get_hub().loop
+        future.add_done_callback(lambda _: hub_loop.run_callback_threadsafe(done.set))
+    else:
+        done = Flag()
+        future.add_done_callback(lambda _: done.set())
+    # Without a timeout, gevent would mistake the wait for a deadlock, and Windows would ignore Ctrl-C.
+    while not future.done():
+        done.wait(1)
+
+
+def call_in_thread(function: Callable[[], _T], name: str) -> Future[_T]:
+    """Call `function` through `start_thread`, and return a future for its result or error."""
+    future: Future[_T] = new_future()
+    future.set_running_or_notify_cancel()
+
+    def run() -> None:
         try:
-            run()
-            if get_hub is not None:
-                get_hub().destroy(destroy_loop=True)
-        finally:
-            running.release()
+            future.set_result(function())
+        except Exception as error:
+            future.set_exception(error)
 
-    unpatched("_thread", "start_new_thread")(run_and_release, ())
-    return running.acquire  # type: ignore[no-any-return]
+    start_thread(run, name)
+    return future

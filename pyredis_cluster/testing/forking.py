@@ -14,7 +14,7 @@ from io import FileIO
 from typing import Final
 
 from pyredis_cluster.server.net.inheritance import drop_inherited, not_inherited
-from pyredis_cluster.server.real_time import unpatched
+from pyredis_cluster.server.real_time import Flag, thread_id, unpatched
 from pyredis_cluster.testing.loops import current_loop
 
 _TIMEOUT_S: Final = 1
@@ -26,7 +26,6 @@ def guard_forks(servers_loop: Callable[[], asyncio.AbstractEventLoop | None]) ->
 
     `servers_loop` is a function that returns this loop, or None if no servers run.
     """
-    thread_id = unpatched("_thread", "get_ident")
     # The write end of a pipe for each thread that is forking. The servers' loop blocks on the read end, and
     # continues when both parent and child have closed the write end.
     write_ends: dict[int, int] = {}
@@ -35,16 +34,15 @@ def guard_forks(servers_loop: Callable[[], asyncio.AbstractEventLoop | None]) ->
         loop = servers_loop()
         if loop is None or loop is current_loop():
             return
-        is_blocked = unpatched("_thread", "allocate_lock")()
-        is_blocked.acquire()
+        is_blocked = Flag()
         with contextlib.suppress(OSError):  # There are no descriptors left.
             read_end, write_ends[thread_id()] = os.pipe()
             try:
-                loop.call_soon_threadsafe(_block_until_forked, is_blocked.release, read_end)
+                loop.call_soon_threadsafe(_block_until_forked, is_blocked.set, read_end)
             except RuntimeError:  # The loop has just ended.
                 os.close(read_end)
             else:
-                is_blocked.acquire(timeout=_TIMEOUT_S)
+                is_blocked.wait(_TIMEOUT_S)
 
     def after_fork_in_parent() -> None:
         if thread_id() in write_ends:

@@ -7,14 +7,22 @@ import contextlib
 import os
 import socket
 import sys
-import threading
 from collections.abc import Callable, Coroutine
-from concurrent.futures import Future, wait
+from concurrent.futures import Future
 from functools import partial
 from typing import Any, Final, Protocol, TypeVar
 
 from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.server.real_time import large_stacks, start_thread, unpatched
+from pyredis_cluster.server.real_time import (
+    Flag,
+    is_patched_by_gevent,
+    large_stacks,
+    new_future,
+    start_thread,
+    stay_hidden,
+    unpatched,
+    wait_for,
+)
 from pyredis_cluster.testing.direct.loop import BorrowableLoop, has_plain_sockets, is_direct_enabled, new_loop
 from pyredis_cluster.testing.finalizers import FinalizerGuard
 from pyredis_cluster.testing.forking import guard_forks
@@ -46,7 +54,8 @@ class LoopThread:
     """
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
+        self._lock = unpatched("_thread", "allocate_lock")()
+        """No greenlet may wait for another while it holds this lock."""
         self._hold_count = 0
         self._join_thread: Callable[[], object] | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -110,17 +119,25 @@ class LoopThread:
                 # Fail early if the test forbids sockets. A half-created loop would add errors of its own.
                 socket.socket().close()
                 if self._join_thread is None:
-                    started: Future[asyncio.AbstractEventLoop] = Future()
-                    with large_stacks():
-                        join = start_thread(lambda: self._serve(started, direct), "pyredis-cluster")
-                    _wait_for(started)
-                    self._loop, self._join_thread = started.result(), join
+                    self._start_thread(direct=direct)
             except Exception as error:
                 advice = _SOCKET_ADVICE if type(error).__module__ == "pytest_socket" else ""
                 raise StartError(
                     f"the servers cannot start: {type(error).__name__}: {error}{advice}"
                 ) from error
             self._hold_count += 1
+
+    def _start_thread(self, *, direct: bool) -> None:
+        """Start the thread, and wait for its loop. Other greenlets do not run, since the lock is held."""
+        if is_patched_by_gevent("threading", "socket", "selectors"):
+            sys.modules["gevent"].get_hub()  # The first hub imports modules. Two threads that do so deadlock.
+        started: Future[asyncio.AbstractEventLoop] = new_future()
+        is_done = Flag()
+        started.add_done_callback(lambda _: is_done.set())
+        with large_stacks():
+            join = start_thread(lambda: self._serve(started, direct), "pyredis-cluster")
+        is_done.wait()
+        self._loop, self._join_thread = started.result(), join
 
     def release(self) -> None:
         """Undo one call of `hold`. The loop stops when all calls of `hold` are undone."""
@@ -188,7 +205,7 @@ class LoopThread:
             )
         future = self._submit(work)
         try:
-            _wait_for(future)
+            wait_for(future)
             # Raise the coroutine's exception directly instead of through `future.result()`, to keep the
             # frames of `concurrent.futures` out of the test's traceback.
             if error := future.exception():
@@ -235,16 +252,15 @@ class LoopThread:
         loop = self._loop
         if loop is None or self._is_inherited or current_loop() is loop or sys.is_finalizing():
             return
-        # Unlike a future, a plain lock does not depend on the test's clock or on the hub of gevent.
-        busy = unpatched("_thread", "allocate_lock")()
-        busy.acquire()
-        # Each `call_soon` around the release delays it by one iteration of the loop.
-        release_later = busy.release
+        # Unlike a future, a flag does not depend on the test's clock or on the hub of gevent.
+        settled = Flag()
+        # Each `call_soon` around the function delays it by one iteration of the loop.
+        set_later: Callable[[], object] = settled.set
         for _ in range(_ITERATIONS_TO_ANSWER):
-            release_later = partial(loop.call_soon, release_later)
+            set_later = partial(loop.call_soon, set_later)
         with contextlib.suppress(RuntimeError):  # The loop has just ended.
-            loop.call_soon_threadsafe(release_later)
-            busy.acquire(timeout=1)
+            loop.call_soon_threadsafe(set_later)
+            settled.wait(1)
 
     def _submit(self, work: Coroutine[Any, Any, _T]) -> Future[_T]:
         """Schedule a coroutine in the loop, and return its future. It first waits for `reserved_until`."""
@@ -256,7 +272,9 @@ class LoopThread:
             raise
         if (event := self.reserved_until) is not None and not event.is_set():
             work = self._run_after_reservation(work)
-        return asyncio.run_coroutine_threadsafe(work, loop)
+        future: Future[_T] = new_future()
+        loop.call_soon_threadsafe(_start_task, loop, work, future)
+        return future
 
     async def _run_after_reservation(self, work: Coroutine[Any, Any, _T]) -> _T:
         """Wait until the loop is no longer reserved (see `reserved_until`), then run `work`."""
@@ -273,6 +291,7 @@ class LoopThread:
         try:
             with asyncio.Runner(loop_factory=lambda: new_loop(direct=direct)) as runner:
                 loop = runner.get_loop()
+                stay_hidden()  # asyncio has logged its choice of a selector.
                 if isinstance(loop, BorrowableLoop):
                     loop.finalizers = self._finalizers
                 with self._finalizers.protect_thread(loop):
@@ -286,16 +305,35 @@ class LoopThread:
     def _after_fork_in_child(self) -> None:
         """In a forked child, undo the lock, reservation and collector pause of threads that are gone."""
         self._finalizers.resume_collector()
-        self._lock = threading.Lock()
+        self._lock = unpatched("_thread", "allocate_lock")()
         self.reserved_until = None
         self.before_stop = None
 
 
-def _wait_for(future: Future[Any]) -> None:
-    """Block until `future` is done."""
-    # Without a timeout, gevent would mistake the wait for another thread for a deadlock.
-    while not future.done():
-        wait([future], timeout=1)
+def _start_task(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, _T], future: Future[_T]) -> None:
+    """Run `work` as a task that passes its outcome to `future`, and is cancelled with it.
+
+    `asyncio.run_coroutine_threadsafe` does the same, but with a future that is not safe under gevent.
+    """
+    task = loop.create_task(work)
+
+    def cancel_task(future: Future[_T]) -> None:
+        if future.cancelled() and not loop.is_closed():
+            loop.call_soon_threadsafe(task.cancel)
+
+    task.add_done_callback(partial(_pass_outcome, future))
+    future.add_done_callback(cancel_task)
+
+
+def _pass_outcome(future: Future[_T], task: asyncio.Task[_T]) -> None:
+    if task.cancelled():
+        future.cancel()
+    if not future.set_running_or_notify_cancel():
+        return
+    if (error := task.exception()) is not None:
+        future.set_exception(error)
+    else:
+        future.set_result(task.result())
 
 
 def _refuse_in_virtual_time(work: Coroutine[Any, Any, object] | None = None) -> None:

@@ -31,6 +31,7 @@ from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
 from pyredis_cluster.finders.guard.unseen import UnseenWatch
 from pyredis_cluster.finders.points import Obstacle
+from pyredis_cluster.server import real_time
 
 _T = TypeVar("_T")
 
@@ -74,7 +75,7 @@ class Guard:
         self._audit_handlers = self._files.handlers | self._network.handlers
         self._calls = CallWatch(policy, self._files, self._network, self._handovers, self._unseen)
         self._profile_function = self._calls.on_profile_event
-        self._server_thread_ids: set[int | None] = set()
+        self._server_thread_ids: set[int] = set()
         self._has_made_extra_calls = False
 
     @contextlib.contextmanager
@@ -161,9 +162,7 @@ class Guard:
 
     def _start(self, phase: Phase) -> None:
         """Switch to `phase`, and start receiving audit and profile events. Use inside `_stop_on_exit`."""
-        self._server_thread_ids = {
-            thread.ident for thread in threading.enumerate() if thread.name == "pyredis-cluster"
-        }
+        self._server_thread_ids = real_time.find_threads("pyredis-cluster")
         self._policy.phase = phase
         self._calls.is_on = True
         threading.setprofile(self._profile_function)

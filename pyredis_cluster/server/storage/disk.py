@@ -10,7 +10,7 @@ from collections.abc import Callable
 from concurrent import futures
 from functools import partial
 
-from pyredis_cluster.server.real_time import has_real_threads
+from pyredis_cluster.server.real_time import call_in_thread, has_real_threads, is_thread_hidden
 from pyredis_cluster.server.storage import files
 from pyredis_cluster.server.storage.files import WRITE, force_to_disk, rename, replace_file, sync_directory
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
@@ -65,12 +65,10 @@ class SystemDisk(Disk):
             with contextlib.suppress(RuntimeError):  # the event loop is closed
                 self._loop.call_soon_threadsafe(done, error)
 
-        if has_real_threads():
+        if has_real_threads() and not is_thread_hidden():
             return self._threads.submit(run)
-        finished: futures.Future[None] = futures.Future()
-        run()  # The pool would take a test's mock for one of its threads, and never do the work.
-        finished.set_result(None)
-        return finished
+        # The pool would take a test's mock for one of its threads, or get in the way of gevent's patch.
+        return call_in_thread(run, "pyredis-cluster disk")
 
     def close(self) -> None:
         """Let the threads end after their current work. Call it when no server uses the disk any more."""

@@ -9,6 +9,8 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
+from pyredis_cluster.server.real_time import unpatched
+
 _T = TypeVar("_T")
 
 _F_FULLFSYNC = 51
@@ -108,4 +110,9 @@ def sync_directory(path: str) -> None:
     try:
         force_to_disk(fd)
     finally:
-        os.close(fd)
+        close_directory(fd)
+
+
+def close_directory(fd: int) -> None:
+    """Close a directory's descriptor. gevent's `os.close` would leave that to a hub, which may never run."""
+    unpatched("os", "close")(fd)

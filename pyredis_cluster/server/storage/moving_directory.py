@@ -12,6 +12,8 @@ import os
 import sys
 from collections.abc import Iterable
 
+from pyredis_cluster.server.storage.files import close_directory
+
 _F_GETPATH = 50
 """The number of `fcntl.F_GETPATH`, which Python defines on macOS only."""
 _MAX_PATH_BYTES = 1024
@@ -36,7 +38,7 @@ class MovingDirectory:
         if self._is_at(reported):
             self._last_path = reported
         elif (successor := _open(self._last_path)) >= 0:
-            os.close(self._fd)
+            close_directory(self._fd)
             self._fd = successor
         return self._last_path
 
@@ -54,7 +56,7 @@ class MovingDirectory:
         """Stop following the directory."""
         if self._fd >= 0:
             self._last_path = self.present_path()
-            os.close(self._fd)
+            close_directory(self._fd)
             self._fd = -1
 
     def _is_at(self, path: str) -> bool:

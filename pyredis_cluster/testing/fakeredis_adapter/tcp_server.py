@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import socket
+import threading
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 from typing import Any, Final
 
-from pyredis_cluster.server.real_time import start_thread
 from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, Version
 
 _CHUNK_BYTES: Final = 1 << 16
@@ -43,13 +43,15 @@ class TcpFakeServer(ThreadingTCPServer):
         try:
             with self.fake_server._open_socket() as upstream:
                 request.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                join = start_thread(lambda: _relay_replies(upstream, request), "pyredis-cluster relay")
+                # Under gevent, this must be a greenlet, because a socket belongs to one thread.
+                relay = threading.Thread(target=_relay_replies, args=(upstream, request), daemon=True)
+                relay.start()
                 with contextlib.suppress(OSError):
                     while (data := request.recv(_CHUNK_BYTES)) and self.fake_server.connected:
                         self.fake_server._forward_patched_time()
                         upstream.sendall(data)
                 _shut_down(upstream, socket.SHUT_WR)
-                join()
+                relay.join()
         finally:
             del self.clients[client_address]
 

@@ -14,6 +14,7 @@ import pytest
 
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.private_names import Part, missing_names
+from pyredis_cluster.server.real_time import unpatched
 
 
 class _WithQuickSleep:
@@ -96,9 +97,10 @@ def _replace_sleep(
     or if the test has already patched its `sleep`, `time` or `asyncio`.
     """
     retry = sys.modules.get(f"{package}.retry")
-    if getattr(retry, "sleep", None) is sleep_module.sleep:
-        patches.setattr(retry, "sleep", quick_sleep)
     module_name = sleep_module.__name__
+    # The client may have been imported before gevent's patch, or after it.
+    if getattr(retry, "sleep", None) in (sleep_module.sleep, unpatched(module_name, "sleep")):
+        patches.setattr(retry, "sleep", quick_sleep)
     cluster = sys.modules.get(f"{package}.cluster")
     if getattr(cluster, module_name, None) is sleep_module:
         patches.setattr(cluster, module_name, _WithQuickSleep(sleep_module, quick_sleep))

@@ -1,6 +1,7 @@
 """Interrupts a test that takes too long, even if it handles signals itself or catches all exceptions.
 
-A watcher thread sends a signal to the main thread, whose handler raises an exception there.
+A watcher thread sends a signal to the main thread, whose handler raises an exception there. If that
+interrupts gevent's hub or another greenlet, gevent passes it on to the main greenlet, as it is a SystemExit.
 """
 
 from __future__ import annotations
@@ -14,8 +15,10 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any, Final
 
+from pyredis_cluster.finders import greenlets
 from pyredis_cluster.finders.project import PROJECT
 from pyredis_cluster.finders.record.failures import TookTooLong
+from pyredis_cluster.server import real_time
 
 if sys.platform == "win32":
     _SIGNAL: Final = signal.SIGBREAK
@@ -39,7 +42,7 @@ class FixtureTookTooLongError(TookTooLong, Exception):
     """
 
 
-def _wait_for_limit(has_run_ended: threading.Event, limit_s: float, excused_s: Callable[[], float]) -> None:
+def _wait_for_limit(has_run_ended: real_time.Flag, limit_s: float, excused_s: Callable[[], float]) -> None:
     """Block until the run has ended or its time is up.
 
     The limit is `limit_s`, plus the seconds that `excused_s` returns, such as those spent on injecting a
@@ -47,7 +50,7 @@ def _wait_for_limit(has_run_ended: threading.Event, limit_s: float, excused_s: C
     """
     added_s = 0.0
     wait_s = max(limit_s, _MIN_WAIT_S)
-    while wait_s >= _MIN_WAIT_S and not has_run_ended.wait(min(wait_s, threading.TIMEOUT_MAX)):
+    while wait_s >= _MIN_WAIT_S and not has_run_ended.wait(wait_s):
         wait_s = min(excused_s(), 2 * limit_s) - added_s
         added_s += wait_s
 
@@ -72,17 +75,14 @@ def raise_after(
         yield
         return
     alarm = _Alarm(limit_s, error)
-    watcher = threading.Thread(
-        target=alarm.watch, args=(on_timeout, excused_s), name="pyredis-cluster time limit", daemon=True
-    )
     previous_tracer = sys.gettrace()
     previous_handler = signal.signal(_SIGNAL, alarm.handle_signal)
-    watcher.start()
+    join = real_time.start_thread(lambda: alarm.watch(on_timeout, excused_s), "pyredis-cluster time limit")
     try:
         yield
     finally:
         alarm.has_run_ended.set()
-        watcher.join()
+        join()
         signal.signal(_SIGNAL, previous_handler)
         if alarm.signal_count > _SIGNALS_BEFORE_TRACING:
             sys.settrace(previous_tracer)
@@ -96,9 +96,8 @@ def _can_handle_signal() -> bool:
     return threading.current_thread() is threading.main_thread() and signal.getsignal(_SIGNAL) is not None
 
 
-def _signal_main_thread() -> None:
-    thread_id = threading.main_thread().ident
-    if hasattr(signal, "pthread_kill") and thread_id is not None:
+def _signal_thread(thread_id: int) -> None:
+    if hasattr(signal, "pthread_kill"):
         signal.pthread_kill(thread_id, _SIGNAL)
     else:
         signal.raise_signal(_SIGNAL)
@@ -124,7 +123,8 @@ class _Alarm:
         self._error = error
         self._text = f"the test timed out after {limit_s:.3g} s"
         self._last_event = ""
-        self.has_run_ended = threading.Event()
+        self._main_thread_id = real_time.thread_id()
+        self.has_run_ended = real_time.Flag()
         self.signal_count = 0
 
     def watch(self, on_timeout: Callable[[str], object], excused_s: Callable[[], float]) -> None:
@@ -133,21 +133,22 @@ class _Alarm:
         `on_timeout` is called once, after the first signal.
         """
         _wait_for_limit(self.has_run_ended, self._limit_s, excused_s)
-        while not self.has_run_ended.is_set():
+        while not self.has_run_ended.is_set:
             self.signal_count += 1
-            _signal_main_thread()
+            _signal_thread(self._main_thread_id)
             if self.signal_count == 1:
                 on_timeout(self._text)
             self.has_run_ended.wait(_AGAIN_S)
 
     def handle_signal(self, number: int, frame: FrameType | None) -> None:
         """Raise the error in the interrupted code, if the signal is ours and it is safe to raise there."""
-        if self.signal_count == 0 or self.has_run_ended.is_set() or frame is None:
+        if self.signal_count == 0 or self.has_run_ended.is_set or frame is None:
             return
         if str(frame.f_globals.get("__name__")).startswith(_UNINTERRUPTIBLE_MODULES):
             return
         if self.signal_count > _SIGNALS_BEFORE_TRACING:
             self._trace_user_frames(frame)
+            self._trace_user_frames(greenlets.main_frame())
         _silence_current_task()
         raise self._error(self._text)
 
@@ -169,6 +170,6 @@ class _Alarm:
         follows_line = event == "line" and self._last_event == "line"
         is_in_except_clause = isinstance(sys.exception(), TookTooLong)
         self._last_event = event
-        if follows_line and not is_in_except_clause and not self.has_run_ended.is_set():
+        if follows_line and not is_in_except_clause and not self.has_run_ended.is_set:
             raise self._error(self._text)
         return self._raise_after_except

@@ -8,19 +8,19 @@ import os
 import signal
 import socket
 import sys
-import threading
 from typing import Any
 
 import pytest
 
 from pyredis_cluster import Cluster, Server
 from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
+from pyredis_cluster.server.real_time import find_threads
 from pyredis_cluster.testing.handles.blocking import BlockingNode
 from pyredis_cluster.testing.loop_thread import SHARED
 
 
 def is_running() -> bool:
-    return any(thread.name == "pyredis-cluster" for thread in threading.enumerate())
+    return bool(find_threads("pyredis-cluster"))
 
 
 def test_the_event_loop_thread_stops_when_its_last_server_stops() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
-import threading
+import sys
 import warnings
 from typing import Any
 
@@ -16,6 +16,8 @@ from pyredis_cluster import Cluster, Server
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.server.real_time import find_threads
+from tests.support.program import wait_until
 
 NODE_TIMEOUT_MS = 200
 
@@ -36,7 +38,7 @@ class TestServer:
                 assert client.ping()
             assert server.is_up
             assert any("Ready to accept connections" in line for line in server.log)
-        assert not any(thread.name == "pyredis-cluster" for thread in threading.enumerate())
+        assert not find_threads("pyredis-cluster")
 
     async def test_only_saved_data_survives_a_restart(self) -> None:
         async with Server() as server:
@@ -257,12 +259,12 @@ class TestCluster:
                 await cluster.move_slots([-1], cluster.nodes[0])
 
     def test_a_stopped_cluster_leaves_no_thread_or_open_port(self) -> None:
-        before = set(threading.enumerate())
+        before = set(sys._current_frames())
         with warnings.catch_warnings():
             warnings.simplefilter("error")
             for _ in range(3):
                 with Cluster() as cluster:
                     ports = [port for _, port in cluster.addresses]
-        assert set(threading.enumerate()) == before
+        wait_until(lambda: set(sys._current_frames()) <= before)
         for port in ports:
             socket.create_server(("127.0.0.1", port)).close()
