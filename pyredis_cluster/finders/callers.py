@@ -20,6 +20,9 @@ if TYPE_CHECKING:
 _is_sentinel_name = re.compile(rb"sentinel-\w{8}-(cmd|pubsub)").fullmatch
 _is_set_up_name = re.compile(r"(async)?(set_?up|tear_?down)_?(class|module|method|function)?", re.I).fullmatch
 
+_Path = Sequence[tuple[str, str]]
+"""The line and function of each frame, outermost first."""
+
 
 class Caller(NamedTuple):
     """The code that has sent a request. Each field is empty if it is unknown.
@@ -43,9 +46,9 @@ class Caller(NamedTuple):
     """The id of the test that pytest is running."""
     is_in_test_file: bool = False
     """Whether `source` is in a test file or conftest.py. False for application code that a fixture runs."""
-    path: Sequence[tuple[str, str]] = ()
+    path: _Path = ()
     """The lines and functions of the application from the test down to `source`."""
-    in_packages: Sequence[tuple[str, str]] = ()
+    in_packages: _Path = ()
     """The lines and functions of installed packages between `source` and the Redis client."""
     wrapper: str = ""
     """The project's function that wraps all commands, such as an `execute_command`, if there is one."""
@@ -67,10 +70,32 @@ class Caller(NamedTuple):
         _, function = self.path[0]
         return function
 
+    @property
+    def entry(self) -> SourceLocation:
+        """The outermost frame of `path`, which must not be empty.
+
+        Inner functions are skipped if possible, because they are usually the wrappers of decorators.
+        """
+        for line, function in self.path:
+            if "<locals>" not in function:
+                return SourceLocation(line, function)
+        return SourceLocation(*self.path[-1])
+
 
 UNKNOWN: Final = Caller()
 Locate = Callable[[str], Caller]
 """A function that returns the `Caller` for the address of a client, as `find_caller` does."""
+
+
+def last_common_function(first: _Path, second: _Path) -> SourceLocation | None:
+    """Return the innermost function that two call paths share, at its line in the first path."""
+    location = None
+    for (line, function), (other_line, other_function) in zip(first, second, strict=False):
+        if function == other_function:
+            location = SourceLocation(line, function)
+        if line != other_line:
+            break
+    return location
 
 
 def is_application(session: Session) -> bool:

@@ -140,7 +140,7 @@ class Engine(ABC, Generic[_Reported]):
     def skip_step(self, step: Step, obstacle: Obstacle) -> None:
         """Count a step as left out, and record `obstacle` as the reason for not checking its functions."""
         self.tally.left_out[obstacle.reason] += 1
-        self.tally.skip(step.functions, step.point.fault.kind, obstacle)
+        self.tally.skip(step.subjects, step.point.fault.kind, obstacle)
 
     async def _find_reason_to_skip(self, step: Step, execute: Execute) -> Obstacle | None:
         """Return why a step must be skipped, or None if it should run.

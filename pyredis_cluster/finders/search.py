@@ -19,7 +19,12 @@ from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules import find_follow_up, judge
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level
 from pyredis_cluster.finders.judge.unrepeatable import explain_unrepeatable
-from pyredis_cluster.finders.plan.calls import crash_steps, overwrite_steps, select_tests_to_trace
+from pyredis_cluster.finders.plan.calls import (
+    crash_steps,
+    guess_race_functions,
+    overwrite_steps,
+    select_tests_to_trace,
+)
 from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.plan.order import (
     application_requests,
@@ -30,7 +35,8 @@ from pyredis_cluster.finders.plan.order import (
     variant_key,
 )
 from pyredis_cluster.finders.plan.pairs import find_unpairable_calls, pair_step, race_steps
-from pyredis_cluster.finders.plan.steps import Step, Test, function_or_shape
+from pyredis_cluster.finders.plan.race_sites import function_or_shape
+from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wait_key
 from pyredis_cluster.finders.points import RAISE_BUDGET, Obstacle, Point
 from pyredis_cluster.finders.record.runs import Injection, Run
@@ -226,8 +232,9 @@ class Search(Engine[MatchedRun]):
 
     def _skip_calls(self, test: Test, kinds: Collection[str], obstacle: Obstacle) -> None:
         """Record that the functions which a test uses were not checked with these kinds of faults."""
-        functions = {function_or_shape(sent) for sent in application_requests(test.run)}
+        senders = {function_or_shape(sent) for sent in application_requests(test.run)}
         for kind in kinds:
+            functions = guess_race_functions(test) if kind == Fault.CONCURRENT_CALL.kind else senders
             self.results.skip(functions, kind, obstacle)
 
     async def _plan_for_command(self, execute: Execute) -> None:

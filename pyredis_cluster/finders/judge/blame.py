@@ -2,14 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
-from pyredis_cluster.finders.callers import Caller
+from pyredis_cluster.finders.callers import Caller, last_common_function
 from pyredis_cluster.finders.frameworks import DISPATCHERS
 from pyredis_cluster.finders.project import SourceLocation
-
-_Path = Sequence[tuple[str, str]]
-"""The line and function of each frame, outermost first."""
 
 
 def common_call_site(first: Caller, second: Caller) -> SourceLocation | None:
@@ -17,7 +12,7 @@ def common_call_site(first: Caller, second: Caller) -> SourceLocation | None:
 
     If there is no such function, return the call site of the first request.
     """
-    return _last_common_function(first.path, second.path) or first.location
+    return last_common_function(first.path, second.path) or first.location
 
 
 def line_to_change(first: Caller, second: Caller) -> SourceLocation | None:
@@ -39,18 +34,7 @@ def _location_in_package(first: Caller, second: Caller) -> SourceLocation | None
     """
     if first.path != second.path:
         return None
-    location = _last_common_function(first.in_packages, second.in_packages)
+    location = last_common_function(first.in_packages, second.in_packages)
     if location in [SourceLocation(*frame) for frame in second.in_packages]:
         return None  # Both pass the same line, so this is only a wrapper.
-    return location
-
-
-def _last_common_function(first: _Path, second: _Path) -> SourceLocation | None:
-    """Return the innermost function that two call paths share, at its line in the first path."""
-    location = None
-    for (line, function), (other_line, other_function) in zip(first, second, strict=False):
-        if function == other_function:
-            location = SourceLocation(line, function)
-        if line != other_line:
-            break
     return location

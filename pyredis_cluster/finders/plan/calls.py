@@ -9,6 +9,7 @@ from typing import Final
 
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.plan.order import application_requests
+from pyredis_cluster.finders.plan.race_sites import name_call, race_functions, race_sites
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.runs import Run, SentRequest
@@ -30,8 +31,7 @@ def select_tests_to_trace(tests: Iterable[Test]) -> list[Test]:
         requests = application_requests(test.run)
         if not any(sent.has_written for sent in requests):
             continue
-        # Calls are not known yet, so the requests that one line of the test causes stand in for a call.
-        calls = [list(group) for _, group in groupby(requests, lambda sent: sent.caller.origin)]
+        calls = _guess_calls(requests)
         if not any(len(call) > 1 or _may_remove_ttl(call[0]) for call in calls):
             continue
         paths = {(test.allows_pairs, code_path_key(call), any(map(_may_remove_ttl, call))) for call in calls}
@@ -42,11 +42,28 @@ def select_tests_to_trace(tests: Iterable[Test]) -> list[Test]:
     return sorted(positions, key=lambda test: positions[test])
 
 
-def code_path_key(requests: Iterable[SentRequest]) -> object:
-    """Return a key that is equal for calls that send the same commands from the same lines."""
-    return frozenset(
+def _guess_calls(requests: Iterable[SentRequest]) -> list[list[SentRequest]]:
+    """Group the requests of a run that was not traced. Those from one line of the test stand for a call."""
+    return [list(group) for _, group in groupby(requests, lambda sent: sent.caller.origin)]
+
+
+def guess_race_functions(test: Test) -> set[str]:
+    """Return the functions that would be checked for races in a test, without tracing it."""
+    functions: set[str] = set()
+    for call in _guess_calls(application_requests(test.run)):
+        functions.update(race_functions(call) or [name_call(call)])
+    return functions
+
+
+def code_path_key(requests: Sequence[SentRequest]) -> object:
+    """Return a key that is equal for calls that send the same commands from the same lines.
+
+    If those lines are in shared wrappers, the `race_sites` tell the calls apart.
+    """
+    commands = frozenset(
         (sent.caller.called, sent.caller.source, sent.command, sent.has_written) for sent in requests
     )
+    return commands, race_sites(requests)
 
 
 def overwrite_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:

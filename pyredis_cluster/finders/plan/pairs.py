@@ -69,7 +69,7 @@ def _functions_key(step: Step) -> object:
         functions_of_calls.add(
             frozenset((sent.caller.called, sent.caller.function) for sent in call.requests)
         )
-    return _is_paired_with_itself(step), frozenset(functions_of_calls)
+    return _is_paired_with_itself(step), frozenset(functions_of_calls), frozenset(step.functions)
 
 
 def _code_paths_key(step: Step) -> object:

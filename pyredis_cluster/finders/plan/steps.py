@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from pyredis_cluster.finders.faults import Trait, When
+from pyredis_cluster.finders.plan.race_sites import format_shape, function_or_shape, name_call, race_functions
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.runs import Call, Run, SentRequest
 
@@ -58,7 +59,7 @@ class Step(NamedTuple):
     @property
     def site(self) -> str:
         """The call site of `subject` or, if that is unknown, a text such as `GET cart:*`."""
-        return self.subject.caller.source or _format_shape(self.subject)
+        return self.subject.caller.source or format_shape(self.subject)
 
     @property
     def function(self) -> str:
@@ -69,15 +70,13 @@ class Step(NamedTuple):
     def functions(self) -> set[str]:
         """The names of the application's functions that this step checks.
 
-        For a pair of calls, these are all functions that send requests with keys. Otherwise, it is the
-        function of the call site.
+        For a pair of calls, these are their `race_functions` or, if there are none, the names of the calls.
+        Otherwise, it is the function of the call site.
         """
-        functions: set[str] = set()
-        for call in self.calls:
-            functions.update(function_or_shape(sent) for sent in call.requests if sent.keys)
-        if not functions:
+        if not self.calls:
             return {self.function}
-        return functions
+        functions = {function for call in self.calls for function in race_functions(call.requests)}
+        return functions or {name_call(call.requests) for call in self.calls}
 
     @property
     def subjects(self) -> set[str]:
@@ -87,16 +86,5 @@ class Step(NamedTuple):
         """
         if len(set(self.calls)) < 2:
             return self.functions
-        names = sorted(function_or_shape(call.requests[-1]) for call in self.calls)
+        names = sorted(name_call(call.requests) for call in self.calls)
         return {*self.functions, " with ".join(names)}
-
-
-def function_or_shape(sent: SentRequest) -> str:
-    """Return the function that has sent a request or, if that is unknown, a text such as `GET cart:*`."""
-    return sent.caller.function or _format_shape(sent)
-
-
-def _format_shape(sent: SentRequest) -> str:
-    """Return the command and the pattern of its first key, such as `GET cart:*`."""
-    command, *keys = sent.shape
-    return " ".join([command.upper(), *keys])

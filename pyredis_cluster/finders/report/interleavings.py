@@ -110,11 +110,10 @@ def _call_name(call: Call, keys: Collection[bytes]) -> str:
     caller = max(call.requests, key=relevance).caller
     if not caller.path:
         return "call"
-    for _, function in caller.path:
-        _, _, name = function.partition("::")
-        if "<locals>" not in name:  # An inner function is usually the wrapper of a decorator.
-            return name
-    return name.split(".")[-1]  # All are inner functions, so use the bare name of the last.
+    _, _, name = caller.entry.function.partition("::")
+    if "<locals>" in name:
+        return name.split(".")[-1]
+    return name
 
 
 def format_columns(

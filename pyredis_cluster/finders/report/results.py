@@ -147,6 +147,8 @@ class Results(PointCounts):
     errors: list[str] = field(default_factory=list)
     functions: set[str] = field(default_factory=set)
     """The functions of the application that have sent requests."""
+    calling_functions: set[str] = field(default_factory=set)
+    """The functions of the application that have sent requests, directly or through other functions."""
     wrong_comments: set[str] = field(default_factory=set)
     """A message for each invalid ignore comment."""
     comments: set[tuple[str, str]] = field(default_factory=set)

@@ -55,7 +55,7 @@ def _sort_gaps(results: Results) -> list[CoverageGap]:
 
     Gaps that concern none of these come last, such as those for the requests of another process.
     """
-    functions = counted_names(results)
+    functions = counted_names(results, RACES)  # This includes the names of the other topics.
     counted_gaps = []
     other_gaps = []
     for gap in group_gaps(results):

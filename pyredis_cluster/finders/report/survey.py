@@ -25,6 +25,7 @@ def survey_tests(tests: Sequence[Test], caches: Caches, results: Results) -> Ign
         for sent in application_requests(test.run):
             if sent.caller.function and not sent.caller.is_sent_by_test:
                 results.functions.add(sent.caller.function)
+                results.calling_functions.update(function for _, function in sent.caller.path)
         for sent in test.run.requests:
             keys.update(sent.keys)
             lines.add(sent.caller.origin)

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from pyredis_cluster.finders.faults import Fault, Trait, kinds_with
 from pyredis_cluster.finders.report.results import Results
-from pyredis_cluster.finders.report.unchecked import split_pairs
+from pyredis_cluster.finders.report.unchecked import checked_functions, functions_with_race_steps, split_pairs
 
 
 class Topic(NamedTuple):
@@ -49,9 +49,9 @@ class TopicCoverage(NamedTuple):
     @classmethod
     def from_results(cls, results: Results, topic: Topic) -> TopicCoverage:
         """Divide the functions by what the search has done about one topic."""
-        names = counted_names(results)
+        names = counted_names(results, topic)
         kinds = topic.kinds
-        checked = names & {name for name, kind in results.checked if kind in kinds}
+        checked = names & checked_functions(results, kinds)
         skipped = [fault for fault in results.unchecked if fault.kind in kinds]
         missed = names - checked
         # A search that has stopped early does not record what it had left to try.
@@ -61,11 +61,13 @@ class TopicCoverage(NamedTuple):
         return cls(checked, missed, names - checked - missed, partly_checked=checked & lack_main_kind)
 
 
-def counted_names(results: Results) -> set[str]:
-    """Return the application's functions that sent requests.
+def counted_names(results: Results, topic: Topic) -> set[str]:
+    """Return the application's functions that sent requests and, for races, the callers that might race.
 
     If none is known, return the names that stand in for them: tests, or request shapes such as `GET cart:*`.
     """
-    if results.functions:
-        return results.functions
-    return split_pairs(name for name, *_ in (*results.checked, *results.skipped))
+    if not results.functions:
+        return split_pairs(name for name, *_ in (*results.checked, *results.skipped))
+    if topic is RACES:
+        return results.functions | functions_with_race_steps(results)
+    return results.functions

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from pyredis_cluster.diagnosis.wording import counted
+from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME
 from pyredis_cluster.finders.points import RAISE_BUDGET, RAISE_RUN_LIMIT, RAISE_TIME_LIMIT
 from pyredis_cluster.finders.report.finding_text import TextOptions
@@ -23,7 +24,7 @@ _OPTION_ADVICE: Final = {
 
 
 class FunctionCoverage(NamedTuple):
-    """The application's functions that sent requests, grouped by how fully they were checked."""
+    """The application's functions that sent requests or might race, by how fully they were checked."""
 
     checked: list[str]
     partly_checked: list[str]
@@ -35,12 +36,13 @@ class FunctionCoverage(NamedTuple):
 
         A partly checked function got some faults, but a kind of fault or a race search was skipped for it.
         """
-        tried = results.functions & {function for function, _ in results.checked}
+        functions = results.functions | functions_with_race_steps(results)
+        tried = functions & checked_functions(results, {kind for _, kind in results.checked})
         missed_functions = split_pairs(missed.function for missed in results.unchecked)
         return cls(
             checked=sorted(tried - missed_functions),
             partly_checked=sorted(tried & missed_functions),
-            not_checked=sorted(results.functions - tried),
+            not_checked=sorted(functions - tried),
         )
 
 
@@ -63,6 +65,26 @@ def split_pairs(names: Iterable[str]) -> set[str]:
         else:
             functions.add(name)
     return functions
+
+
+def functions_with_race_steps(results: Results) -> set[str]:
+    """Return the application's functions in which a race search was tried or skipped.
+
+    Such a function need not send any request itself.
+    """
+    entries = (*results.checked, *results.skipped)
+    names = split_pairs(name for name, kind, *_ in entries if kind == Fault.CONCURRENT_CALL.kind)
+    return names & results.calling_functions
+
+
+def checked_functions(results: Results, kinds: Collection[str]) -> set[str]:
+    """Return the functions in which one of these kinds of faults was tried.
+
+    A function that was only the other call of a pair does not count if its own race search was skipped.
+    """
+    checked = {name for name, kind in results.checked if kind in kinds}
+    skipped = {name for name, kind, *_ in results.skipped if kind in kinds}
+    return split_pairs(checked) - (skipped - checked)
 
 
 def is_out_of_time(results: Results) -> bool:
@@ -92,7 +114,7 @@ def option_advice(gap: CoverageGap, results: Results, style: TextOptions) -> str
 def _unexplained_functions(results: Results) -> set[str]:
     """Return the unchecked functions for which no reason was recorded."""
     not_checked = set(FunctionCoverage.from_results(results).not_checked)
-    explained = {missed.function for missed in results.unchecked}
+    explained = split_pairs(missed.function for missed in results.unchecked)
     return not_checked - explained
 
 

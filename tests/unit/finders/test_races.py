@@ -208,12 +208,13 @@ def test_thread_bound_calls_and_tests_marked_no_concurrent_calls_are_not_checked
     """
     report = search(suite, KINDS, app=app)
     assert (report["findings"], report["points"], sum(report["not_reached"].values())) == ([], 1, 1)
-    assert {each["function"] for each in report["unchecked"]} == {"app.py::read", "app.py::write"}
+    assert {each["function"] for each in report["unchecked"]} == {"app.py::count"}
     lines = [
-        "Races: * 0 of 2 functions checked",
-        "Not checked for races in 2 functions: * marker *",
+        "Races: * 0 of 1 function checked; nothing to try in 2 more",
+        "Not checked for races in 1 function: *",
     ]
     report["result"].stdout.fnmatch_lines(lines)
+    assert any("marker" in each["reason"] for each in report["unchecked"])
 
 
 def test_the_report_of_a_long_race_omits_unrelated_requests_and_shows_the_wrong_field(search):

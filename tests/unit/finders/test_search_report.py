@@ -130,6 +130,13 @@ def test_a_skipped_pair_makes_its_function_partly_checked(results):
     assert lines[-1] == "Not checked for races in 1 pair: they hang. Fix it."
 
 
+def test_the_other_call_of_a_pair_is_checked_unless_its_own_race_search_was_skipped(results):
+    results.checked.add(("a.py::f with a.py::g", "concurrent_call"))
+    assert lines_of(results)[1].endswith("2 of 2 functions checked; nothing to try in 1 more")
+    results.skip(["a.py::g"], "concurrent_call", OUT_OF_TIME)
+    assert lines_of(results)[1].endswith("1 of 2 functions checked; nothing to try in 1 more")
+
+
 def test_the_first_suggestion_concerns_the_functions_that_the_summary_counts(results):
     results.skip(["GET a", "GET b", "GET c"], "concurrent_call", Obstacle("they fork", "Do not."))
     results.skip(["a.py::g", "PING"], "concurrent_call", Obstacle("they hang", "Fix it."))
