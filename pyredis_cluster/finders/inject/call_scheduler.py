@@ -13,6 +13,7 @@ import operator
 import sys
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -41,7 +42,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.table import Entry
 
 _POLL_S: Final = 0.02
-_TASK_POLL_S: Final = 0.001
+"""How often a wait looks for changes that nobody announces, such as a timeout or a blocked request."""
 _SHARED_BLOCKED_LOOP: Final = Obstacle(
     "the calls use a blocking client in one event loop",
     "Give each call its own loop, or use an asyncio client.",
@@ -94,7 +95,9 @@ class ScheduledCall:
             with self._schedule.changed:
                 if self._run_own_code(lambda: self._schedule.take_turn(self._number, caller)):
                     return
-            await real_time.sleep(_TASK_POLL_S)
+                changed = asyncio.Event()
+                self._schedule.wake_tasks.append(partial(_set_in_loop, asyncio.get_running_loop(), changed))
+            await _wait_briefly(changed)
 
     def run(self) -> None:
         """Wait until the schedule lets this call start, and then run it in this thread."""
@@ -146,6 +149,24 @@ class ScheduledCall:
         result, error = self._outcome
         failure = None if error is None else Failure.from_exception(error)
         return Call(tuple(own_requests), tuple(operations), result=result, error=failure)
+
+
+def _set_in_loop(loop: asyncio.AbstractEventLoop, event: asyncio.Event) -> None:
+    """Set an event of `loop` from any thread, unless that loop has been closed."""
+    if asyncio._get_running_loop() is loop:
+        event.set()
+    elif not event.is_set():
+        with contextlib.suppress(RuntimeError):
+            loop.call_soon_threadsafe(event.set)
+
+
+async def _wait_briefly(event: asyncio.Event) -> None:
+    """Wait for an event. After `_POLL_S` of real time, set it anyway."""
+    timer = real_time.call_later(asyncio.get_running_loop(), _POLL_S, event.set)
+    try:
+        await event.wait()
+    finally:
+        timer.cancel()
 
 
 def _find_current_caller() -> Caller:
@@ -402,11 +423,15 @@ def _run_in_threads(
 async def _run_in_tasks(scheduled_calls: list[ScheduledCall], schedule: Schedule) -> bool:
     """Run each call in a task, and cancel those that hang. Return whether all ended in time."""
     tasks = [asyncio.create_task(scheduled_call.run_in_task()) for scheduled_call in scheduled_calls]
+    has_news = asyncio.Event()
+    for task in tasks:
+        task.add_done_callback(lambda _: has_news.set())
     try:
         while not all(task.done() for task in tasks):
             if schedule.is_overdue:
                 return False
-            await real_time.sleep(_TASK_POLL_S)
+            has_news.clear()
+            await _wait_briefly(has_news)
         return True
     finally:
         for task in tasks:

@@ -68,6 +68,8 @@ class Schedule:
         self.stall_s = _STALL_S
         self.load_timeout = LoadAwareTimeout()
         self.changed = threading.Condition()
+        self.wake_tasks: list[Callable[[], None]] = []
+        """Functions to call once, when `changed` is next notified. Tasks cannot wait on that condition."""
         self.turns: list[Turn] = []
         self.is_abandoned = False
         """Whether the run has been given up, so that each call is aborted at its next request."""
@@ -103,7 +105,7 @@ class Schedule:
             return True
         if call_number not in self._waiting:
             self._waiting[call_number] = caller
-            self.changed.notify_all()
+            self._notify()
         ready = [other for other in sorted(self._waiting) if not self._is_polling(other)]
         if self._choose_next(ready) != call_number:
             return False
@@ -122,7 +124,12 @@ class Schedule:
         self.ended.add(call_number)
         self._waiting.pop(call_number, None)
         self._since_progress = Stopwatch(self._now_s)
+        self._notify()
+
+    def _notify(self) -> None:
         self.changed.notify_all()
+        while self.wake_tasks:
+            self.wake_tasks.pop()()
 
     @property
     def is_overdue(self) -> bool:

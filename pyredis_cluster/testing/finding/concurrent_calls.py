@@ -207,8 +207,8 @@ class PairTracer(Tracer):
             return
         self.obstacle = NOT_SERIAL  # A search that finishes replaces this.
         self._apply_thread_settings = capture_thread_settings()
+        sys.settrace(None)  # Nothing is left to trace, and the trace function would slow down each call.
         if self._blocks_loop or not self._later_call.is_async:
-            sys.settrace(None)
             # Within a trace function, Python would not call the guard's profile function.
             sys.call_tracing(at_once, (self._search(in_tasks=False),))
         elif loop := current_loop():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -10,6 +11,7 @@ import pytest
 import redis
 
 from pyredis_cluster import Server, async_try_interleavings, try_interleavings
+from pyredis_cluster.finders.inject import call_scheduler
 
 
 @pytest.fixture
@@ -80,6 +82,16 @@ async def test_async_try_interleavings_finds_a_race_when_the_server_shares_the_e
         assert await async_try_interleavings(*[partial(client.setnx, "a", 1)] * 2, check=has_one_winner)
         with pytest.raises(ValueError, match="use async_try_interleavings"):
             try_interleavings(claim, claim, check=all)
+
+
+async def test_a_task_gets_its_turn_without_polling(monkeypatch):
+    async def count():
+        await client.incr("a")
+        await client.incr("a")
+
+    monkeypatch.setattr(call_scheduler, "_POLL_S", 3600)
+    async with Server() as server, server.client() as client:
+        assert await asyncio.wait_for(async_try_interleavings(count, count, check=bool), 60)
 
 
 @pytest.mark.parametrize(
