@@ -102,6 +102,7 @@ class Guard:
         """
         with self.install():
             yield
+        self._handovers.note_rehearsed_queues()
         self._handovers.check_leftovers()
 
     @contextlib.contextmanager

@@ -62,8 +62,9 @@ class HandoverWatch:
 
     def __init__(self, policy: SideEffectPolicy) -> None:
         self._policy = policy
-        self._old_queues: dict[int, object] = {}
-        """The queues that existed before the test, by their ids."""
+        self._old_queues: dict[int, object] | None = {}
+        """The queues that existed before the test, by their ids. With None, every queue counts as old."""
+        self._has_used_new_queue = False
         self._old_workers: dict[int, object] = {}
         """The objects whose methods run in threads that are older than the test, by their ids."""
         self._started_threads: list[threading.Thread] = []
@@ -74,10 +75,13 @@ class HandoverWatch:
     def note_existing_workers(self) -> None:
         """Remember the queues that exist before the test, and the objects whose methods run in other threads.
 
-        Work that is handed to them may be done after the test has ended. This scans all objects of the
-        process.
+        Work that is handed to them may be done after the test has ended. Finding the queues takes a scan of
+        all objects. If the rehearsal has used no new queue, later runs save that, and take any queue for old.
         """
-        self._old_queues = {id(value): value for value in find_instances(*_QUEUE_CLASSES)}
+        if self._policy.rehearsed.needs_queue_scan:
+            self._old_queues = {id(value): value for value in find_instances(*_QUEUE_CLASSES)}
+        else:
+            self._old_queues = None
         for thread_id, innermost in sys._current_frames().items():
             if thread_id == threading.get_ident():
                 continue
@@ -94,7 +98,7 @@ class HandoverWatch:
         report a queue that is older than the test.
         """
         line = _responsible_line(caller)
-        is_old_queue = id(receiver) in self._old_queues
+        is_old_queue = self._is_old_queue(receiver)
         # A driver such as aiosqlite waits for its thread, and its statements are checked.
         if (line is None and not is_old_queue) or is_in_driver():
             return
@@ -116,8 +120,17 @@ class HandoverWatch:
 
     def check_queue(self, receiver: object) -> None:
         """Report work for a queue that is older than the test."""
-        if id(receiver) in self._old_queues:
+        if self._is_old_queue(receiver):
             self._policy.report_effect(_OUTLIVES_TEST)
+
+    def _is_old_queue(self, receiver: object) -> bool:
+        """Return whether `receiver` is a queue that may be older than the test. Remember a newer one."""
+        if not issubclass(type(receiver), _QUEUE_CLASSES):
+            return False
+        if self._old_queues is None or id(receiver) in self._old_queues:
+            return True
+        self._has_used_new_queue = True
+        return False
 
     def note_future(self, future: Any, caller: FrameType | None) -> None:
         """Remember a job that the project has submitted to an executor, for `check_leftovers`."""
@@ -140,6 +153,10 @@ class HandoverWatch:
         if harmless.LOG_HANDLERS.isdisjoint(names) and not _discards_records(handler):
             reason = f"the tests log to a {type(handler).__name__}, which may send its records elsewhere"
             self._policy.report_effect(Obstacle(reason, "Remove that log handler in the tests."))
+
+    def note_rehearsed_queues(self) -> None:
+        """At the end of the rehearsal, record whether later runs must tell new queues from old ones."""
+        self._policy.rehearsed.needs_queue_scan = self._has_used_new_queue
 
     def check_leftovers(self) -> None:
         """Report the test's threads and executor jobs that are still running after its teardown."""

@@ -68,6 +68,8 @@ class RehearsalResult:
     """
     harmless_code: dict[int, CodeType] = field(default_factory=dict)
     """The code objects that need no further check in this test, by their ids."""
+    needs_queue_scan: bool = True
+    """False if the rehearsal has ended without using a queue that the test or its fixtures had created."""
 
 
 class SideEffectPolicy:

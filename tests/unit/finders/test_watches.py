@@ -1,6 +1,7 @@
 """Each watch of the guard by itself, without a profile function."""
 
 import asyncio
+import contextlib
 import ctypes
 import functools
 import logging
@@ -185,6 +186,27 @@ def test_using_a_queue_older_than_the_test_or_a_buffering_log_handler_is_a_side_
     watch.check(sys._getframe(), jobs)
     watch.check_log_handler(logging.handlers.BufferingHandler(1))
     assert ["outlives the test" in effects[0], "BufferingHandler" in effects[1]] == [True, True]
+
+
+@pytest.mark.parametrize("rehearses_new_queue", [False, True])
+def test_a_later_run_refuses_an_old_queue_and_allows_a_new_one_only_if_the_rehearsal_used_one(
+    boundary, effects, rehearses_new_queue
+):
+    rehearsal = HandoverWatch(boundary)
+    rehearsal.note_existing_workers()
+    if rehearses_new_queue:
+        rehearsal.check_queue(queue.Queue())
+    rehearsal.note_rehearsed_queues()
+    jobs = queue.SimpleQueue()
+    later = HandoverWatch(boundary)
+    later.note_existing_workers()
+    boundary.phase = Phase.EXTRA_CALLS
+    later.check_queue({})
+    with pytest.raises(SideEffectRefused, match="outlives the test"):
+        later.check_queue(jobs)
+    with contextlib.suppress(SideEffectRefused):
+        later.check_queue(queue.Queue())
+    assert len(effects) == (1 if rehearses_new_queue else 2)
 
 
 def test_a_thread_or_future_that_is_left_running_is_recorded_as_a_side_effect(boundary, effects):
