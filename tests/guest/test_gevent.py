@@ -156,6 +156,7 @@ def test_the_search_finds_a_crash_bug_and_names_gevent_as_the_reason_to_skip_rac
     output = run(body, *SEARCH, kinds, place=place, arguments=arguments)
     assert "1 error and" in output
     assert "error lost_ttl: a key loses its TTL at shop.py:11" in output
+    assert "Disabled the race search, because gevent's monkey patch hides side effects." in output
     assert "Not checked for races in 1 function: gevent's monkey patch hides side effects." in output
 
 

@@ -22,6 +22,7 @@ from pyredis_cluster.finders.private_names import Part, describe_missing_names
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.search_report import SearchReport
+from pyredis_cluster.finders.report.topics import RACES
 from pyredis_cluster.finders.search import Search
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding import pytest_internals
@@ -37,7 +38,7 @@ from pyredis_cluster.testing.finding.leaked_settings import LeakedSettings
 from pyredis_cluster.testing.finding.options import NO_PAIRS, NO_SEARCH
 from pyredis_cluster.testing.finding.progress import Progress
 from pyredis_cluster.testing.finding.replay import replay_command
-from pyredis_cluster.testing.finding.search_runs import SearchRuns
+from pyredis_cluster.testing.finding.search_runs import UNDER_GEVENT, SearchRuns, is_under_gevent
 from pyredis_cluster.testing.loop_thread import SHARED
 
 _DEFAULT_BUDGET: Final = 1000
@@ -243,6 +244,9 @@ class SearchHooks:
             for part in (Part.PAUSES, Part.DISPLAY):
                 if reason := describe_missing_names(part):
                     hints.append(f"Disabled {part.value}, because {reason}.")
+            # The summary names this reason only if the search has reached a race before its time ran out.
+            if is_under_gevent() and not RACES.kinds.isdisjoint(self._results.chosen):
+                hints.append(f"Disabled the race search, because {UNDER_GEVENT.reason}.")
             terminalreporter.line("\n".join([*hints, str(self._report)]))
             FailureReports(_TOOL, self._report.failures).add_to_summary(terminalreporter)
 

@@ -43,9 +43,14 @@ The first attempt may still get a broken connection. The second may be too early
 new primary at most once a second, such as the cluster client of redis-py.
 """
 _SLOW_FIXTURE: Final = Obstacle("the test timed out during its setup", RAISE_RUN_LIMIT)
-_UNDER_GEVENT: Final = Obstacle(
+UNDER_GEVENT: Final = Obstacle(
     "gevent's monkey patch hides side effects", "Search without the patch, or use try_interleavings."
 )
+
+
+def is_under_gevent() -> bool:
+    """Return whether gevent has patched a module that the race search needs unchanged."""
+    return real_time.is_patched_by_gevent("socket", "threading")
 
 
 class SearchRuns:
@@ -81,8 +86,8 @@ class SearchRuns:
         if spec.calls and (reason := describe_missing_names(Part.RACES)):
             obstacle = Obstacle(reason, "Upgrade pyredis-cluster, or use earlier versions of those packages.")
             return Run(injection=Injection(spec.point, obstacle=obstacle))
-        if spec.calls and real_time.is_patched_by_gevent("socket", "threading"):
-            return Run(injection=Injection(spec.point, obstacle=_UNDER_GEVENT))
+        if spec.calls and is_under_gevent():
+            return Run(injection=Injection(spec.point, obstacle=UNDER_GEVENT))
         item = self._items[spec.test.name]
         self._tear_down_unshared(item)
         self._previous_item = item
