@@ -71,6 +71,7 @@ def settings():
 
 def use_servers(directory):
     from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
+    from pyredis_cluster.server.real_time import find_threads
 
     config = {"dir": directory, "maxclients": 10**6, "logfile": "log", "unixsocket": f"{directory}/socket"}
     with Server(config=config, tls=True) as server:
@@ -91,6 +92,8 @@ def use_servers(directory):
             return Library()
 
     assert abs(in_virtual_time().clock() - time.monotonic()) < 60
+    # Where gevent is installed, `threading` does not list our threads.
+    assert not find_threads("pyredis-cluster") | find_threads("pyredis-cluster collector")
 
 
 before = settings()

@@ -4,7 +4,6 @@ import contextlib
 import dataclasses
 import os
 import sys
-import threading
 from urllib.parse import unquote, urlsplit
 
 from hypothesis.stateful import initialize, rule
@@ -15,12 +14,13 @@ from tests.deployment.sequences.machines import NUMBERS, ClusterOperations, Grou
 from tests.deployment.sequences.probe import Probe, create_tls_context
 from tests.deployment.sequences.settings import SETTINGS
 from tests.support.program import wait_until
+from tests.support.threads import running_threads
 
 
 def count_resources():
     open_files = os.listdir("/dev/fd") if os.path.isdir("/dev/fd") else []
     # An event loop keeps the idle threads of its executor, which looks up host names.
-    threads = [thread for thread in threading.enumerate() if not thread.name.startswith("asyncio_")]
+    threads = [name for name in running_threads().values() if not name.startswith("asyncio_")]
     return {"threads": len(threads), "files": len(open_files)}
 
 

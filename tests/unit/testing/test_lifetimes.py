@@ -7,7 +7,6 @@ import gc
 import os
 import socket
 import tempfile
-import threading
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from pathlib import Path
@@ -20,6 +19,7 @@ from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server as RunningServer
 from pyredis_cluster.testing.finalizers import FinalizerGuard
 from pyredis_cluster.testing.loop_thread import SHARED
+from tests.support.threads import running_threads
 
 pytestmark = pytest.mark.level(2)
 
@@ -29,7 +29,7 @@ class Census:
     """The open files, threads, servers and tasks of this process, and the files in its working directory."""
 
     descriptors: list[str]
-    threads: set[threading.Thread]
+    threads: dict[int, str]
     files: set[Path]
     servers: int
     work: list[object]
@@ -51,7 +51,7 @@ def census() -> Census:
         sorted(os.readlink(each) for each in descriptors.iterdir() if each.exists())
         if descriptors.exists()
         else [],
-        {thread for thread in threading.enumerate() if thread.name != "pyredis-cluster collector"},
+        {ident: name for ident, name in running_threads().items() if name != "pyredis-cluster collector"},
         set(Path().iterdir()),
         sum(isinstance(each, RunningServer) for each in gc.get_objects()),
         SHARED.call(lambda: pending_work(SHARED.loop)),
