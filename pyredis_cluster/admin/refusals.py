@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 from pyredis_cluster.admin.answers import MIN_REPLICAS, Answers
 from pyredis_cluster.admin.errors import AdminError, RejectedError, ReplyError, SilenceError
 from pyredis_cluster.diagnosis.refusals import (
@@ -30,7 +28,7 @@ def find_refusals(answers: Answers) -> tuple[Refusal, ...]:
     if answers.free_connections < 0:
         found.insert(0, Refusal("max-clients"))
     if answers.text("role") == "master":
-        found += [_read_memory(answers).refusal, *_check_replicas(answers), _find_pause(answers)]
+        found += [_read_memory(answers).refusal, _check_replicas(answers), _find_pause(answers)]
     return tuple(filter(None, found))
 
 
@@ -45,10 +43,11 @@ def _read_memory(answers: Answers) -> Memory:
     )
 
 
-def _check_replicas(answers: Answers) -> Iterator[Refusal | None]:
-    if answers.text("min_slaves_good_slaves"):
-        needed = answers.directives.get(MIN_REPLICAS)
-        yield lack_of_replicas(answers.number("min_slaves_good_slaves"), int(needed) if needed else None)
+def _check_replicas(answers: Answers) -> Refusal | None:
+    if not answers.text("min_slaves_good_slaves"):
+        return None
+    needed = answers.directives.get(MIN_REPLICAS)
+    return lack_of_replicas(answers.number("min_slaves_good_slaves"), int(needed) if needed else None)
 
 
 def _find_pause(answers: Answers) -> Refusal | None:

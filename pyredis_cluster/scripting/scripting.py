@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
 _LIBRARY_BYTES = 64
 _FUNCTION_BYTES = 88
+"""What MEMORY STATS reports for a library and a function. Redis allocates more, and the tally counts that."""
 _NO_GREENLET = CommandError(
     "ERR The debugger of scripts needs the Python package greenlet: run 'pip install greenlet'"
 )

@@ -117,7 +117,7 @@ def look(server: ServerState, facts: Mapping[str, str]) -> MemoryReport:
     base = _base_bytes(replication, cluster_links)
     filled = [database for database in server.keyspace.databases if database.values]
     tables = {database.index: _overhead(database) for database in filled}
-    used = base + server.buffer_cron.own_bytes + server.tally.total + _data_bytes(server, filled)
+    used = base + _held_bytes(server, filled)
     if used > server.peak_memory:
         server.peak_memory, server.peak_memory_ms = used, server.now_ms
     script_bytes = scripting.scripts_bytes + scripting.functions_bytes
@@ -142,8 +142,12 @@ def used_bytes(server: ServerState) -> int:
     """`used_memory`: exact if there is a memory limit, else an estimate from a sample of values."""
     filled = [database for database in server.keyspace.databases if database.values]
     server.buffer_cron.measure()
-    base = _base_bytes(replication_memory(server), link_bytes(server))
-    return base + server.buffer_cron.own_bytes + server.tally.total + _data_bytes(server, filled)
+    return _base_bytes(replication_memory(server), link_bytes(server)) + _held_bytes(server, filled)
+
+
+def _held_bytes(server: ServerState, filled: list[Database]) -> int:
+    """The memory of the clients, as last measured, and of all that they have stored."""
+    return server.buffer_cron.own_bytes + server.tally.total + _data_bytes(server, filled)
 
 
 def _base_bytes(replication: ReplicationMemory, cluster_links: int) -> int:
