@@ -12,16 +12,16 @@ import pytest
 _TESTS = Path(__file__).parents[1]
 _LEVELS = (1, 2, 3)
 _DEFAULTS = {
+    "bug_search/planted": 1,
+    "bug_search/traces": 3,
     "commands": 1,
     "deployment": 1,
     "docs": 1,
-    "planted": 1,
     "unit/server/*": 2,
     "unit": 1,
     "integration": 3,
     "page": 3,
     "simulation": 3,
-    "traces": 3,
 }
 """The default level of each directory and its subdirectories. The first match wins; all others have 2."""
 _RUN_FIRST = ("test_tutorial_*", "test_cluster_*_mixed.py", "test_nemesis.py")

@@ -1,6 +1,7 @@
 """A real call for everything that the manual allows a repeated call to do.
 
-`.ci/full strace` installs all the packages. `tests/traces/test_sql.py` covers the transactions of ORMs.
+`.ci/full strace` installs all the packages. `tests/bug_search/traces/test_sql.py` covers the transactions
+of ORMs.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""Which effects the guard reports. `tests/traces` has whole searches."""
+"""Which effects the guard reports. `tests/bug_search/traces` has whole searches."""
 
 import contextlib
 import io

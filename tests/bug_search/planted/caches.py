@@ -1,7 +1,7 @@
 """Caches and sessions."""
 
-from tests.planted import planted
-from tests.planted.durable import persistently
+from tests.bug_search.planted import planted
+from tests.bug_search.planted.durable import persistently
 
 
 def from_replica(sentinels):

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from tests.clients.driver.processes import run_command
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 _UV = shutil.which("uv", path=Path(sys.executable).parent) or "uv"
 # Dependencies are pinned by this date: later releases are not installed.
 _RELEASED_BEFORE = "2026-12-01"

@@ -4,7 +4,7 @@ import contextlib
 
 import redis
 
-from tests.planted import planted
+from tests.bug_search.planted import planted
 
 COUNT = "redis.call('ZADD', KEYS[1], 0, ARGV[1]) return redis.call('ZCARD', KEYS[1])"
 

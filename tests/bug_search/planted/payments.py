@@ -2,8 +2,8 @@
 
 import threading
 
-from tests.planted import planted
-from tests.planted.durable import durably
+from tests.bug_search.planted import planted
+from tests.bug_search.planted.durable import durably
 
 
 def charge(client, user, order, cents):

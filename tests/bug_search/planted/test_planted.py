@@ -14,8 +14,8 @@ import pytest
 from pyredis_cluster import ClusterCheck, SentinelGroup, try_faults
 from pyredis_cluster.finders.cluster_check.rules import RULES
 from pyredis_cluster.finders.faults import ALL_KINDS, KINDS
+from tests.bug_search.planted import Planted, caches, connections, kept_by, limiters, locks, payments, queues
 from tests.deployment.test_profiles import REFUSED
-from tests.planted import Planted, caches, connections, kept_by, limiters, locks, payments, queues
 
 pytest_plugins = "pytester"
 
@@ -95,7 +95,7 @@ def test_fixed_version_passes_the_fault_runs(case, request):
 
 SEARCHED = """
 import pytest
-from tests.planted.test_planted import ALL, hosted, prepare
+from tests.bug_search.planted.test_planted import ALL, hosted, prepare
 
 CASE = ALL["{name}"]
 

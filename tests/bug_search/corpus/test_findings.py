@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.corpus.findings import Finding, compare, from_list, from_report, summary
+from tests.bug_search.corpus.findings import Finding, compare, from_list, from_report, summary
 
 FOUND = Finding("lost_ttl", "app.py:7", "app_crash", "error")
 BUG = FOUND._replace(label="bug", reason="INCR | EXPIRE")

@@ -1,7 +1,7 @@
 """Locks."""
 
-from tests.planted import planted
-from tests.planted.durable import durably
+from tests.bug_search.planted import planted
+from tests.bug_search.planted.durable import durably
 
 
 def acquire(client, token):

@@ -7,7 +7,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from tests.planted import kept_by, planted
+from tests.bug_search.planted import kept_by, planted
 
 NO_RETRY = {"retry": Retry(NoBackoff(), 0)}
 TIMEOUT_S = 0.6

@@ -1,4 +1,4 @@
-"""The command line: ``python -m tests.corpus [PROJECT...]``."""
+"""The command line: ``python -m tests.bug_search.corpus [PROJECT...]``."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from pathlib import Path
 
 import click
 
-from tests.corpus.findings import Finding, compare, from_list, from_report, summary
-from tests.corpus.projects import ROOT, Project, install_product, read_projects
+from tests.bug_search.corpus.findings import Finding, compare, from_list, from_report, summary
+from tests.bug_search.corpus.projects import ROOT, Project, install_product, read_projects
 
 _HERE = Path(__file__).parent
 _CACHE = Path.home() / ".cache/pyredis-cluster/corpus"

@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import redis.asyncio
 
-from tests.planted import planted
-from tests.planted.durable import persistently
+from tests.bug_search.planted import planted
+from tests.bug_search.planted.durable import persistently
 
 
 def take(client):

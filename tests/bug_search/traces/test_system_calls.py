@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.bug_search.traces.system_calls import TRACED, read_runs
 from tests.support.servers import skip_without
-from tests.traces.system_calls import TRACED, read_runs
 
 PYTEST = (sys.executable, "-m", "pytest", "-q", "-ppyredis_cluster.testing.plugin", "-pno:cacheprovider")
 STRACE = ("strace", "-f", "--seccomp-bpf", "-yy", "-e", "trace=?" + ",?".join(TRACED))
