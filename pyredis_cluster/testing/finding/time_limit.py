@@ -103,16 +103,19 @@ def _signal_thread(thread_id: int) -> None:
         signal.raise_signal(_SIGNAL)
 
 
-def _silence_current_task() -> None:
-    """Keep asyncio from logging "Task exception was never retrieved" for the task that gets our error."""
+def _silence_tasks() -> None:
+    """Keep asyncio from logging "Task exception was never retrieved" for our error.
+
+    Any task of the loop may get it, because it spreads to those that wait for the interrupted one.
+    """
 
     def retrieve_exception(task: asyncio.Task[object]) -> None:
         if not task.cancelled():
             task.exception()
 
     with contextlib.suppress(RuntimeError):  # No event loop is running.
-        if current := asyncio.current_task():
-            current.add_done_callback(retrieve_exception)
+        for task in asyncio.all_tasks():
+            task.add_done_callback(retrieve_exception)
 
 
 class _Alarm:
@@ -149,7 +152,7 @@ class _Alarm:
         if self.signal_count > _SIGNALS_BEFORE_TRACING:
             self._trace_user_frames(frame)
             self._trace_user_frames(greenlets.main_frame())
-        _silence_current_task()
+        _silence_tasks()
         raise self._error(self._text)
 
     def _trace_user_frames(self, frame: FrameType | None) -> None:

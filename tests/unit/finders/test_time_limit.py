@@ -68,16 +68,30 @@ def test_the_time_limit_stops_even_code_that_catches_everything_and_restores_the
     assert (texts, sys.gettrace()) == (["the test timed out after 0.05 s"], tracer)
 
 
-def test_a_task_stopped_by_the_time_limit_logs_no_never_retrieved_message(caplog):
-    async def block():
-        for _ in range(1000):
-            time.sleep(0.01)  # noqa: ASYNC251
+async def block():
+    for _ in range(1000):
+        time.sleep(0.01)  # noqa: ASYNC251
 
+
+def test_a_task_stopped_by_the_time_limit_logs_no_never_retrieved_message(caplog):
     async def work():
         await asyncio.wait([asyncio.create_task(block())])
 
     with contextlib.suppress(TookTooLong), time_limit.raise_after(0.05, lambda text: None):
         asyncio.run(work())
+    gc.collect()
+    assert "never retrieved" not in caplog.text
+
+
+def test_a_task_that_awaits_the_interrupted_one_is_not_logged(caplog):
+    async def wait_for_work():
+        await asyncio.create_task(block())
+
+    with asyncio.Runner() as runner:
+        with contextlib.suppress(TookTooLong), time_limit.raise_after(0.05, lambda text: None):
+            runner.run(wait_for_work())
+        with contextlib.suppress(TookTooLong):  # The teardown of a fixture lets the waiting task go on.
+            runner.run(asyncio.sleep(0))
     gc.collect()
     assert "never retrieved" not in caplog.text
 
