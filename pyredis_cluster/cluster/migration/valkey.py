@@ -17,7 +17,7 @@ from pyredis_cluster.cluster.migration.migrations import Migrations, encoded
 from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.persistence.rdb.slot_imports import SlotImport
 from pyredis_cluster.protocol.command_stream import Request
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, c_string
 from pyredis_cluster.protocol.numbers import integer_or_none
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.protocol.slot_ranges import Ranges, range_text, range_words, slot_number, slots_in
@@ -118,7 +118,7 @@ class ValkeyMigrations(Migrations):
     def _parse_export(self, rest: deque[bytes], earlier: Sequence[Export]) -> Export:
         """Take `SLOTSRANGE first last … NODE id` from the arguments. Raises CommandError."""
         state = self._state
-        if rest.popleft().upper() != b"SLOTSRANGE":
+        if _take_keyword(rest) != b"SLOTSRANGE":
             raise SYNTAX_ERROR
         ranges = self._parse_ranges(rest)
         if state.slots[ranges[0][0]] is not state.myself:
@@ -129,7 +129,7 @@ class ValkeyMigrations(Migrations):
                 raise CommandError(f"ERR I am already migrating slot {slot}.")
         if not all(job.slots.isdisjoint(slots_in(ranges)) for job in earlier):
             raise CommandError("ERR Slot ranges in migrations overlap")
-        if len(rest) < 2 or rest.popleft().upper() != b"NODE":
+        if len(rest) < 2 or _take_keyword(rest) != b"NODE":
             raise SYNTAX_ERROR
         word = rest.popleft()
         target = state.lookup(word.decode("latin-1"))
@@ -261,7 +261,7 @@ class ValkeyMigrations(Migrations):
         names: dict[bytes, str] = {}
         ranges: Ranges = ()
         while rest:
-            option = rest.popleft().upper()
+            option = _take_keyword(rest)
             if option == b"SLOTSRANGE" and not ranges:
                 ranges = self._parse_ranges(rest, of_one_owner=is_checked)
                 continue
@@ -315,6 +315,11 @@ class ValkeyMigrations(Migrations):
         self._log.clear()
         for name, ranges in imports:
             self._track(name.decode("latin-1"), ranges, is_import=True)
+
+
+def _take_keyword(words: deque[bytes]) -> bytes:
+    """Remove the first word, and return it in upper case. valkey-cli sends SLOTSRANGE with a NUL byte."""
+    return c_string(words.popleft()).upper()
 
 
 def _establish(job: Job) -> Request:
