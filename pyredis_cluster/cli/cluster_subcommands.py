@@ -113,6 +113,7 @@ def info_command(common: Common, address: tuple[str, ...]) -> int:
 @_SEARCH_OWNERS
 @click.option(
     "--cluster-fix-with-unreachable-masters",
+    "--cluster-fix-with-unreachable-primaries",
     is_flag=True,
     help="Continue even if masters are unreachable. Their slots are reassigned, and their keys are lost.",
 )
@@ -220,7 +221,12 @@ class _WeightsCommand(click.Command):
     help="Give a master a share of the slots proportional to the weight W (default: 1). You can abbreviate"
     " the node ID.",
 )
-@click.option("--cluster-use-empty-masters", is_flag=True, help="Also give slots to masters that have none.")
+@click.option(
+    "--cluster-use-empty-masters",
+    "--cluster-use-empty-primaries",
+    is_flag=True,
+    help="Also give slots to masters that have none.",
+)
 @click.option(
     "--cluster-threshold",
     type=click.FloatRange(0),
@@ -262,9 +268,10 @@ def rebalance_command(
 @command("add-node")
 @click.argument("new", metavar="NEW_HOST:NEW_PORT")
 @click.argument("existing", nargs=-1, required=True, metavar="EXISTING_HOST:EXISTING_PORT")
-@click.option("--cluster-slave", is_flag=True, help="Add the node as a replica.")
+@click.option("--cluster-slave", "--cluster-replica", is_flag=True, help="Add the node as a replica.")
 @click.option(
     "--cluster-master-id",
+    "--cluster-primary-id",
     metavar="ID",
     help="The master to replicate. Defaults to the master with the fewest replicas.",
 )
@@ -305,7 +312,7 @@ def del_node_command(common: Common, address: str, node_id: str) -> int:
 @command("call", context_settings={"ignore_unknown_options": True})
 @click.argument("address", metavar="HOST:PORT")
 @click.argument("words", nargs=-1, required=True, metavar="COMMAND ARG ...")
-@click.option("--cluster-only-masters", is_flag=True, help="Run only on masters.")
+@click.option("--cluster-only-masters", "--cluster-only-primaries", is_flag=True, help="Run only on masters.")
 @click.option("--cluster-only-replicas", is_flag=True, help="Run only on replicas.")
 @click.option(
     "-e",

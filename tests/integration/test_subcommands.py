@@ -232,6 +232,25 @@ def test_cluster_call_runs_only_on_primaries_if_asked(admin, cluster, startup_ad
     assert [node.client().info()["maxmemory"] for node in cluster.nodes] == [1 << 30, 1 << 30, 0, 0]
 
 
+@pytest.mark.parametrize(
+    ("words", "of_redis", "of_valkey"),
+    [
+        ("fix {0}", "--cluster-fix-with-unreachable-masters", "--cluster-fix-with-unreachable-primaries"),
+        ("rebalance {0}", "--cluster-use-empty-masters", "--cluster-use-empty-primaries"),
+        ("add-node {0} {0}", "--cluster-slave", "--cluster-replica"),
+        ("add-node {0} {0}", "--cluster-master-id=x", "--cluster-primary-id=x"),
+        ("call {0} ping", "--cluster-only-masters", "--cluster-only-primaries"),
+    ],
+)
+def test_the_option_names_of_valkey_cli_mean_the_same(words, of_redis, of_valkey):
+    name, *arguments = words.format("127.0.0.1:7000").split()
+
+    def parse(*options):
+        return cluster_group.commands[name].make_context(name, [*arguments, *options]).params
+
+    assert parse(of_valkey) == parse(of_redis) != parse()
+
+
 def test_cluster_set_timeout_changes_every_node(admin, cluster, startup_address):
     admin(f"set-timeout {startup_address} 12345")
     for node in cluster.nodes:
