@@ -1,8 +1,8 @@
 """Databases in which hash fields expire, as in Redis 7.4 and Valkey 9. Not imported for older versions.
 
 A heap of expiry times, like the one for keys, finds the hashes that have expired fields. Real servers keep
-most expired fields until the next expiry cycle, and hide them meanwhile. Here any command that accesses a
-hash first deletes its expired fields, as if the cycle had just run. So HLEN never counts them.
+most expired fields until the next expiry cycle, and hide them meanwhile from all commands but HLEN. Here a
+write to a hash first deletes its expired fields, as if the cycle had just run. As Redis, so does a read.
 """
 
 from __future__ import annotations
@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 
 _BATCH = 1024
 """The most fields that are expired in one step, so that an expiry cycle can keep its time limit."""
+_MOST_HIDING_FIELDS = 1024
+"""As Valkey, a read deletes the expired fields of a larger hash, because hiding them takes O(n)."""
 _STALE_DEADLINES = 64
 """The heap is rebuilt when its outdated entries outnumber the valid ones by more than this."""
 
@@ -104,14 +106,15 @@ class TimedDatabase(Database):
     def without_due_fields(self, key: bytes, value: TimedHash, *, is_write: bool) -> TimedHash | None:
         """The hash `value` at `key`, which has expired fields, as a command may see it; None if it is empty.
 
-        Usually the expired fields are deleted. On a replica, which leaves that to its primary, and during
-        CLIENT PAUSE, they are only hidden from reading commands. While a primary's stream or an AOF is
-        applied, no field counts as expired.
+        Usually the expired fields are deleted. On a replica, which leaves that to its primary, during CLIENT
+        PAUSE, and unless `_read_deletes`, they are only hidden from reading commands. While a primary's
+        stream or an AOF is applied, no field counts as expired.
         """
         keyspace = self.keyspace
         if keyspace.keeps_expired:
             return value
-        if keyspace.expires_on_access and not keyspace.expiry_paused:
+        may_delete = keyspace.expires_on_access and not keyspace.expiry_paused
+        if may_delete and (is_write or self._read_deletes(value)):
             while value.has_due_fields(keyspace.now_ms):
                 self._expire_fields(key, value)
             return value if len(value) else None
@@ -119,6 +122,10 @@ class TimedDatabase(Database):
             return value
         seen = value.without_due_fields(keyspace.now_ms)
         return seen if len(seen) else None
+
+    def _read_deletes(self, value: TimedHash) -> bool:
+        """Whether a reading command deletes the expired fields of this hash on a primary."""
+        return True
 
     def _expire_fields(self, key: bytes, value: TimedHash) -> None:
         """Delete a batch of expired fields, and the key if there are no others. Counts them for INFO."""
@@ -214,6 +221,9 @@ class ValkeyTimedDatabase(TimedDatabase):
 
     def _start_expiring(self, value: TimedHash) -> None:
         value.start_expiring_as_valkey()
+
+    def _read_deletes(self, value: TimedHash) -> bool:
+        return len(value) > _MOST_HIDING_FIELDS
 
     def _report_expired(self, key: bytes, value: TimedHash, fields: list[bytes]) -> None:
         if (propagate := self.keyspace.propagate) is not None:

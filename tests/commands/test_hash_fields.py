@@ -50,6 +50,20 @@ def test_a_hash_of_expired_fields_is_deleted(newest: Harness, command: str, repl
     assert newest.run("HPTTL h FIELDS 1 a") == [-2 if reply is None else -1]
 
 
+@pytest.mark.parametrize(
+    ("version", "length"), [({"redis_version": "8.8"}, 1), ({"valkey_version": "9.0"}, 2)]
+)
+def test_as_valkey_hlen_counts_an_expired_field_until_the_cycle(version: dict[str, str], length: int) -> None:
+    harness = Harness(**version)
+    harness.run("HSET h a 1 b 2")
+    harness.run("HPEXPIRE h 100 FIELDS 1 a")
+    harness.advance(101)
+    assert (harness.run("HGET h a"), harness.run("HGETALL h")) == (None, [b"b", b"2"])
+    assert harness.run("HLEN h") == length
+    harness.state.run_expiry_cycle(harness.state.keyspace.now_ms)
+    assert harness.run("HLEN h") == 1
+
+
 def test_the_expiry_cycle_deletes_fields(newest: Harness) -> None:
     newest.run("HSET h a 1 b 2")
     newest.run("HSET i a 1")

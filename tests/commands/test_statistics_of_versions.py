@@ -60,4 +60,6 @@ def test_an_expired_field_counts_while_writes_are_paused(version):
     assert (server.run("HLEN h"), server.run("HGET h a")) == (1, None)
     assert server.run("HRANDFIELD h 5") == ([b"a"] if version == "7.4" else [])
     server.advance(1000)
+    assert server.run("HGET h a") is None
+    server.state.run_expiry_cycle(server.state.keyspace.now_ms)
     assert server.run("HLEN h") == 0

@@ -226,7 +226,7 @@ def hlen(call: Call, argv: list[bytes]) -> Reply:
 def hlen_with_expired(call: Call, argv: list[bytes]) -> Reply:
     """HLEN key
 
-    The same, but on a replica and during CLIENT PAUSE expired fields count, as they are not deleted then.
+    The same, but expired fields count until they are deleted.
     """
     value = with_expired_fields(call, argv[1])
     return 0 if value is None else len(value.fields)
