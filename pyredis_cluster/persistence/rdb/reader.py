@@ -209,19 +209,7 @@ class RdbReader:
             raise RdbError("RDB CRC error", end, line=line)
 
     def _read_header(self) -> None:
-        header = bytes(self._data[: opcodes.HEADER_BYTES])
-        if len(header) < opcodes.HEADER_BYTES:
-            raise short_read(len(header))
-        is_valkey = header.startswith(opcodes.MAGIC_VALKEY)
-        if not is_valkey and not header.startswith(opcodes.MAGIC_REDIS):
-            raise RdbError(WRONG_SIGNATURE, 0)
-        digits = header[len(opcodes.MAGIC_VALKEY if is_valkey else opcodes.MAGIC_REDIS) :]
-        version = int(digits) if digits.isdigit() else 0
-        newest = opcodes.REDIS_8_8_VERSION if self._limits.has_rdb_14 else opcodes.REDIS_8_6_VERSION
-        is_known = version == opcodes.VALKEY_VERSION if is_valkey else 1 <= version <= newest
-        if not is_known:
-            raise RdbError(unknown_version(version), 0)
-        self.version = version
+        self.version = read_version(bytes(self._data[: opcodes.HEADER_BYTES]), self._limits)
         self.position = opcodes.HEADER_BYTES
 
     def _window(self, start: int, size: int) -> tuple[bytes, int, int]:
@@ -397,6 +385,22 @@ class RdbReader:
         if kind == opcodes.OPCODE_FUNCTION_PRE_GA:
             raise RdbError("Pre-release function format not supported.", position)
         return read_auxiliary(data, position, self._limits)
+
+
+def read_version(header: bytes, limits: EncodingLimits) -> int:
+    """Return the version in the header of RDB data. Raises RdbError unless `RdbReader` can read it."""
+    if len(header) < opcodes.HEADER_BYTES:
+        raise short_read(len(header))
+    is_valkey = header.startswith(opcodes.MAGIC_VALKEY)
+    if not is_valkey and not header.startswith(opcodes.MAGIC_REDIS):
+        raise RdbError(WRONG_SIGNATURE, 0)
+    digits = header[len(opcodes.MAGIC_VALKEY if is_valkey else opcodes.MAGIC_REDIS) : opcodes.HEADER_BYTES]
+    version = int(digits) if digits.isdigit() else 0
+    newest = opcodes.REDIS_8_8_VERSION if limits.has_rdb_14 else opcodes.REDIS_8_6_VERSION
+    is_known = version == opcodes.VALKEY_VERSION if is_valkey else 1 <= version <= newest
+    if not is_known:
+        raise RdbError(unknown_version(version), 0)
+    return version
 
 
 def _with_entry(error: RdbError, data: bytes, position: int) -> RdbError:

@@ -15,8 +15,6 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.keyspace.keyspace import Keyspace
 from pyredis_cluster.persistence.rdb.arriving import ArrivingData
-from pyredis_cluster.persistence.rdb.opcodes import ORIGIN_BYTES
-from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.replication.transfer import Transfer
@@ -214,18 +212,12 @@ class IncomingData:
             self._replace(data, from_disk=True)
 
     def _refuses_before_flush(self, data: bytes | memoryview, *, from_disk: bool) -> bool:
-        """Check the RDB version while the old dataset still exists, as Valkey 9.1 does. Log a refusal."""
-        from pyredis_cluster.server.storage.version_check import find_refusal
+        from pyredis_cluster.server.storage.version_check import refuses_before_flush
 
-        server = self._server
-        if not server.state.checks_rdb_version or not has(server.config.version, "valkey-9.1.0"):
-            return False
-        refusal = find_refusal(server, bytes(data[:ORIGIN_BYTES]))
-        if refusal is None:
-            return False
-        server.loading.report(refusal)
-        self._log_failure(from_disk=from_disk)
-        return True
+        is_refused = refuses_before_flush(self._server, data)
+        if is_refused:
+            self._log_failure(from_disk=from_disk)
+        return is_refused
 
     def _replace(self, data: bytes | memoryview | ArrivingData, *, from_disk: bool) -> None:
         server = self._server

@@ -203,6 +203,8 @@ class Snapshots(interface.Snapshots):
             raise state.worded_error(_LOADING)
         if save and not self.save():
             raise _FAILED
+        if flush and self._refuses_before_flush():
+            raise _NOT_LOADED
         if flush:
             for database in state.keyspace.databases:
                 state.watches.touch_database(database)
@@ -226,6 +228,17 @@ class Snapshots(interface.Snapshots):
         if save:
             self.changes_are_saved()
         server.log.notice("DB reloaded by DEBUG RELOAD")
+
+    def _refuses_before_flush(self) -> bool:
+        from pyredis_cluster.persistence.rdb.opcodes import ORIGIN_BYTES
+        from pyredis_cluster.server.storage.version_check import refuses_before_flush
+
+        server = self._server
+        try:
+            head = server.disk.read_head(server.config.path("dbfilename"), ORIGIN_BYTES)
+        except OSError:
+            return False  # The load reports that.
+        return refuses_before_flush(server, head)
 
     # Methods for other parts of the server
 

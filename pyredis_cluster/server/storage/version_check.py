@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.persistence.rdb import opcodes
-from pyredis_cluster.persistence.rdb.errors import WRONG_SIGNATURE, RdbVersionError, unknown_version
+from pyredis_cluster.persistence.rdb.errors import WRONG_SIGNATURE, RdbError, RdbVersionError, unknown_version
+from pyredis_cluster.persistence.rdb.reader import read_version
 from pyredis_cluster.persistence.rdb.real_versions import WOULD_REFUSE, read_origin, readable_versions
 from pyredis_cluster.version import has, title_of
 
@@ -28,6 +29,21 @@ def find_refusal(server: Server, head: bytes) -> RdbVersionError | None:
         0,
         line=f"{title_of(own)} cannot read the data of {writer} (RDB version {number}).",
     )
+
+
+def refuses_before_flush(server: Server, data: bytes | memoryview) -> bool:
+    """Check the header of RDB data while the old dataset still exists, as Valkey 9.1 does. Log a refusal."""
+    head = bytes(data[: opcodes.ORIGIN_BYTES])
+    if not has(server.config.version, "valkey-9.1.0") or len(head) < opcodes.HEADER_BYTES:
+        return False
+    try:
+        if server.state.checks_rdb_version:
+            check_version(server, head)
+        read_version(head, server.state.keyspace.limits)
+    except RdbError as error:
+        server.loading.report(error)
+        return True
+    return False
 
 
 def check_version(server: Server, head: bytes) -> None:

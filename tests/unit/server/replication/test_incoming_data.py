@@ -13,6 +13,7 @@ import pytest
 from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.server.server import Server
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk
+from pyredis_cluster.version import directive_for
 from tests.support.virtual import World, run, until
 from tests.support.virtual_primary import ADDRESS, MARK, REPLID, Primary, following, info, rdb
 
@@ -305,6 +306,29 @@ def test_broken_data_is_asked_for_again(where: str) -> None:
         link.full_resync(rdb("SET k v"))
         await link.acknowledges(0)
         assert await client.call("KEYS", "*") == b"*1\r\n$1\r\nk\r\n"
+
+    run(scenario)
+
+
+@pytest.mark.parametrize(
+    ("version", "kept"), [("8.8", b":0\r\n"), ("valkey-9.0", b":0\r\n"), ("valkey-9.1", b":1\r\n")]
+)
+def test_only_valkey_9_1_keeps_its_keys_if_the_rdb_version_is_unknown(version: str, kept: bytes) -> None:
+    async def scenario(world: World) -> None:
+        directive, number = directive_for(version)
+        primary = Primary(world)
+        client = await world.peer(await world.serve(**{directive: number}))
+        await client.call("SET", "old", "1")
+        await client.call("REPLICAOF", ADDRESS, 6379)
+        link = await primary.accept()
+        await link.until_psync()
+        link.full_resync(b"REDIS0075" + rdb("SET k v")[9:])
+        await primary.accept()
+        assert await client.call("DBSIZE") == kept
+
+        # The refused data is now in the replica's file.
+        assert (await client.call("DEBUG", "RELOAD", "NOSAVE")).startswith(b"-ERR Error trying to load")
+        assert await client.call("DBSIZE") == kept
 
     run(scenario)
 
