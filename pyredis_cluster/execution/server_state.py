@@ -54,6 +54,7 @@ from pyredis_cluster.version import DEFAULT, Version, has, is_valkey
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
+    from pyredis_cluster.execution.clients.client import Client
     from pyredis_cluster.execution.faults.replies import Faults
     from pyredis_cluster.execution.interfaces.append_only import AppendOnly
     from pyredis_cluster.execution.interfaces.client_eviction import ClientEviction
@@ -647,13 +648,13 @@ class ServerState:
                 self.blocking.serve()
                 keyspace.unsettled = keyspace.recording
 
-    def write_offset_of(self, session: Session) -> int:
+    def write_offset_of(self, client: Client) -> int:
         """The replication offset that a replica must reach to have all changes of a client, for WAIT."""
         propagation = self.propagation
         if propagation.batch:
-            propagation.writers[session] = None
+            propagation.writers[client] = None
             self.deliver_effects()
-        return session.write_offset
+        return client.write_offset
 
     def deliver_effects(self) -> None:
         """Pass all new changes to the replicas and the AOF.

@@ -16,6 +16,7 @@ from pyredis_cluster.execution.waiting.acknowledgements import NO_AOF, Wish
 from pyredis_cluster.protocol.errors import MUST_BE_POSITIVE, CommandError, out_of_bounds
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
 from pyredis_cluster.protocol.reply import Reply
+from pyredis_cluster.version import is_valkey
 
 acknowledgements = Group("generic", Category.CONNECTION)
 
@@ -30,6 +31,12 @@ _WAITAOF_ON_REPLICA = CommandError(
     "ERR WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just "
     "local and are not propagated."
 )
+
+
+def _awaited_offset(call: Call) -> int:
+    """The offset of the client's last write. In a script, only Valkey takes that of the script's caller."""
+    client = call.session.client if is_valkey(call.server.version) else call.session
+    return call.server.write_offset_of(client)
 
 
 @acknowledgements.command(
@@ -51,7 +58,7 @@ def wait(call: Call, argv: list[bytes]) -> Reply:
         raise _WAIT_ON_REPLICA
     wanted = integer(argv[1])
     timeout_ms = parse_milliseconds(argv[2], call.now_ms)
-    return server.waits.wait(call.session, Wish(server.write_offset_of(call.session), wanted), timeout_ms)
+    return server.waits.wait(call.session, Wish(_awaited_offset(call), wanted), timeout_ms)
 
 
 @acknowledgements.command(
@@ -80,7 +87,7 @@ def waitaof(call: Call, argv: list[bytes]) -> Reply:
         raise _WAITAOF_ON_REPLICA
     if local and (server.append_only is None or not server.append_only.is_enabled):
         raise NO_AOF
-    wish = Wish(server.write_offset_of(call.session), wanted, on_disk=True, locally=bool(local))
+    wish = Wish(_awaited_offset(call), wanted, on_disk=True, locally=bool(local))
     return server.waits.wait(call.session, wish, timeout_ms)
 
 
