@@ -46,7 +46,8 @@ class Refusals:
     redirects_blocked_clients: bool = False
     """Whether a primary that becomes a replica keeps blocked clients that sent CLIENT CAPA or READONLY.
 
-    A cluster node keeps all of them, and redirects those whose slots it no longer serves.
+    A cluster node keeps all of them, and redirects those whose slots it no longer serves. During FAILOVER,
+    all clients stay blocked until the replica has taken over.
     """
     routes_blocked_again: bool = True
     """Whether a blocked request can get ASK, TRYAGAIN or MOVED at the moment when its key is ready."""

@@ -158,7 +158,9 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
             own=own,
             is_failover=self._failover.state is FailoverState.IN_PROGRESS,
         )
-        state.blocking.disconnect_all()
+        is_failover = self._failover.state is FailoverState.IN_PROGRESS
+        if not (is_failover and state.refusals.redirects_blocked_clients):
+            state.blocking.disconnect_all()
         self._role_changed()
         self._link.carry_out()
 
@@ -242,6 +244,8 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
 
     def failover_answered(self, *, is_accepted: bool) -> None:
         if is_accepted:
+            if self._state.refusals.redirects_blocked_clients:
+                self._state.blocking.disconnect_all()
             self._end_failover()
         else:
             self.abort_failover("Failover target rejected psync request")
