@@ -93,7 +93,7 @@ def replicate(state: ClusterState, node_id: str, *, has_keys: bool) -> None:
         raise CommandError("ERR To set a master the node must be empty and without assigned slots.")
     if state.settings.is_valkey and primary is me.primary:
         return
-    become_replica_of(state, primary)
+    become_replica_of(state, primary, by_command=True)
     if state.settings.is_valkey and not state.settings.announces_new_primary:
         broadcast_pong(state)
 

@@ -46,11 +46,15 @@ class StateChanged(NamedTuple):
 
 
 class FollowPrimary(NamedTuple):
-    """A request to replicate from the node `node_id`, because the primary or its address has changed."""
+    """A request to replicate from the node `node_id`, because the primary or its address has changed.
+
+    With `is_unrelated`, the data of this node is no part of that primary's history.
+    """
 
     node_id: str
     ip: str
     port: int
+    is_unrelated: bool = False
 
 
 class StopFollowing(NamedTuple):

@@ -46,12 +46,17 @@ def become_replica(state: ClusterState, node: KnownNode, primary: KnownNode | No
         state.out.save_config_soon()
 
 
-def become_replica_of(state: ClusterState, primary: KnownNode) -> None:
-    """Make this node, which has no slots, a replica of `primary`. Source: clusterSetMaster."""
+def become_replica_of(state: ClusterState, primary: KnownNode, *, by_command: bool = False) -> None:
+    """Make this node, which has no slots, a replica of `primary`. Source: clusterSetMaster.
+
+    Redis keeps its offset until the sync, so it may win an election with another shard's data. Valkey drops
+    the offset if it changes its shard, and always for CLUSTER REPLICATE (`by_command`).
+    """
     me = state.myself
     assert primary is not me
     assert me.slot_count == 0
-    if not state.settings.is_valkey or primary.shard_id != me.shard_id:
+    is_unrelated = state.settings.is_valkey and (by_command or primary.shard_id != me.shard_id)
+    if not state.settings.is_valkey or is_unrelated:
         state.close_all_slots()
     if me.is_primary:
         me.flags = me.flags & ~(wire.PRIMARY | wire.MIGRATE_TO) | wire.REPLICA
@@ -61,7 +66,7 @@ def become_replica_of(state: ClusterState, primary: KnownNode) -> None:
         state.remove_replica(me.primary, me)
     state.add_replica(primary, me)
     state.join_shard(me, primary.shard_id)
-    follow_primary(state)
+    follow_primary(state, is_unrelated=is_unrelated)
     end_manual_failover(state)
     if state.settings.is_valkey:
         state.candidacy = Candidacy()
@@ -71,13 +76,13 @@ def become_replica_of(state: ClusterState, primary: KnownNode) -> None:
     state.out.update_state = True
 
 
-def follow_primary(state: ClusterState) -> None:
+def follow_primary(state: ClusterState, *, is_unrelated: bool = False) -> None:
     """Tell the server to replicate from the current address of this node's primary."""
     primary = state.myself.primary
     assert primary is not None
     state.is_following = True
     port = primary.client_port(state.settings.tls_replication)
-    state.out.emit(FollowPrimary(primary.node_id, primary.ip, port))
+    state.out.emit(FollowPrimary(primary.node_id, primary.ip, port, is_unrelated))
 
 
 def end_manual_failover(state: ClusterState) -> None:

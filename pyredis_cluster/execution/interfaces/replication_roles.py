@@ -64,8 +64,11 @@ class ReplicationRoles(Protocol):
     def info(self) -> Iterable[tuple[str, object]]:
         """The fields of INFO that only replicas have."""
 
-    def follow(self, host: str, port: int) -> None:
-        """Become a replica of the server at this address. Serve the old data until the new data arrives."""
+    def follow(self, host: str, port: int, *, is_unrelated: bool = False) -> None:
+        """Become a replica of the server at this address. Serve the old data until the new data arrives.
+
+        With `is_unrelated`, report the offset 0 until then, and ask for a full sync.
+        """
 
     def stop_following(self) -> None:
         """Promote this replica to a primary (REPLICAOF NO ONE). Does nothing on a primary.

@@ -48,7 +48,7 @@ def carry_out(state: ServerState, core: ClusterCore, event: Event) -> None:
         state.pauses.unpause(PausePurpose.FAILOVER)
     elif state.replication_roles is not None:
         if isinstance(event, FollowPrimary):
-            state.replication_roles.follow(event.ip, event.port)
+            state.replication_roles.follow(event.ip, event.port, is_unrelated=event.is_unrelated)
             redirect_blocked(state, core)  # before Valkey 9, `follow` has disconnected them
         elif isinstance(event, StopFollowing):
             state.replication_roles.stop_following()

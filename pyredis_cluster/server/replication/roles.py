@@ -143,7 +143,7 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
             self._side.state = LinkState.CONNECT
             self._role_changed()
 
-    def follow(self, host: str, port: int) -> None:
+    def follow(self, host: str, port: int, *, is_unrelated: bool = False) -> None:
         state = self._state
         own = None
         if self.primary is None:
@@ -151,14 +151,12 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
             # primary for a partial sync from that offset.
             state.deliver_effects()
             own = Position(state.replication.replid, state.replication.offset)
-        self._side.follow(
-            host,
-            port,
-            self._now_s(),
-            own=own,
-            is_failover=self._failover.state is FailoverState.IN_PROGRESS,
-        )
         is_failover = self._failover.state is FailoverState.IN_PROGRESS
+        # A replica that has already lost its link keeps its offset, as in Valkey.
+        drops_position = is_unrelated and (self.primary is None or self._side.is_up)
+        self._side.follow(host, port, self._now_s(), own=own, is_failover=is_failover)
+        if drops_position:
+            self._side.forget_position()
         if not (is_failover and state.refusals.redirects_blocked_clients):
             state.blocking.disconnect_all()
         self._role_changed()
