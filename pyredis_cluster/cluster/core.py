@@ -144,8 +144,9 @@ class ClusterCore:
         send_ping(self.state, link, MessageType.MEET if node.flags & wire.MEET else MessageType.PING)
         if awaited_since_ms:
             node.ping_sent_ms = awaited_since_ms
-        # One MEET is enough; later connections begin with a PING.
-        node.flags &= ~wire.MEET
+        # Redis sends only one MEET, even if it gets lost. Valkey repeats it until the node has answered.
+        if not self.state.settings.is_valkey:
+            node.flags &= ~wire.MEET
 
     def link_closed(self, link_id: int) -> None:
         """Forget a link that was closed or could not be connected; the next tick opens another.

@@ -21,7 +21,6 @@ _MIN_TICK_MS: Final = 10
 _TICKS_PER_TIMEOUT: Final = 5
 _RANDOM_PING_MS: Final = 1000
 _RANDOM_PING_CANDIDATES: Final = 5
-_MIN_HANDSHAKE_MS: Final = 1000
 
 
 def tick_interval_ms(node_timeout_ms: int) -> int:
@@ -77,7 +76,7 @@ def _reconnect(state: ClusterState, node: KnownNode) -> None:
     """Connect to a node without a link; delete a node whose handshake has timed out."""
     if node.flags & (wire.MYSELF | wire.NOADDR):
         return
-    if node.in_handshake and state.now_ms - node.created_ms > _handshake_ms(state):
+    if node.in_handshake and state.now_ms - node.created_ms > state.settings.handshake_timeout_ms:
         state.delete_node(node)
     elif node.link is None and not state.settings.skips_reconnecting:
         state.open_link(node)
@@ -88,14 +87,11 @@ def _meet_again(state: ClusterState, node: KnownNode, link: Link) -> None:
     if node.inbound_link is not None:
         node.met_ms = state.now_ms
         return
-    is_due = state.now_ms - max(node.met_ms, node.created_ms) > _handshake_ms(state)
-    if is_due and node.accepts_repeated_meet and not node.flags & (wire.PFAIL | wire.FAIL):
+    is_due = state.now_ms - max(node.met_ms, node.created_ms) > state.settings.handshake_timeout_ms
+    if is_due and node.accepts_repeated_meet and not node.flags & (wire.PFAIL | wire.FAIL | wire.MEET):
         node.met_ms = state.now_ms
+        node.flags |= wire.MEET
         send_ping(state, link, MessageType.MEET)
-
-
-def _handshake_ms(state: ClusterState) -> int:
-    return max(state.settings.node_timeout_ms, _MIN_HANDSHAKE_MS)
 
 
 def _ping_random_node(state: ClusterState) -> None:

@@ -46,7 +46,7 @@ def handle_gossip(
             update_address(state, sender, link, header)
         return
     if sender is not None:
-        sender.flags = sender.flags & ~wire.NOFAILOVER | header.flags & wire.NOFAILOVER
+        sender.flags = sender.flags & ~(wire.NOFAILOVER | wire.MEET) | header.flags & wire.NOFAILOVER
         if header.type == MessageType.PING and not sender.in_handshake:
             update_address(state, sender, link, header)
     if not link.inbound and header.type == MessageType.PONG and link.node is not None:
@@ -128,8 +128,20 @@ def _answer(state: ClusterState, link: Link, sender: KnownNode | None, header: H
     if met and sender is None:
         _begin_handshake(state, header, header.ip or link.peer_ip)
         for entry in body.entries:
-            _hear(state, link.node, entry)
+            if state.settings.is_valkey and state.lookup(entry.node_id) is None:
+                _hear_of_new_node(state, entry)  # Valkey trusts the sender of a MEET before the handshake.
+            else:
+                _hear(state, link.node, entry)
+    elif met and sender is not None and state.settings.meets_again:
+        _reconnect_to_known(state, sender, link)
     send_ping(state, link, MessageType.PONG)
+
+
+def _reconnect_to_known(state: ClusterState, sender: KnownNode, link: Link) -> None:
+    """Open a new link to a known node that has sent MEET, because it sees no link from this one."""
+    is_settled = state.now_ms - sender.created_ms > state.settings.handshake_timeout_ms
+    if is_settled and sender.link is not None and sender.link is not link:
+        state.drop_link(sender.link)
 
 
 def _begin_handshake(state: ClusterState, header: Header, ip: str) -> None:
@@ -182,7 +194,7 @@ def _is_right_peer(state: ClusterState, link: Link, sender: KnownNode | None, he
         return True
     # Another node now runs at this address. So delete the stored address of the expected node.
     state.out.log(
-        "debug",
+        "notice" if state.settings.is_valkey else "debug",
         f"PONG contains mismatching sender ID. About node {node.node_id}"
         f" added {state.now_ms - node.created_ms} ms ago, having flags {node.flags}",
     )

@@ -24,9 +24,7 @@ def receive(state: ClusterState, link: Link, message: Message, size: int = 0) ->
     """
     header, body = message
     type_ = header.type
-    if type_ < len(state.received):
-        state.received[type_] += 1
-        state.received_bytes[type_] += size
+    state.count_received(type_, size)
     if isinstance(body, Unknown):
         if body.version == wire.PROTOCOL_VERSION:
             state.out.log("warning", f"Received unknown packet type: {type_}")

@@ -11,6 +11,7 @@ from pyredis_cluster.config.announcing import AnnounceRule
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 NODE_TIMEOUT_MS_DEFAULT = 15_000
+_MIN_HANDSHAKE_MS = 1000
 
 
 class EndpointType(Enum):
@@ -138,6 +139,16 @@ class ClusterSettings:
     def announced_tcp_port(self) -> int:
         """The port for clients without TLS, as this node announces it to other nodes."""
         return self.announce_port or self.port
+
+    @property
+    def handshake_timeout_ms(self) -> int:
+        """How long a node that was met has to answer."""
+        return max(self.node_timeout_ms, _MIN_HANDSHAKE_MS)
+
+    @property
+    def primary_word(self) -> str:
+        """What the log calls a primary."""
+        return "primary" if self.is_valkey else "master"
 
     @property
     def announced_tls_port(self) -> int:

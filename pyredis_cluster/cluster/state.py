@@ -384,6 +384,12 @@ class ClusterState:
                 node.inbound_link = None
             link.node = None
 
+    def count_received(self, type_: int, size: int) -> None:
+        """Count a message of `size` bytes for CLUSTER INFO, unless its type is unknown."""
+        if type_ < len(self.received):
+            self.received[type_] += 1
+            self.received_bytes[type_] += size
+
     def _new_link(self, *, inbound: bool) -> Link:
         self._last_link_id += 1
         link = Link(self._last_link_id, inbound, self.now_ms)

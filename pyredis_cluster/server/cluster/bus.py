@@ -270,6 +270,7 @@ class BusLink(PacedProtocol):
                     bus.ignored_type == _ALL_TYPES and bus.core.state.settings.is_valkey
                 ):
                     bus.log.warning("Dropping packet that matches debug drop filter")
+                    bus.core.state.count_received(message.header.type, self.framer.message_bytes)
                     if bus.core.state.settings.closes_link_on_drop:
                         self.abort()
                 else:
