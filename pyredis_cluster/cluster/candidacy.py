@@ -14,13 +14,14 @@ class Candidacy:
     """One election in which this replica is the candidate.
 
     It requests votes at `start_ms` (0: there was no election yet), in `epoch`. `rank` is the number of
-    replicas of the same primary with more data. `is_asked` says whether votes were requested, `voters` are
-    the ids of the primaries that granted theirs. `refusal` says why the election does not proceed, as it was
-    last logged (at `refusal_logged_ms`).
+    replicas of the same primary with more data, and `shard_rank` that of the failed shards that go first.
+    `is_asked` says whether votes were requested, `voters` are the ids of the primaries that granted theirs.
+    `refusal` says why the election does not proceed, as it was last logged (at `refusal_logged_ms`).
     """
 
     start_ms: int = 0
     rank: int = 0
+    shard_rank: int = 0
     epoch: int = 0
     is_asked: bool = False
     voters: set[str] = field(default_factory=set)

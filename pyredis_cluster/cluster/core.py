@@ -15,6 +15,7 @@ from typing import Final
 
 from pyredis_cluster.cluster import admin, cron, describe, topology, wire
 from pyredis_cluster.cluster.advertised_addresses import AS_ANNOUNCED, AdvertisedAddresses
+from pyredis_cluster.cluster.election import consider_failover
 from pyredis_cluster.cluster.health import update_health
 from pyredis_cluster.cluster.messages import Message
 from pyredis_cluster.cluster.nodes_conf import load_nodes_conf
@@ -208,6 +209,9 @@ class ClusterCore:
         """
         state = self.state
         out = state.out
+        if out.consider_failover:
+            out.consider_failover = False
+            consider_failover(state)
         if out.update_state and updates_health:
             update_health(state)
         ready = out.ready

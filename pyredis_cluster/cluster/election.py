@@ -1,7 +1,6 @@
 """How a replica replaces its primary: it waits for its turn, requests votes and takes over the slots.
 
-The replica requests votes 500 to 1000 ms after the primary was marked as FAIL, so that all nodes can learn of
-the failure first. It waits one more second for each replica of the same primary with more data. The election
+After the primary was marked as FAIL, the replica waits as long as the module `ranking` says. The election
 fails unless the majority of the primaries has voted within two node timeouts (at least two seconds). A new
 election can start after twice that timeout. Each primary votes once per epoch, so at most one replica wins an
 epoch.
@@ -19,15 +18,13 @@ from pyredis_cluster.cluster.candidacy import Candidacy
 from pyredis_cluster.cluster.health import update_health
 from pyredis_cluster.cluster.node import KnownNode
 from pyredis_cluster.cluster.ownership import claim_loaded_keys
+from pyredis_cluster.cluster.ranking import draw_candidacy, is_favourite, update_ranks
 from pyredis_cluster.cluster.roles import become_primary, end_manual_failover
 from pyredis_cluster.cluster.sending import broadcast, broadcast_pong
 from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.cluster.wire import MessageType
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
-_STEP_MS: Final = 500
-_STEPS_PER_RANK: Final = 2
-_STEPS_PER_NODE_TIMEOUT: Final = 30
 _MIN_TIMEOUT_MS: Final = 2000
 _RETRY_TIMEOUTS: Final = 2
 _RELOG_MS: Final = 10_000
@@ -60,11 +57,11 @@ def consider_failover(state: ClusterState) -> None:
     age_ms = state.now_ms - candidacy.start_ms
     if age_ms > _RETRY_TIMEOUTS * timeout_ms:
         _schedule(state)
-        if state.manual_failover is not None:
-            consider_failover(state)
+        if state.candidacy.start_ms == state.now_ms:
+            _ask_for_votes(state, state.candidacy)
         return
     if not candidacy.is_asked and state.manual_failover is None:
-        _update_rank(state, candidacy)
+        _reschedule(state, candidacy)
     if state.now_ms < candidacy.start_ms:
         _log_refusal(state, _DELAYED)
     elif age_ms > timeout_ms:
@@ -105,10 +102,11 @@ def replace_primary(state: ClusterState) -> None:
 
 
 def forget_elections(state: ClusterState) -> None:
-    """End the waiting times after this node's last election and votes. No command of Redis does that."""
+    """End all effects of this node's last election and votes. No command of Redis does that."""
     state.candidacy = Candidacy()
     for node in state.nodes.values():
         node.voted_ms = 0
+        node.flags &= ~wire.SAW_PRIMARY_FAIL
 
 
 def _has_reason(state: ClusterState) -> bool:
@@ -145,75 +143,32 @@ def _quorum(state: ClusterState) -> int:
     return state.size // 2 + 1
 
 
-def _rank(state: ClusterState) -> int:
-    """How many replicas of the same primary have more data. In Valkey, the lower id wins a tie."""
-    primary = state.myself.primary
-    assert primary is not None
-    me, mine = state.myself, state.repl_offset()
-    return sum(
-        replica.repl_offset > mine
-        or (state.settings.is_valkey and replica.repl_offset == mine and replica.node_id < me.node_id)
-        for replica in primary.replicas
-        if replica is not me and not replica.flags & wire.NOFAILOVER
-    )
-
-
-def _shard_rank(state: ClusterState) -> int:
-    """How many other shards have lost their primary and hold their election first, as their id is lower."""
-    return sum(
-        node.is_failed and bool(node.slot_count and node.replicas) and node.shard_id < state.myself.shard_id
-        for node in state.nodes.values()
-    )
-
-
-def _step_ms(state: ClusterState) -> int:
-    """The unit, in milliseconds, of the delay before a replica requests votes.
-
-    The delay is one unit, plus a random part of one, plus more for each replica with more data. The unit is
-    500 ms. Valkey 9.1 uses less if `cluster-node-timeout` is short.
-    """
-    if not state.settings.scales_election_delay:
-        return _STEP_MS
-    return max(min(state.settings.node_timeout_ms // _STEPS_PER_NODE_TIMEOUT, _STEP_MS), 1)
-
-
 def _schedule(state: ClusterState) -> None:
     former = state.candidacy
-    rank = delay_ms = 0
-    if state.manual_failover is None:
-        rank = _rank(state)
-        step_ms = _step_ms(state)
-        delay_ms = step_ms + state.random.randrange(step_ms) + rank * _STEPS_PER_RANK * step_ms
-        if state.settings.ranks_failed_shards:
-            delay_ms += _shard_rank(state) * step_ms
-    state.candidacy = Candidacy(
-        state.now_ms + delay_ms,
-        rank,
-        refusal=former.refusal,
-        refusal_logged_ms=former.refusal_logged_ms,
-    )
-    offset = state.repl_offset()
+    is_manual = state.manual_failover is not None
+    candidacy = state.candidacy = Candidacy(state.now_ms) if is_manual else draw_candidacy(state)
+    candidacy.refusal, candidacy.refusal_logged_ms = former.refusal, former.refusal_logged_ms
+    if not is_manual and is_favourite(state, candidacy):
+        candidacy.start_ms = state.now_ms
+        state.out.log("notice", "This is the best ranked replica and can initiate the election immediately.")
+    ranks = f"rank #{candidacy.rank}"
+    if state.settings.ranks_failed_shards:
+        ranks += f", primary rank #{candidacy.shard_rank}"
     state.out.log(
-        "notice", f"Start of election delayed for {delay_ms} milliseconds (rank #{rank}, offset {offset})."
+        "notice",
+        f"Start of election delayed for {candidacy.start_ms - state.now_ms} milliseconds"
+        f" ({ranks}, offset {state.repl_offset()}).",
     )
     # Send this replica's offset to the other replicas, so that one with more data can go first.
     broadcast_pong(state, among_replicas=True)
 
 
-def _update_rank(state: ClusterState, candidacy: Candidacy) -> None:
-    """Delay the election if other replicas have turned out to have more data than this one.
-
-    Valkey also brings the election forward if the rank has improved.
-    """
-    rank = _rank(state)
-    if rank == candidacy.rank:
-        return
-    if rank < candidacy.rank and not state.settings.is_valkey:
-        return
-    added_ms = (rank - candidacy.rank) * _STEPS_PER_RANK * _step_ms(state)
-    candidacy.start_ms += added_ms
-    candidacy.rank = rank
-    state.out.log("notice", f"Replica rank updated to #{rank}, added {added_ms} milliseconds of delay.")
+def _reschedule(state: ClusterState, candidacy: Candidacy) -> None:
+    """Adapt the start of the election to what this replica has learned since it was scheduled."""
+    update_ranks(state, candidacy)
+    if is_favourite(state, candidacy):
+        candidacy.start_ms = state.now_ms
+        state.out.log("notice", "Myself become the best ranked replica, initiate the election immediately.")
 
 
 def _ask_for_votes(state: ClusterState, candidacy: Candidacy) -> None:
@@ -222,14 +177,14 @@ def _ask_for_votes(state: ClusterState, candidacy: Candidacy) -> None:
     state.out.log("notice", f"Starting a failover election for epoch {candidacy.epoch}.")
     state.out.save_config(fsync=True)
     state.out.update_state = True
-    # After CLUSTER FAILOVER, the flag FORCE_ACK asks for votes although this replica's primary is up.
-    forced = 0 if state.manual_failover is None else wire.FORCE_ACK
-    broadcast(state, MessageType.FAILOVER_AUTH_REQUEST, message_flags=forced)
+    # FORCE_ACK asks for votes although the primary is up, or the news of its failure is still on its way.
+    is_forced = state.manual_failover is not None or is_favourite(state, candidacy)
+    broadcast(state, MessageType.FAILOVER_AUTH_REQUEST, message_flags=wire.FORCE_ACK if is_forced else 0)
 
 
 def _win(state: ClusterState, candidacy: Candidacy) -> None:
     me = state.myself
-    state.out.log("notice", "Failover election won: I'm the new master.")
+    state.out.log("notice", f"Failover election won: I'm the new {state.settings.primary_word}.")
     if me.config_epoch < candidacy.epoch:
         me.config_epoch = candidacy.epoch
         state.out.log("notice", f"configEpoch set to {me.config_epoch} after successful failover")
@@ -239,7 +194,7 @@ def _win(state: ClusterState, candidacy: Candidacy) -> None:
 def _log_refusal(state: ClusterState, refusal: str) -> None:
     """Log why the failover does not proceed, unless the same reason was logged in the last 10 seconds.
 
-    Nothing is logged during the time that a failover normally takes.
+    Redis logs nothing during the time that a failover normally takes.
     """
     candidacy = state.candidacy
     if refusal == candidacy.refusal and state.now_ms - candidacy.refusal_logged_ms < _RELOG_MS:
@@ -247,7 +202,8 @@ def _log_refusal(state: ClusterState, refusal: str) -> None:
     candidacy.refusal = refusal
     primary = state.myself.primary
     assert primary is not None
-    if primary.is_failed and state.now_ms - primary.fail_ms < state.settings.node_timeout_ms + _QUIET_MS:
+    quiet_ms = 0 if state.settings.is_valkey else state.settings.node_timeout_ms + _QUIET_MS
+    if primary.is_failed and state.now_ms - primary.fail_ms < quiet_ms:
         return
     candidacy.refusal_logged_ms = state.now_ms
     state.out.log("notice", f"Currently unable to failover: {refusal}")

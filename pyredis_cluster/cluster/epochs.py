@@ -19,7 +19,20 @@ def note_epochs(state: ClusterState, sender: KnownNode, current_epoch: int, conf
         sender.config_epoch = config_epoch
         state.save_claims_of(sender)
         if state.settings.restarts_elections and 0 < state.candidacy.epoch <= config_epoch:
-            state.candidacy = Candidacy()  # the election can no longer be won
+            claim = f"a claim from node {sender.node_id} with an equal or higher epoch {config_epoch}"
+            restart_election(state, claim)
+
+
+def restart_election(state: ClusterState, cause: str) -> None:
+    """Give up the election that is under way, if any, and consider a new one at once."""
+    if state.candidacy.start_ms:
+        state.out.log(
+            "warning",
+            f"Failover election in progress for epoch {state.candidacy.epoch}, but received {cause}."
+            " Resetting the election.",
+        )
+    state.candidacy = Candidacy()
+    state.out.consider_failover = True
 
 
 def bump_without_consensus(state: ClusterState) -> bool:

@@ -29,6 +29,10 @@ def become_failed(state: ClusterState, node: KnownNode) -> None:
     """Replace PFAIL by FAIL and record the time."""
     node.flags = node.flags & ~wire.PFAIL | wire.FAIL
     node.fail_ms = state.now_ms
+    if node is state.myself.primary:
+        state.out.consider_failover |= state.settings.elects_promptly
+        if state.settings.hurries_best_replica:
+            state.myself.flags |= wire.SAW_PRIMARY_FAIL
     _changed(state)
 
 

@@ -12,6 +12,11 @@ from pyredis_cluster.protocol.slots import SLOT_COUNT
 _MIN_REJOIN_DELAY_MS: Final = 500
 _MAX_REJOIN_DELAY_MS: Final = 5000
 _DOWN: Final = wire.FAIL | wire.PFAIL
+_MINORITY: Final = "I am part of a minority partition."
+_UNCOVERED: Final = (
+    "At least one hash slot is not served by any available node. Please check the"
+    " 'cluster-require-full-coverage' configuration."
+)
 
 
 def update_health(state: ClusterState) -> None:
@@ -28,7 +33,7 @@ def update_health(state: ClusterState) -> None:
     if state.first_update_ms is None:
         state.first_update_ms = now_ms
     am_primary = state.myself.is_primary
-    if am_primary and not state.ok and now_ms - state.first_update_ms < state.settings.writable_delay_ms:
+    if has_just_started(state):
         return
     voters = reachable = covered = 0
     for node in state.nodes.values():
@@ -40,16 +45,26 @@ def update_health(state: ClusterState) -> None:
                 voters += 1
                 reachable += not flags & _DOWN
     state.size = voters
-    ok = covered == SLOT_COUNT or not state.settings.require_full_coverage
+    cause = _UNCOVERED if covered < SLOT_COUNT and state.settings.require_full_coverage else ""
     if reachable < state.size // 2 + 1:
-        ok = False
+        cause = _MINORITY
         state.minority_ms = now_ms
+    if cause and cause != state.down_cause and state.settings.logs_down_cause:
+        state.out.log("warning", f"Cluster is currently down: {cause}")
+    state.down_cause = cause
+    ok = not cause
     if ok == state.ok:
         return
     delay_ms = min(max(state.settings.node_timeout_ms, _MIN_REJOIN_DELAY_MS), _MAX_REJOIN_DELAY_MS)
     if ok and am_primary and now_ms - state.minority_ms < delay_ms:
         return
     _become(state, ok=ok)
+
+
+def has_just_started(state: ClusterState) -> bool:
+    """Whether this primary is still waiting to learn of a failover that happened while it was down."""
+    waited_ms = 0 if state.first_update_ms is None else state.now_ms - state.first_update_ms
+    return state.myself.is_primary and not state.ok and waited_ms < state.settings.writable_delay_ms
 
 
 def _become(state: ClusterState, *, ok: bool) -> None:

@@ -12,9 +12,9 @@ from __future__ import annotations
 from typing import Final
 
 from pyredis_cluster.cluster import wire
-from pyredis_cluster.cluster.candidacy import Candidacy, ManualFailover
+from pyredis_cluster.cluster.candidacy import ManualFailover
 from pyredis_cluster.cluster.election import consider_failover, replace_primary
-from pyredis_cluster.cluster.epochs import bump_without_consensus
+from pyredis_cluster.cluster.epochs import bump_without_consensus, restart_election
 from pyredis_cluster.cluster.messages import Header
 from pyredis_cluster.cluster.node import KnownNode, Link
 from pyredis_cluster.cluster.ready import PauseWrites
@@ -28,9 +28,10 @@ PRIMARY_DOWN: Final = "ERR Master is down or failed, please use CLUSTER FAILOVER
 _PAUSE_TIMEOUTS: Final = 2
 
 
-def fail_over(state: ClusterState, *, force: bool, takeover: bool) -> None:
+def fail_over(state: ClusterState, *, force: bool, takeover: bool, by_primary: bool = False) -> None:
     """Start to replace this replica's primary (CLUSTER FAILOVER [FORCE|TAKEOVER]).
 
+    `by_primary` says that the primary itself asks for that, as it shuts down.
     Raises CommandError without having changed anything.
     """
     primary = state.myself.primary
@@ -47,7 +48,7 @@ def fail_over(state: ClusterState, *, force: bool, takeover: bool) -> None:
         bump_without_consensus(state)
         replace_primary(state)
     elif force:
-        state.out.log("notice", "Forced failover user request accepted.")
+        state.out.log("notice", f"Forced failover {'primary' if by_primary else 'user'} request accepted.")
         _allow_start(state, manual)
     else:
         state.out.log("notice", "Manual failover user request accepted.")
@@ -98,4 +99,4 @@ def go_on_with_manual_failover(state: ClusterState) -> None:
 def _allow_start(state: ClusterState, manual: ManualFailover) -> None:
     manual.can_start = True
     if state.settings.restarts_elections:
-        state.candidacy = Candidacy()
+        restart_election(state, "a new manual failover")

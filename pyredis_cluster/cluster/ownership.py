@@ -16,7 +16,8 @@ from pyredis_cluster.cluster.state import ClusterState
 def handle_claims(state: ClusterState, sender: KnownNode, header: Header) -> None:
     """Compare the slots that a PING, PONG or MEET claims with this node's slot table.
 
-    Newer claims of a primary change the table. A sender with outdated claims is sent an UPDATE.
+    Newer claims of a primary change the table. A sender with outdated claims is sent an UPDATE; in Valkey
+    only if it is a primary.
     """
     owner = sender if sender.is_primary else sender.primary
     # If the claimed slots match the table, there is nothing to do. Exception: an owner that had stopped
@@ -25,7 +26,7 @@ def handle_claims(state: ClusterState, sender: KnownNode, header: Header) -> Non
         return
     if sender.is_primary:
         take_over_claims(state, sender, header.config_epoch, header.slots)
-    if sender.slots != header.slots:
+    if sender.slots != header.slots and (sender.is_primary or not state.settings.is_valkey):
         _correct_stale_claims(state, sender, header)
 
 
@@ -142,10 +143,30 @@ def _settle_loss(
     replaced = bool(lost_by_us) and my_primary is not None and my_primary.slot_count == 0
     if replaced and (state.settings.allow_replica_migration or took_all):
         _follow(state, claimant, "Configuration change detected. Reconfiguring myself as a replica of")
-    elif not follow_grand_primary(state) and lost_with_keys:
-        keeps_keys = replaced and state.settings.is_valkey and not state.settings.drops_keys_of_last_slot
-        if not keeps_keys:
-            state.out.emit(SlotsLost(tuple(lost_with_keys)))
+    elif not follow_grand_primary(state):
+        if replaced and state.settings.is_valkey:
+            note_loss_of_last_slot(state, claimant)
+            if not state.settings.drops_keys_of_last_slot:
+                return
+        _delete_keys(state, lost_with_keys)
+
+
+def _delete_keys(state: ClusterState, slots: list[int]) -> None:
+    if state.settings.is_valkey:
+        for slot in slots:
+            state.out.log("notice", f"Deleting keys in dirty slot {slot} on node {state.myself.node_id}")
+    if slots:
+        state.out.emit(SlotsLost(tuple(slots)))
+
+
+def note_loss_of_last_slot(state: ClusterState, owner: KnownNode) -> None:
+    """Log, as Valkey does, that this primary stays one although `owner` has taken its last slot."""
+    if state.settings.is_valkey and state.myself.is_primary:
+        state.out.log(
+            "notice",
+            f"My last slot was migrated to node {owner.node_id} ({owner.human_nodename})"
+            f" in shard {owner.shard_id}. I am now an empty primary.",
+        )
 
 
 def follow_grand_primary(state: ClusterState) -> bool:
@@ -156,7 +177,12 @@ def follow_grand_primary(state: ClusterState) -> bool:
     # resolve that cycle.
     if grand_primary is None or grand_primary is state.myself or not state.settings.follows_slots:
         return False
-    _follow(state, grand_primary, "I'm a sub-replica! Reconfiguring myself as a replica of grandmaster")
+    why = "I'm a sub-replica! Reconfiguring myself as a replica of"
+    if state.settings.is_valkey:
+        state.out.log("notice", f"{why} {grand_primary.node_id} from {state.myself.slot_owner.node_id}")
+        become_replica_of(state, grand_primary)
+    else:
+        _follow(state, grand_primary, f"{why} grandmaster")
     return True
 
 
@@ -203,9 +229,13 @@ def _correct_stale_claims(state: ClusterState, sender: KnownNode, header: Header
     # shows whether other slots are outdated, too.
     newer = newer_owner(state, claimed, header.config_epoch)
     if newer is not None:
-        state.out.log(
-            "verbose",
-            f"Node {sender.node_id} has old slots configuration, sending an UPDATE message"
-            f" about {newer[1].node_id}",
-        )
-        send_update(state, sender.link, newer[1])
+        correct_claims(state, sender, newer[1])
+
+
+def correct_claims(state: ClusterState, sender: KnownNode, owner: KnownNode) -> None:
+    """Tell `sender`, which claims a slot of `owner` under an older epoch, what `owner` has."""
+    state.out.log(
+        "verbose",
+        f"Node {sender.node_id} has old slots configuration, sending an UPDATE message about {owner.node_id}",
+    )
+    send_update(state, sender.link, owner)

@@ -121,6 +121,7 @@ class Outbox:
     fsync: bool = False
     save_soon: bool = False
     update_state: bool = False
+    consider_failover: bool = False
     released_slots: set[int] = field(default_factory=set)
     ready: Ready = field(default_factory=Ready)
 

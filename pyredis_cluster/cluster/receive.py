@@ -32,6 +32,8 @@ def receive(state: ClusterState, link: Link, message: Message, size: int = 0) ->
     sender = _sender(state, link, header)
     if sender is not None:
         sender.data_received_ms = state.now_ms
+        if state.settings.hurries_best_replica and header.sender and sender is not state.myself:
+            sender.flags = sender.flags & ~wire.SAW_PRIMARY_FAIL | header.flags & wire.SAW_PRIMARY_FAIL
         if header.sender and not sender.in_handshake and sender is not state.myself:
             # A replica's header has the config epoch of its primary. Ignore that epoch if the sender has
             # become a replica but is still a primary in this node's table. Otherwise this node would tell

@@ -51,7 +51,7 @@ def consider_migration(state: ClusterState) -> None:
         return
     best_provided = [node for node in nodes if node.is_primary and _count_working(node) == most]
     if state.myself.node_id == min(replica.node_id for node in best_provided for replica in node.replicas):
-        state.out.log("notice", f"Migrating to orphaned master {targets[0].node_id}")
+        state.out.log("notice", f"Migrating to orphaned {state.settings.primary_word} {targets[0].node_id}")
         become_replica_of(state, targets[0])
 
 

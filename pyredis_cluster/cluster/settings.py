@@ -83,6 +83,7 @@ class ClusterSettings:
     """Whether this node may vote again for a replica of the same primary within two node timeouts."""
     counts_failures: bool = False
     """Whether CLUSTER INFO counts failing nodes, and failure reports about FAIL nodes are ignored."""
+    logs_down_cause: bool = False
     counts_bytes: bool = False
     shows_shard_id: bool = False
     refuses_own_marks: bool = False
@@ -91,6 +92,14 @@ class ClusterSettings:
     """Whether shards that fail together hold their elections one after the other."""
     scales_election_delay: bool = False
     """Whether the delay before an election shrinks with the node timeout."""
+    delays_replica_without_data: bool = False
+    """Whether a replica with offset 0 waits longer before its election."""
+    elects_promptly: bool = False
+    """Whether a replica schedules its election as soon as its primary has failed, not with the next tick."""
+    hurries_best_replica: bool = False
+    """Whether the best replica skips the delay once all others have seen the primary fail."""
+    abstains_after_start: bool = False
+    """Whether a primary refuses to vote during `writable_delay_ms`."""
     follows_slots: bool = True
     """Whether a replica of a replica, or a node that SETSLOT leaves without slots, follows their owner."""
     has_shard_ids: bool = True
@@ -131,16 +140,6 @@ class ClusterSettings:
     """Whether a message that a primary has sent before its promotion is dropped as a whole."""
 
     @property
-    def listen_port(self) -> int:
-        """The port of the cluster bus: `cluster-port`, or the client port + 10,000. It may exceed 65535."""
-        return self.cluster_port or self._client_port + BUS_PORT_OFFSET
-
-    @property
-    def announced_tcp_port(self) -> int:
-        """The port for clients without TLS, as this node announces it to other nodes."""
-        return self.announce_port or self.port
-
-    @property
     def handshake_timeout_ms(self) -> int:
         """How long a node that was met has to answer."""
         return max(self.node_timeout_ms, _MIN_HANDSHAKE_MS)
@@ -149,6 +148,16 @@ class ClusterSettings:
     def primary_word(self) -> str:
         """What the log calls a primary."""
         return "primary" if self.is_valkey else "master"
+
+    @property
+    def listen_port(self) -> int:
+        """The port of the cluster bus: `cluster-port`, or the client port + 10,000. It may exceed 65535."""
+        return self.cluster_port or self._client_port + BUS_PORT_OFFSET
+
+    @property
+    def announced_tcp_port(self) -> int:
+        """The port for clients without TLS, as this node announces it to other nodes."""
+        return self.announce_port or self.port
 
     @property
     def announced_tls_port(self) -> int:

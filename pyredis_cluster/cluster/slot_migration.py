@@ -13,6 +13,7 @@ from __future__ import annotations
 from pyredis_cluster.cluster.admin import known_node
 from pyredis_cluster.cluster.epochs import bump_without_consensus
 from pyredis_cluster.cluster.node import KnownNode
+from pyredis_cluster.cluster.ownership import note_loss_of_last_slot
 from pyredis_cluster.cluster.roles import become_replica_of
 from pyredis_cluster.cluster.sending import broadcast_pong
 from pyredis_cluster.cluster.state import ClusterState
@@ -71,6 +72,8 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
             f" {owner.node_id} ({owner.human_nodename})",
         )
         become_replica_of(state, owner)
+    elif was_ours and primary.slot_count == 0:
+        note_loss_of_last_slot(state, owner)
     if owner is me and slot in state.importing_from:
         if bump_without_consensus(state):
             state.out.log("notice", f"configEpoch updated after importing slot {slot}")

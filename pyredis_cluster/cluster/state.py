@@ -81,6 +81,7 @@ class ClusterState:
         self.size = 1  # number of primaries with slots (`cluster_size`)
         self.first_update_ms: int | None = None
         self.minority_ms = 0
+        self.down_cause = ""
         self.announced_ip = ""
         self.is_following = False  # whether the server was told which primary to replicate
         self.candidacy = Candidacy()

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from pyredis_cluster.cluster import bitmap, wire
+from pyredis_cluster.cluster.health import has_just_started
 from pyredis_cluster.cluster.messages import Header
 from pyredis_cluster.cluster.node import KnownNode
-from pyredis_cluster.cluster.ownership import newer_owner
-from pyredis_cluster.cluster.sending import send, send_update
+from pyredis_cluster.cluster.ownership import correct_claims, newer_owner
+from pyredis_cluster.cluster.sending import send
 from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.cluster.wire import MessageType
 
@@ -42,6 +43,8 @@ def handle_auth_request(state: ClusterState, sender: KnownNode, request: Header)
 def _refusal(state: ClusterState, sender: KnownNode, request: Header) -> str:
     """Why `sender` gets no vote, for the log; "" if it gets one. May send it an UPDATE."""
     primary = sender.primary
+    if state.settings.abstains_after_start and has_just_started(state):
+        return "it is not safe to vote in this moment"
     if request.current_epoch < state.current_epoch:
         return f"reqEpoch ({request.current_epoch}) < curEpoch({state.current_epoch})"
     if state.last_vote_epoch == state.current_epoch:
@@ -59,6 +62,7 @@ def _refusal(state: ClusterState, sender: KnownNode, request: Header) -> str:
     if newer is not None:
         slot, owner = newer
         if state.settings.corrects_candidates:
-            send_update(state, sender.link, owner)
-        return f"slot {slot} epoch ({owner.config_epoch}) > reqEpoch ({request.config_epoch})"
+            correct_claims(state, sender, owner)
+        name = "reqConfigEpoch" if state.settings.is_valkey else "reqEpoch"
+        return f"slot {slot} epoch ({owner.config_epoch}) > {name} ({request.config_epoch})"
     return ""

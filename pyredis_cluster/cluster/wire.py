@@ -160,6 +160,8 @@ NOFAILOVER: Final = 512
 READS_EXTENSIONS: Final = 1024
 READS_LIGHT_PUBLISH: Final = 2048
 READS_LIGHT_MODULE: Final = 4096
+# A replica of Valkey 9.1 sets this when its primary fails. It never clears the flag, not even in a new role.
+SAW_PRIMARY_FAIL: Final = 8192
 
 # Flags that gossip may set on another node. MYSELF, HANDSHAKE and MEET only describe the sender's own table,
 # and unknown bits belong to newer servers.

@@ -62,13 +62,22 @@ class Export(Job):
                 self.effects.append(Action.SEND_KEYS)
                 self._become(Phase.SNAPSHOTTING)
             case Phase.WAITING_TO_PAUSE if facts.may_pause and not 0 <= limits.lag_bytes < self.unsent_bytes:
-                self.paused_ms, self._pause_end_ms = now_ms, now_ms + limits.pause_ms
-                self._send(b"PAUSED")
-                self._become(Phase.PAUSED)
+                self._pause(limits.pause_ms)
             case Phase.PAUSED if now_ms >= self._pause_end_ms:
                 self.end(Outcome.PAUSE_TIMEOUT)
             case Phase.GRANTED if now_ms >= self._pause_end_ms:
                 self.end(Outcome.TAKEOVER_TIMEOUT)
+
+    def _pause(self, pause_ms: int) -> None:
+        state = self._state
+        state.out.log(
+            "notice",
+            f"Pausing writes (remaining_repl_size is {self.unsent_bytes}) to allow slot migration {self}"
+            " to finalize failover.",
+        )
+        self.paused_ms, self._pause_end_ms = state.now_ms, state.now_ms + pause_ms
+        self._send(b"PAUSED")
+        self._become(Phase.PAUSED)
 
     def _grant(self) -> None:
         state = self._state

@@ -108,5 +108,7 @@ def failover(call: Call, argv: list[bytes]) -> Reply:
         else:
             raise SYNTAX_ERROR
     if is_chosen:
-        node.fail_over(force=b"force" in options, takeover=b"takeover" in options)
+        node.fail_over(
+            force=b"force" in options, takeover=b"takeover" in options, by_primary=call.session.obeys
+        )
     return OK

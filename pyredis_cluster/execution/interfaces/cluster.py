@@ -107,9 +107,10 @@ class Cluster(Protocol):
         Raises CommandError without having changed anything.
         """
 
-    def fail_over(self, *, force: bool, takeover: bool) -> None:
+    def fail_over(self, *, force: bool, takeover: bool, by_primary: bool = False) -> None:
         """Start a failover in which this replica replaces its primary (CLUSTER FAILOVER).
 
+        `by_primary` says that the command came from that primary.
         Raises CommandError without having changed anything.
         """
 

@@ -424,8 +424,8 @@ class ClusterDriver(Cluster):
         slot_migration.assign(self._cluster, slot, node_id)
         self.flush(updates_health=False)
 
-    def fail_over(self, *, force: bool, takeover: bool) -> None:
-        fail_over(self._cluster, force=force, takeover=takeover)
+    def fail_over(self, *, force: bool, takeover: bool, by_primary: bool = False) -> None:
+        fail_over(self._cluster, force=force, takeover=takeover, by_primary=by_primary)
         self.flush()
 
     def announce(self) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from dataclasses import asdict
 from typing import Any
 
 from pyredis_cluster.cluster import bitmap, wire
@@ -12,6 +13,10 @@ from pyredis_cluster.cluster.node import KnownNode
 from pyredis_cluster.cluster.ready import Ready
 from pyredis_cluster.cluster.settings import ClusterSettings
 from pyredis_cluster.cluster.wire import MessageType
+from pyredis_cluster.config.config import Config
+from pyredis_cluster.deployment.configuration.directives import set_directives
+from pyredis_cluster.server.cluster.settings import cluster_settings
+from pyredis_cluster.version import directive_for
 
 NOW_MS = 1_700_000_000_000
 A, B, C, D = ("".join(letter * 40) for letter in "abcd")
@@ -86,6 +91,13 @@ class Bench:
         self.now_ms += duration_ms
         self.core.tick()
         return self.ready()
+
+
+def settings_of(version: str, directives: Any = ()) -> dict[str, Any]:
+    """The arguments for `Bench` that make it emulate a version, such as `valkey-9.1`."""
+    config = Config()
+    set_directives(config, dict([directive_for(version)]) | dict(directives))
+    return asdict(cluster_settings(config))
 
 
 def entry(node_id: str, flags: int, **fields: Any) -> GossipEntry:

@@ -10,12 +10,14 @@ import pytest
 from pyredis_cluster.cluster import wire
 from pyredis_cluster.cluster.election import consider_failover, forget_elections
 from pyredis_cluster.cluster.epochs import note_epochs
+from pyredis_cluster.cluster.failure import become_failed
 from pyredis_cluster.cluster.manual_failover import fail_over, go_on_with_manual_failover
+from pyredis_cluster.cluster.messages import Failing
 from pyredis_cluster.cluster.ready import PauseWrites, Ready, ResumeWrites
 from pyredis_cluster.cluster.roles import become_replica_of
 from pyredis_cluster.cluster.wire import MessageType
 from pyredis_cluster.protocol.errors import CommandError
-from tests.unit.cluster.bench import A, B, Bench, C, D, sent, texts, types
+from tests.unit.cluster.bench import A, B, Bench, C, D, sent, settings_of, texts, types
 
 VOTERS = (B, C, D, "e" * 40)
 LOWEST, HIGHEST = "0" * 40, "f" * 40
@@ -163,7 +165,7 @@ def test_valkey_lets_a_failed_shard_with_a_lower_id_go_first(
     bench = Candidate(ranks_failed_shards=True)
     bench.state.join_shard(bench.state.nodes[B], shard_id)
     if has_failed:
-        bench.state.nodes[B].flags |= wire.FAIL
+        become_failed(bench.state, bench.state.nodes[B])
     if has_replica:
         bench.peer(D, primary=B)
     bench.expect_request_after(delay_ms)
@@ -314,3 +316,72 @@ def test_the_winner_keeps_the_epoch_of_its_election_if_the_current_epoch_has_ris
         bench.hear(MessageType.FAILOVER_AUTH_ACK, voter, current_epoch=1)
     assert not bench.core.is_replica
     assert bench.state.myself.config_epoch == 1
+
+
+def candidate_of(version: str, **options: Any) -> Candidate:
+    return Candidate(**options, **settings_of(version) | {"node_timeout_ms": 3000})
+
+
+@pytest.mark.parametrize(
+    ("version", "with_data_ms", "without_data_ms"),
+    [("8.8", 999, 999), ("valkey-8.1", 999, 999), ("valkey-9.0", 199, 699), ("valkey-9.1", 199, 699)],
+)
+def test_valkey_9_delays_a_replica_without_data(
+    version: str, with_data_ms: int, without_data_ms: int
+) -> None:
+    candidate_of(version).expect_request_after(with_data_ms)
+    empty = candidate_of(version)
+    empty.offset = 0
+    empty.expect_request_after(without_data_ms)
+
+
+@pytest.mark.parametrize(
+    ("version", "expected"),
+    [
+        ("8.8", []),
+        ("valkey-8.1", []),
+        ("valkey-9.0", ["Start of"]),
+        ("valkey-9.1", ["This is ", "Start of", "Starting"]),
+    ],
+)
+def test_what_an_only_replica_does_at_once_when_its_primary_fails(version: str, expected: list[str]) -> None:
+    ready = candidate_of(version, has_failed=False).hear(MessageType.FAIL, B, Failing(A))
+    assert [text[:8] for text in texts(ready) if "election" in text] == expected
+
+
+@pytest.mark.parametrize(
+    ("version", "other_offset", "starts"),
+    [("valkey-9.1", 99, True), ("valkey-9.1", 101, False), ("valkey-9.0", 99, False), ("8.8", 99, False)],
+)
+def test_the_best_replica_starts_once_the_others_have_seen_the_failure(
+    version: str, other_offset: int, starts: bool
+) -> None:
+    bench = candidate_of(version, has_failed=False)
+    bench.peer(HIGHEST, primary=A)
+    bench.hear(MessageType.FAIL, B, Failing(A))
+    assert REQUEST not in types(bench.step(1))
+    flags = wire.REPLICA | wire.SAW_PRIMARY_FAIL
+    bench.hear(MessageType.PONG, HIGHEST, primary=A, offset=other_offset, flags=flags)
+    requests = [each.header for _, each in sent(bench.step(1)) if each.header.type == REQUEST]
+    assert {(each.message_flags, each.flags & flags) for each in requests} == (
+        {(wire.FORCE_ACK, flags)} if starts else set()
+    )
+
+
+@pytest.mark.parametrize(("version", "delay_ms"), [("8.8", 999), ("valkey-8.1", 1499)])
+def test_a_shard_that_fails_during_the_delay_may_still_go_first(version: str, delay_ms: int) -> None:
+    bench = candidate_of(version)
+    bench.state.join_shard(bench.state.nodes[B], LOWEST)
+    bench.peer(D, primary=B)
+    bench.step()
+    become_failed(bench.state, bench.state.nodes[B])
+    bench.expect_request_after(delay_ms)
+
+
+def test_a_shard_that_has_been_down_for_long_does_not_go_first() -> None:
+    bench = candidate_of("valkey-8.1")
+    bench.state.join_shard(bench.state.nodes[B], LOWEST)
+    bench.peer(D, primary=B)
+    become_failed(bench.state, bench.state.nodes[B])
+    bench.now_ms += 30_001
+    bench.expect_request_after(999)

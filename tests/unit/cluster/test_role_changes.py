@@ -185,8 +185,8 @@ def test_an_election_starts_over(version, is_newer):
     bench = node(D, version)
     assert asks_for_votes(bench)
     assert asks_for_votes(bench) == is_newer
-    claims(bench, B, 5, slots=range(10, 20))
-    assert (MessageType.FAILOVER_AUTH_REQUEST in types(bench.advance(100))) == is_newer
+    sent_types = types(claims(bench, B, 5, slots=range(10, 20))) + types(bench.advance(100))
+    assert (MessageType.FAILOVER_AUTH_REQUEST in sent_types) == is_newer
 
 
 @changes_between("8.8", "valkey-8.0")

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
-
 import pytest
 
 from pyredis_cluster.cluster import admin, wire
@@ -15,11 +13,7 @@ from pyredis_cluster.cluster.ownership import claim_loaded_keys
 from pyredis_cluster.cluster.ready import Delivery, PauseWrites, SlotsLost
 from pyredis_cluster.cluster.sending import choose_gossip, publish
 from pyredis_cluster.cluster.wire import Detail, MessageType
-from pyredis_cluster.config.config import Config
-from pyredis_cluster.deployment.configuration.directives import set_directives
-from pyredis_cluster.server.cluster.settings import cluster_settings
-from pyredis_cluster.version import directive_for
-from tests.unit.cluster.bench import A, B, Bench, C, D, sent
+from tests.unit.cluster.bench import A, B, Bench, C, D, entry, sent, settings_of, texts, types
 
 VALKEY = wire.READS_LIGHT_PUBLISH
 LIGHT = encode_light(MessageType.PUBLISH, Published(b"news", b"hello"))
@@ -33,9 +27,7 @@ ANNOUNCED = {
 
 
 def bench_of(name, directives=(), nodes_conf=""):
-    config = Config()
-    set_directives(config, dict([directive_for(name)]) | dict(directives))
-    return Bench(nodes_conf, **asdict(cluster_settings(config)))
+    return Bench(nodes_conf, **settings_of(name, directives))
 
 
 def ping(bench, extensions=(), flags=0):
@@ -184,3 +176,67 @@ def test_valkey_deletes_loaded_keys_of_another_node():
     claim_loaded_keys(bench.state, [7])
     assert SlotsLost((7,)) in bench.ready().events
     assert not bench.state.importing_from
+
+
+@pytest.mark.parametrize(("name", "second"), [("8.8", MessageType.PING), ("valkey-8.0", MessageType.MEET)])
+def test_only_valkey_repeats_a_meet_that_was_lost(name, second):
+    bench = bench_of(name)
+    admin.meet(bench.state, "127.0.0.1", 7001, 17001)
+    first_messages = []
+    for _ in range(2):
+        [connect] = bench.advance(100).connects
+        bench.core.link_connected(connect.link_id, "127.0.0.1")
+        first_messages += types(bench.ready())
+        bench.core.link_closed(connect.link_id)
+    assert first_messages == [MessageType.MEET, second]
+
+
+@pytest.mark.parametrize(
+    ("name", "reconnects"), [("8.8", False), ("valkey-8.0", False), ("valkey-8.1", True)]
+)
+def test_a_meet_of_a_known_node_renews_the_link_to_it(name, reconnects):
+    bench = bench_of(name)
+    link = bench.peer(A).link
+    assert not bench.hear(MessageType.MEET, A).disconnects
+    bench.now_ms += 15_001
+    assert (link.link_id in bench.hear(MessageType.MEET, A).disconnects) == reconnects
+
+
+@pytest.mark.parametrize(("name", "is_learned"), [("7.2", False), ("valkey-8.0", True)])
+def test_valkey_learns_of_other_nodes_from_the_first_meet(name, is_learned):
+    bench = bench_of(name)
+    bench.hear(MessageType.MEET, A, Gossip((entry(B, wire.PRIMARY, port=7002, bus_port=17002),)))
+    assert (B in bench.state.nodes) == is_learned
+
+
+@pytest.mark.parametrize(("name", "is_corrected"), [("8.8", True), ("valkey-8.0", False)])
+def test_only_redis_corrects_the_slots_that_a_replica_pings_with(name, is_corrected):
+    bench = bench_of(name)
+    bench.peer(A, epoch=1)
+    bench.peer(B, primary=A)
+    bench.peer(C, slots=[5], epoch=2)
+    ready = bench.hear(MessageType.PING, B, primary=A, config_epoch=1, slots=[5])
+    assert (MessageType.UPDATE in types(ready)) == is_corrected
+
+
+@pytest.mark.parametrize(("name", "causes"), [("8.8", []), ("valkey-8.1", ["I am part", "At least "])])
+def test_valkey_logs_each_new_cause_of_an_outage(name, causes):
+    bench = bench_of(name)
+    logged = texts(bench.advance(100)) + texts(bench.advance(2000)) + texts(bench.advance(100))
+    admin.add_slots(bench.state, [(0, 9)])
+    logged += texts(bench.advance(100))
+    prefix = "Cluster is currently down: "
+    assert [text.removeprefix(prefix)[:9] for text in logged if text.startswith(prefix)] == causes
+
+
+@pytest.mark.parametrize(("name", "votes"), [("8.8", True), ("valkey-9.0", True), ("valkey-9.1", False)])
+def test_a_primary_of_valkey_9_1_does_not_vote_just_after_its_start(name, votes):
+    bench = bench_of(name)
+    admin.add_slots(bench.state, [(0, 9)])
+    become_failed(bench.state, bench.peer(A, slots=[10]))
+    bench.peer(B, primary=A)
+    request = MessageType.FAILOVER_AUTH_REQUEST
+    assert bool(types(bench.hear(request, B, current_epoch=1, primary=A))) == votes
+    bench.now_ms += 4000
+    bench.state.nodes[A].voted_ms = 0
+    assert types(bench.hear(request, B, current_epoch=2, primary=A)) == [MessageType.FAILOVER_AUTH_ACK]

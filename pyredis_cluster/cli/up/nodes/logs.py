@@ -25,7 +25,8 @@ _MAX_WARNINGS = 5
 _FAILOVER_WARNING: Final = re.compile(
     rb" # (?:[+-][a-z-]+ |Cluster state changed|Failover auth denied|Manual failover requested"
     rb"|Error condition on socket for SYNC|Timeout connecting to the MASTER|Error reply to PING from master"
-    rb"|Failed to read response from the server|Master did not re)"
+    rb"|Failed to read response from the server|Master did not re|Cluster is currently down"
+    rb"|Failover election in progress)"
 )
 """Matches the warnings that every failover causes. The timeline shows these events better."""
 _NUMBER: Final = re.compile(rb"\d+")
