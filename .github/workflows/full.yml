@@ -19,7 +19,7 @@ jobs:
           - oldest pythons loopback benchmarks
           - windows page
           - redis-suite redis-py known-bugs databases strace
-          - clients applications
+          - valkey-suite clients applications
           - backups sequences durability
           - repairs rehearsals clock
     uses: ./.github/workflows/script.yml

@@ -1,4 +1,5 @@
-"""Redis's own test suite, played against our server: ``python -m tests.redis_suite --source DIRECTORY``.
+"""The test suites of Redis and Valkey, played against our server.
 
-The suite is written in Tcl and is part of the source of Redis, which has to be downloaded separately.
+They are written in Tcl and are part of each server's source, which has to be downloaded separately. Run
+``python -m tests.redis_suite --source DIRECTORY``.
 """

@@ -1,77 +1,103 @@
-"""Plays files of Redis's own test suite; see the package."""
+"""Plays files of the test suite of Redis or Valkey; see the package."""
 
 from __future__ import annotations
 
 import os
 import signal
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import click
 
 from tests.redis_suite.suite import Result, Suite
-from tests.redis_suite.tables import read_exceptions, read_selection
+from tests.redis_suite.tables import Known, read_exceptions, read_selection
 from tests.support.installed import put_tools_on_path
 from tests.support.repeated import list_repeated
 
 _MOST_REPEATED = 3
 _WITH_TIMERS = (
-    *("cluster/", "sentinel/", "integration/"),
+    *("cluster/", "sentinel/", "integration/", "unit/cluster/"),
     *("unit/functions", "unit/info", "unit/introspection", "unit/lazyfree", "unit/pause", "unit/scripting"),
-    *("unit/slowlog", "unit/wait"),
+    *("unit/hashexpire", "unit/slowlog", "unit/wait"),
 )
 """Files whose tests race with the suite's own timers. Others try random data, and are never repeated."""
-_LEFT_OUT = ("corrupt-dump", "corrupt-dump-fuzzer")
+_LEFT_OUT = (
+    *("corrupt-dump", "corrupt-dump-fuzzer", "rdb-slot-import"),
+    *("fuzzer", "packet", "cluster-aux-field-validation"),
+)
 
 
-@click.command()
+@click.command(context_settings={"show_default": True})
 @click.argument("files", nargs=-1)
 @click.option(
     "--source",
     type=click.Path(exists=True, file_okay=False, path_type=Path),
     required=True,
-    help="Directory with the source of Redis 7.0 or 7.2, of which only tests/ is used.",
+    help="Directory with the source of Redis 7.0 or 7.2, or of Valkey, of which only tests/ is used.",
 )
-@click.option(
-    "--redis-version", default="7.2", show_default=True, help="Version that our server behaves like."
-)
-@click.option("--jobs", default=2, show_default=True, help="How many files are played at the same time.")
-def main(files: tuple[str, ...], source: Path, redis_version: str, jobs: int) -> None:
-    """Play FILES (unit/wait, cluster/02-failover, …), by default those in selection.txt.
+@click.option("--redis-version", default="7.2", help="Version that our server behaves like.")
+@click.option("--valkey-version", help="The same for Valkey's suite.")
+@click.option("--real", is_flag=True, help="Play against the real server instead, without exceptions.")
+@click.option("--jobs", default=2, help="How many files are played at the same time.")
+def main(
+    files: tuple[str, ...],
+    source: Path,
+    redis_version: str,
+    valkey_version: str | None,
+    real: bool,
+    jobs: int,
+) -> None:
+    """Play FILES (unit/wait, cluster/02-failover, …), by default those of the selection.
 
-    Fails if a test fails that exceptions.txt doesn't have, or if one passes that it has. If at most three
-    files fail, all of them race with timers and none hangs, they are played once more, one after the other.
+    Fails if a test fails that is not among the exceptions, or if one of them passes. If at most three files
+    fail, all of them race with timers and none hangs, they are played once more, one after the other.
     """
-    files = files or tuple(read_selection())
+    product = "valkey" if valkey_version else "redis"
+    server = f"{product}-{valkey_version or redis_version}"
+    files = files or tuple(read_selection(product))
     for file in files:
         if Path(file).stem in _LEFT_OUT:
             raise click.UsageError(f"{file} is left out: this project uses no outside fuzz or crash sets.")
-    put_tools_on_path(f"redis-{redis_version}")
-    # Some tests end a command line with an option that lacks its value, and would get ours as the value.
-    suite = Suite(source, "" if redis_version == "7.2" else f"--redis-version {redis_version}")
+    put_tools_on_path(server)
+    with tempfile.TemporaryDirectory(prefix="bytecode-") as bytecode:
+        suite = Suite(source, server, Path(bytecode), is_real=real)
 
-    def stop(*_: object) -> None:
-        suite.kill()
-        os._exit(1)
+        def stop(*_: object) -> None:
+            suite.kill()
+            os._exit(1)
 
-    signal.signal(signal.SIGTERM, stop)
+        signal.signal(signal.SIGTERM, stop)
+        is_as_expected = play_all(suite, files, [] if real else read_exceptions(product), jobs)
+    raise SystemExit(0 if is_as_expected else 1)
+
+
+def play_all(suite: Suite, files: tuple[str, ...], exceptions: list[Known], jobs: int) -> bool:
+    """Play and report the files. Returns whether the failed tests are the `exceptions`."""
+    results, failed = {}, []
     with ThreadPoolExecutor(jobs) as pool:
-        results = pool.map(suite.play, files)
-        failed = [result for result in results if not report(result)]
+        for result in pool.map(suite.play, files):
+            results[result.file] = result
+            if not report(result, exceptions):
+                failed.append(result)
     if len(failed) <= _MOST_REPEATED and all(
         result.file.startswith(_WITH_TIMERS) and not result.hangs for result in failed
     ):
         for result in failed:
-            list_repeated(f"Redis's own suite, {result.file}")
-        failed = [result for result in failed if not report(suite.play(result.file))]
-    raise SystemExit(1 if failed else 0)
+            list_repeated(f"the server's own suite, {result.file}")
+            results[result.file] = suite.play(result.file)
+        failed = [result for result in failed if not report(results[result.file], exceptions)]
+    passed_count = sum(len(result.passed) for result in results.values())
+    failed_count = sum(len(result.failed) for result in results.values())
+    click.echo(f"{len(results)} files: {passed_count} tests passed, and {failed_count} did not")
+    return not failed
 
 
-def report(result: Result) -> bool:
-    """Print the result of a file. Returns whether the failed tests are those that exceptions.txt has."""
-    known = {one.test: one for one in read_exceptions() if one.file == result.file}
+def report(result: Result, exceptions: list[Known]) -> bool:
+    """Print the result of a file. Returns whether its failed tests are those among the `exceptions`."""
+    known = {one.test: one for one in exceptions if one.file == result.file}
     unexpected = {test: text for test, text in result.failed.items() if test not in known}
-    # Some files play a test twice. If it failed once, exceptions.txt still needs it.
+    # Some files play a test twice. If it failed once, it still needs its exception.
     needless = [
         test
         for test in result.passed
@@ -85,7 +111,7 @@ def report(result: Result) -> bool:
     for test, text in unexpected.items():
         click.echo(f"  FAILED {test}\n    " + text.replace("\n", "\n    "))
     for test in needless:
-        click.echo(f"  PASSED {test}, although exceptions.txt has it")
+        click.echo(f"  PASSED {test}, although it is among the exceptions")
     return not unexpected and not needless
 
 

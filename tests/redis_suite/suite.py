@@ -1,8 +1,7 @@
-"""Plays single files of Redis's suite against our server, each in a temporary copy of the suite."""
+"""Plays single files of the suite of Redis or Valkey, each in a temporary copy of the suite."""
 
 from __future__ import annotations
 
-import itertools
 import os
 import random
 import re
@@ -15,7 +14,10 @@ import time
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from queue import SimpleQueue
 
+from pyredis_cluster.cli.version_variable import VERSION_VARIABLE
+from tests.support.installed import server_path
 from tests.support.ports import port_range
 from tests.support.servers import our_program
 
@@ -49,22 +51,37 @@ class Result:
 
 
 class Suite:
-    """Redis's suite in the directory ``source``, whose servers are ours, started with ``options``."""
+    """The suite in the directory ``source``. Its servers are ours, and emulate ``server``: `valkey-9.1`, say.
 
-    def __init__(self, source: Path, options: str = "") -> None:
+    With ``is_real``, they are the real ones instead. ``bytecode`` is a directory for compiled modules.
+    """
+
+    def __init__(self, source: Path, server: str, bytecode: Path, *, is_real: bool = False) -> None:
         self._source = source
-        self._options = options
+        self._product = server.partition("-")[0]
+        self._server_argv = [str(server_path(server))] if is_real else our_program().argv
+        self._environment = {
+            **os.environ,
+            # Some tests end a command line with an option that lacks its value, and would get ours as that.
+            VERSION_VARIABLE: server.removeprefix("redis-"),
+            # Otherwise, each server would compile the whole package, and the suite waits only five seconds.
+            "PYTHONDONTWRITEBYTECODE": "",
+            "PYTHONPYCACHEPREFIX": str(bytecode),
+            "TERM": "dumb",
+        }
         self._runners: set[int] = set()
         starts = range(port_range().start, port_range().stop - PORTS_PER_FILE + 1, PORTS_PER_FILE)
         # Files that are played at the same time look for free ports in different places.
-        self._first_ports = itertools.cycle(random.sample(starts, len(starts)))
+        self._free_ranges: SimpleQueue[int] = SimpleQueue()
+        for start in random.sample(starts, len(starts)):
+            self._free_ranges.put(start)
 
     def play(self, file):
         """Play one file, such as ``unit/wait``."""
         started = time.monotonic()
         for _ in range(_PORT_TRIES):
-            with self._copy() as copy:
-                output, is_complete = self._run(copy, file)
+            with self._own_ports() as first_port, self._copy(first_port) as copy:
+                output, is_complete = self._run(copy, file, first_port)
             if not _PORT_IS_TAKEN.search(output):
                 break
         result = _steps(file, output) if file.startswith(SEVERAL_SERVERS) else _tests(file, output)
@@ -83,45 +100,50 @@ class Suite:
                 os.killpg(group, signal.SIGKILL)
 
     @contextmanager
-    def _copy(self):
-        """A copy of the suite in which ``src/redis-server`` is our server and the tools are on the PATH."""
+    def _own_ports(self):
+        """Take a range of ports that no other file uses during the block. Yields its first port."""
+        first_port = self._free_ranges.get()
+        try:
+            yield first_port
+        finally:
+            self._free_ranges.put(first_port)
+
+    @contextmanager
+    def _copy(self, first_port):
+        """A copy of the suite whose ``src/`` has the server under test, and the tools from the PATH."""
         with tempfile.TemporaryDirectory(prefix="redis-suite-", ignore_cleanup_errors=True) as name:
             root = Path(name)
             shutil.copytree(self._source / "tests", root / "tests", symlinks=True)
             for folder in ("src", "tests/tmp", "tests/cluster/tmp", "tests/sentinel/tmp"):
-                (root / folder).mkdir(exist_ok=True)
-            server = f'{shlex.join(our_program().argv)} "$@" {self._options}'
+                (root / folder).mkdir(parents=True, exist_ok=True)
+            server = f'{shlex.join(self._server_argv)} "$@"'
             programs = {"server": server, "sentinel": f"{server} --sentinel"}
             for tool in ("cli", "benchmark", "check-aof", "check-rdb"):
-                programs[tool] = f'redis-{tool} "$@"'
+                programs[tool] = f'{self._product}-{tool} "$@"'
             for program, command in programs.items():
-                path = root / "src" / f"redis-{program}"
+                path = root / "src" / f"{self._product}-{program}"
                 path.write_text(f"#!/bin/sh\nexec {command}\n")
                 path.chmod(0o755)
             instances = root / "tests/instances.tcl"
-            instances.write_text(
-                _BASE_PORT.sub(lambda _: str(next(self._first_ports)), instances.read_text())
-            )
+            bases = iter((first_port, first_port + PORTS_PER_FILE // 2))  # for sentinels, and for servers
+            instances.write_text(_BASE_PORT.sub(lambda _: str(next(bases)), instances.read_text()))
             # The suite's sentinels also watch a primary at 10.0.0.1 that must never answer. Use a closed port
             # of this machine instead, since that address could exist in the network.
             for path in (root / "tests/sentinel").rglob("*.conf"):
                 path.write_text(re.sub(r"\b10\.0\.0\.1 \d+", "127.0.0.1 1", path.read_text()))
             yield root
 
-    def _run(self, copy, file):
+    def _run(self, copy, file, first_port):
         """Play a file in a copy of the suite. Returns its output, and whether it ended by itself."""
         folder, _, name = file.rpartition("/")
         if folder in SEVERAL_SERVERS:
             command = ["tclsh", f"tests/{folder}/run.tcl", "--single", f"/{name}.tcl"]
         else:
             command = ["tclsh", "tests/test_helper.tcl", "--single", file, "--clients", "1", "--durable"]
+            command += ["--skiptest", "/CVE-"]
             # The runner itself listens on one of the 32 ports before the first one of its servers.
-            first_port = next(self._first_ports) + 32
-            command += ["--baseport", str(first_port), "--portcount", str(PORTS_PER_FILE - 32)]
+            command += ["--baseport", str(first_port + 32), "--portcount", str(PORTS_PER_FILE - 32)]
         output = copy / "output.txt"
-        # Cache compiled modules, whatever the environment says. Otherwise, each server would compile the
-        # whole package again, and the suite waits only five seconds for a server.
-        bytecode = {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": str(copy / "bytecode")}
         with output.open("wb") as sink:
             runner = subprocess.Popen(
                 command,
@@ -130,7 +152,7 @@ class Suite:
                 stdout=sink,
                 stderr=subprocess.STDOUT,
                 start_new_session=True,
-                env={**os.environ, **bytecode, "TERM": "dumb"},
+                env=self._environment,
             )
             self._runners.add(runner.pid)
             try:

@@ -1,4 +1,4 @@
-"""Reads which files of Redis's suite are played by default, and which of its tests cannot pass here."""
+"""Reads which files of a suite are played by default, and which of its tests cannot pass here."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 HERE = Path(__file__).parent
+_PREFIXES = {"redis": "", "valkey": "valkey_"}
 
 
 @dataclass(frozen=True)
@@ -22,18 +23,19 @@ class Known:
         return self.reason.startswith("Depends on speed:")
 
 
-def read_selection():
-    """The files in ``selection.txt``."""
-    return [file for _, line in _lines("selection.txt") for file in line.split()]
+def read_selection(product):
+    """The files that are played by default from the suite of `redis` or `valkey`."""
+    return [file for _, line in _lines(f"{_PREFIXES[product]}selection.txt") for file in line.split()]
 
 
-def read_exceptions():
-    """The tests in ``exceptions.txt``. Raises ValueError with the number of a line that has no reason."""
+def read_exceptions(product):
+    """The tests that cannot pass. Raises ValueError with the number of a line that has no reason."""
+    name = f"{_PREFIXES[product]}exceptions.txt"
     known = []
-    for number, line in _lines("exceptions.txt"):
+    for number, line in _lines(name):
         fields = [field.strip() for field in line.split(" | ")]
         if len(fields) != 3 or not all(fields):
-            raise ValueError(f"exceptions.txt, line {number}: expected FILE | TEST | REASON")
+            raise ValueError(f"{name}, line {number}: expected FILE | TEST | REASON")
         known.append(Known(*fields))
     return known
 

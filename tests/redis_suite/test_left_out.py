@@ -1,4 +1,4 @@
-"""The runner refuses the files of Redis's suite that hold fuzz and crash cases."""
+"""The runner refuses the files that hold fuzz, crash and security cases."""
 
 import pytest
 from click.testing import CliRunner
@@ -6,7 +6,9 @@ from click.testing import CliRunner
 from tests.redis_suite.__main__ import main
 
 
-@pytest.mark.parametrize("file", ["integration/corrupt-dump", "integration/corrupt-dump-fuzzer"])
+@pytest.mark.parametrize(
+    "file", ["integration/corrupt-dump", "integration/corrupt-dump-fuzzer", "unit/cluster/packet"]
+)
 def test_is_refused(file, tmp_path):
     result = CliRunner().invoke(main, ["--source", str(tmp_path), "unit/wait", file])
     assert result.exit_code == 2
