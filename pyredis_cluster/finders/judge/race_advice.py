@@ -108,16 +108,24 @@ def _takes_whole_value(race: Race) -> bool:
 def _suggest_set_replacement(read: SentRequest, write: SentRequest, *, create: str, increment: str) -> str:
     """Return advice on replacing a read and a SET or HSET with one atomic command, or "".
 
-    It suggests the command `create` if the read found nothing, and `increment` if it found a number.
+    It suggests the command `create` if the read found nothing, and `increment` if the value is a number.
     """
     if _has_found_nothing(read):
         advice = f"Use {create} and check its reply if the value is only created once."
-        if b"1" in write.arguments[1:]:
-            advice += " For a counter, use INCR."
-        return advice
-    if isinstance(read.reply, bytes) and read.reply.lstrip(b"-").isdigit():
+        return f"{advice} For a counter, use {increment}." if _stores_integer(write) else advice
+    if _is_integer(read.reply):
         return f"Change the number with {increment}, and check the reply."
     return ""
+
+
+def _stores_integer(write: SentRequest) -> bool:
+    """Return whether the first value of a SET, SETEX, PSETEX, HSET or HMSET is an integer."""
+    position = 1 if write.command == "set" else 2
+    return position < len(write.arguments) and _is_integer(write.arguments[position])
+
+
+def _is_integer(value: object) -> bool:
+    return isinstance(value, bytes) and value.removeprefix(b"-").isdigit()
 
 
 def _has_found_nothing(read: SentRequest) -> bool:

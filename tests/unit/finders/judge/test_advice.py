@@ -86,6 +86,25 @@ def test_race_advice_names_the_atomic_command_that_replaces_the_read_and_the_wri
 
 
 @pytest.mark.parametrize(
+    ("script", "command"),
+    [
+        ("GET new; SET new 5", "INCRBY or DECRBY"),
+        ("GET new; SETEX new 60 -5", "INCRBY or DECRBY"),
+        ("HGET hash new; HSET hash new 1", "HINCRBY"),
+    ],
+)
+def test_a_number_in_a_missing_key_or_field_may_be_a_counter(script, command):
+    assert f"For a counter, use {command}." in fix_of(script)
+
+
+@pytest.mark.parametrize(
+    "script", ["GET new; SET new a EX 1", "GET new; SETEX new 1 a", "HGET hash 1; HSET hash 1 a"]
+)
+def test_a_number_outside_the_value_is_no_counter(script):
+    assert "counter" not in fix_of(script)
+
+
+@pytest.mark.parametrize(
     "script",
     [
         "GET text; SET text ho",
