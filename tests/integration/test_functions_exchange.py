@@ -67,7 +67,7 @@ def test_rdb_files(source: str, target: str) -> None:
 
 @pairs
 def test_append_only_files(source: str, target: str) -> None:
-    options = ("--appendonly", "yes", "--aof-use-rdb-preamble", "no")
+    options = ("--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", "no")
     with started(source, options=options) as (first,):
         load(first)
         first.client.call("FUNCTION", "LOAD", "REPLACE", LIBRARIES[0])

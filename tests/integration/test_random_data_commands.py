@@ -115,7 +115,7 @@ def test_a_replica_stays_equal(names):
 
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_the_aof_and_dumps_have_all_data(names, preamble):
-    options = ("--appendonly", "yes", "--aof-use-rdb-preamble", preamble)
+    options = ("--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", preamble)
     with started(names[0], options=options) as (writer,):
         client = writer.client
         run_load(client, "base")

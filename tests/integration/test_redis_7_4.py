@@ -61,7 +61,7 @@ def test_rdb_file(source: str, target: str) -> None:
 @pairs
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_append_only_file(source: str, target: str, preamble: str) -> None:
-    options = ("--appendonly", "yes", "--aof-use-rdb-preamble", preamble)
+    options = ("--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", preamble)
     with started(source, options=options) as (writer,):
         fill(writer.client)
         assert writer.client.call("BGREWRITEAOF").startswith(b"+")

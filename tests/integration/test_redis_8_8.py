@@ -197,7 +197,7 @@ def test_released_entries_are_claimed_first_and_in_order(both):
 @pytest.mark.parametrize("names", [(OURS, REDIS_8_8), (REDIS_8_8, OURS)], ids="-to-".join)
 def test_data_is_exchanged(names):
     """By full sync, replication, DUMP, and the AOF after a rewrite with and without the RDB preamble."""
-    options = ("--appendonly", "yes", "--repl-diskless-sync", "no")
+    options = ("--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync", "no")
     with started(*names, options=options) as (primary, replica):
         writer, copy = primary.client, replica.client
         load(writer, "full sync")
