@@ -82,6 +82,7 @@ class Play:
         self._node = servers.nodes[0]
         self._clock = servers.clock
         self._start_s = self._clock.time()
+        servers.surroundings.timeline.begin()  # Its times must not include the start, which takes real time.
         self._witnesses = {}
         self._transports = []
         self._saves = []
