@@ -8,6 +8,7 @@ import random
 from tests.deployment.drivers import RefusedError, ask
 from tests.support.detached import DetachedUp
 from tests.support.program import wait_until
+from tests.support.wire import ConnectionClosedError
 
 SHAPES = {
     "replicas": "--standalone --replicas 2",
@@ -38,7 +39,7 @@ class RoleHistory:
         self._running = list(self._servers)
         self._write()
         for port in self._servers:
-            ask(port, "SAVE")
+            self._ask(port, "SAVE")
         steps = [self._promote, self._promote, self._fail_over, self._end_any, self._start, self._persist]
         for step in self._random.choices(steps, k=_STEP_COUNT) if self._seed else [self._promote]:
             self.steps.append(step.__name__)
@@ -55,17 +56,25 @@ class RoleHistory:
         wait_until(lambda: len(self._list(b"master")) == (2 if self._shape == "cluster" else 1))
         return self._list(b"master")
 
+    def _ask(self, port: int, *words: object):
+        """Send a command. Repeat it after CLIENT KILL, which a sentinel sends with each change of role."""
+        if self._shape == "sentinels":
+            with contextlib.suppress(ConnectionClosedError):
+                return ask(port, *words)
+        return ask(port, *words)
+
     def _list(self, role: bytes) -> list[int]:
-        return [port for port in self._running if ask(port, "ROLE")[0] == role]
+        return [port for port in self._running if self._ask(port, "ROLE")[0] == role]
 
     def _write(self) -> None:
         """Write to the keys of both shards on each primary, and give the replicas a moment to follow."""
+        step = len(self.steps)
         for port in self._list(b"master"):
             for tag in "ab":
                 with contextlib.suppress(RefusedError):
-                    ask(port, "MSET", f"{{{tag}}}last", len(self.steps), f"{{{tag}}}{len(self.steps)}", port)
+                    self._ask(port, "MSET", f"{{{tag}}}last", step, f"{{{tag}}}{step}", port)
             with contextlib.suppress(RefusedError):
-                ask(port, "WAIT", 1, 100)
+                self._ask(port, "WAIT", 1, 100)
 
     def _end(self, port: int, action: str) -> None:
         self.steps.append(f"{action} {port}")
@@ -84,22 +93,22 @@ class RoleHistory:
 
     def _persist(self) -> None:
         commands = ["SAVE", "BGREWRITEAOF", "CONFIG SET appendonly yes", "CONFIG SET appendonly no"]
-        ask(self._random.choice(self._running), *self._random.choice(commands).split())
+        self._ask(self._random.choice(self._running), *self._random.choice(commands).split())
 
     def _promote(self) -> None:
         """End the primary of a replica, and promote a replica by hand, unless the endpoint does that."""
         if not (replicas := self._list(b"slave")):
             return
         replica = self._random.choice(replicas)
-        role = ask(replica, "ROLE")
+        role = self._ask(replica, "ROLE")
         if role[0] == b"slave" and int(role[2]) in self._running:
             self._end(int(role[2]), self._random.choice(["stop", "kill"]))
         if self._shape == "endpoint":
             wait_until(lambda: bool(self._list(b"master")))
         elif self._shape == "cluster":
-            ask(replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+            self._ask(replica, "CLUSTER", "FAILOVER", "TAKEOVER")
         else:
-            ask(replica, "REPLICAOF", "NO", "ONE")
+            self._ask(replica, "REPLICAOF", "NO", "ONE")
 
     def _fail_over(self) -> None:
         """Begin a planned failover, and wait for it only briefly, because the nodes may be unable to."""
@@ -108,10 +117,10 @@ class RoleHistory:
         if not primaries or not replicas:
             return
         if self._shape == "cluster":
-            ask(self._random.choice(replicas), "CLUSTER", "FAILOVER")
+            self._ask(self._random.choice(replicas), "CLUSTER", "FAILOVER")
         elif self._shape == "sentinels":
-            ask(self._nodes.ports[-1], "SENTINEL", "FAILOVER", "mymaster")
+            self._ask(self._nodes.ports[-1], "SENTINEL", "FAILOVER", "mymaster")
         else:
-            ask(primaries[0], "FAILOVER", "TIMEOUT", 1000)
+            self._ask(primaries[0], "FAILOVER", "TIMEOUT", 1000)
         with contextlib.suppress(AssertionError):
             wait_until(lambda: not set(self._list(b"master")) <= set(primaries), limit_s=2)
