@@ -19,6 +19,7 @@ from pyredis_cluster.config.directives import names_in_files
 from pyredis_cluster.deployment.configuration.loading import load_config
 from pyredis_cluster.deployment.configuration.shared_file import PER_NODE
 from pyredis_cluster.version import NAMES, VALKEY_NAMES
+from tests.support.loopback import needs_address
 
 
 @pytest.fixture(autouse=True)
@@ -152,6 +153,7 @@ def test_users_renamed_commands_and_modules_are_remembered_until_they_are_reset(
     assert settle("--user '' --rename-command '' --loadmodule ''").directives == b""
 
 
+@needs_address("127.0.0.2")
 def test_an_included_file_changes_neither_the_port_nor_the_role():
     Path("more.conf").write_text("port 1\nreplicaof 127.0.0.1 2\nbind 127.0.0.2\nhz 11\n")
     Path("redis.conf").write_text("replicaof 127.0.0.2 7001\n")
