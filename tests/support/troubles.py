@@ -62,6 +62,8 @@ async def everywhere(stage: Stage, *words: str | int, among: range = range(6)) -
 
 @scenario
 async def two_of_three_primaries_are_dead(stage: Stage) -> None:
+    # On a slow machine, the data of the replicas would get too old for a failover meanwhile.
+    await everywhere(stage, "CONFIG", "SET", "cluster-replica-validity-factor", 0)
     stage.kill(0)
     stage.kill(1)
     await expect_no_failover(
