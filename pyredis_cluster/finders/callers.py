@@ -12,6 +12,7 @@ from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 from pyredis_cluster.finders.senders import find_connections, find_sender_stacks
 from pyredis_cluster.finders.stacks import Stack
+from pyredis_cluster.server.thread_frames import reading_other_threads
 from pyredis_cluster.version import TOOL_NAME
 
 if TYPE_CHECKING:
@@ -114,7 +115,8 @@ def is_internal_client_name(name: bytes | None) -> bool:
 
 def find_caller(address: str) -> Caller:
     """Return the code that is waiting for a reply on the client connection at `address`, or `UNKNOWN`."""
-    return common_caller(find_sender_stacks(address))
+    with reading_other_threads():
+        return common_caller(find_sender_stacks(address))
 
 
 def common_caller(stacks: Iterable[Stack]) -> Caller:

@@ -40,7 +40,10 @@ _MAX_READINGS: Final = 8
 
 
 def find_sender_stacks(address: str) -> list[Stack]:
-    """Return the stacks that may be waiting for a reply to the client at `address`. Usually there is one."""
+    """Return the stacks that may be waiting for a reply to the client at `address`. Usually there is one.
+
+    Call this, and read the frames' variables, inside `reading_other_threads`.
+    """
     _, _, port = address.rpartition(":")
     # If the client calls the server directly, without a socket, the sender is the current thread.
     # Skip this frame and its caller, which hold the lists of frames. A list with such a frame would be a

@@ -15,6 +15,8 @@ from importlib.machinery import BuiltinImporter, ModuleSpec
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
+from pyredis_cluster.server.thread_frames import reading_other_threads
+
 _T = TypeVar("_T")
 
 _time: Final[Any] = importlib.util.module_from_spec(ModuleSpec("time", BuiltinImporter))  # type: ignore[arg-type]
@@ -207,10 +209,11 @@ def _run_named(run: Callable[[], object], name: str) -> None:
 def find_threads(name: str) -> set[int]:
     """The IDs of the running threads that `start_thread` has started with this name, even if hidden."""
     found = set()
-    for identifier, innermost in sys._current_frames().items():
-        for frame, _ in traceback.walk_stack(innermost):
-            if frame.f_code is _run_named.__code__ and frame.f_locals["name"] == name:
-                found.add(identifier)
+    with reading_other_threads():
+        for identifier, innermost in sys._current_frames().items():
+            for frame, _ in traceback.walk_stack(innermost):
+                if frame.f_code is _run_named.__code__ and frame.f_locals["name"] == name:
+                    found.add(identifier)
     return found
 
 

@@ -81,7 +81,7 @@ asyncio.run(main())
 
 
 @pytest.mark.level(2)
-@pytest.mark.parametrize(("kind", "most_modules"), [("Server", 375), ("Cluster", 478)])
+@pytest.mark.parametrize(("kind", "most_modules"), [("Server", 376), ("Cluster", 479)])
 def test_a_first_client_needs_a_limited_number_of_modules(kind, most_modules):
     """Each module delays the first test of a run. Import those that it does not need at their first use."""
     imported = run(f"""

@@ -31,6 +31,7 @@ from pyredis_cluster.finders.guard.references import find_instances
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT, Role, package_of
 from pyredis_cluster.finders.stacks import frames_from
+from pyredis_cluster.server.thread_frames import reading_other_threads
 
 BACKGROUND: Final = Obstacle(
     "the calls leave work running in the background", "Call the background job directly from a test."
@@ -82,11 +83,11 @@ class HandoverWatch:
             self._old_queues = {id(value): value for value in find_instances(*_QUEUE_CLASSES)}
         else:
             self._old_queues = None
-        for thread_id, innermost in sys._current_frames().items():
-            if thread_id == threading.get_ident():
-                continue
-            for frame in frames_from(innermost):
-                if _is_method_of_worker(frame):
+        with reading_other_threads():
+            for thread_id, innermost in sys._current_frames().items():
+                if thread_id == threading.get_ident():
+                    continue
+                for frame in filter(_is_method_of_worker, frames_from(innermost)):
                     self._old_workers[id(frame.f_locals["self"])] = frame.f_locals["self"]
                     self.worker_modules.add(str(frame.f_globals.get("__name__")))
 

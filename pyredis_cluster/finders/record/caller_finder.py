@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.finders.callers import Caller, Locate, common_caller
 from pyredis_cluster.finders.senders import find_sender_stacks
+from pyredis_cluster.server.thread_frames import reading_other_threads
 
 if TYPE_CHECKING:
     from pyredis_cluster.finders.record.incoming import IncomingRequest
@@ -54,8 +55,9 @@ class CallerFinder:
         self._lookup_count += 1
         if self._locate is not None:
             return self._locate(incoming.session.address)
-        stacks = find_sender_stacks(incoming.session.address)
-        caller = common_caller(stacks)
+        with reading_other_threads():
+            stacks = find_sender_stacks(incoming.session.address)
+            caller = common_caller(stacks)
         if tracer is not None:
             tracer.note_sender(sent.number, stacks)
         return caller

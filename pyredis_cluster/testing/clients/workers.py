@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from types import FrameType
 from typing import Final
 
+from pyredis_cluster.server.thread_frames import reading_other_threads
+
 _POOL_QUEUES: Final = {
     ("concurrent.futures.thread", "_worker"): "work_queue",
     ("multiprocessing.pool", "worker"): "inqueue",
@@ -39,26 +41,28 @@ class UnfinishedWork:
         """Return whether the thread `worker` has exited, or has finished this job. False for a task."""
         if not isinstance(worker, threading.Thread):
             return False
-        return worker not in threading.enumerate() or not self.includes(innermost_frame(worker))
+        with reading_other_threads():
+            return worker not in threading.enumerate() or not self.includes(_innermost_frame(worker))
 
 
-def find_leftover(frame: FrameType | None, test: str) -> UnfinishedWork | None:
+def find_leftover(thread: threading.Thread, test: str) -> UnfinishedWork | None:
     """Return the work that a thread is still doing at the end of `test`; None if the thread is idle.
 
-    `frame` is the thread's innermost frame. A thread is idle if it waits for a job on an empty queue. For a
-    pool thread with no further jobs queued, only the current job counts as unfinished work.
+    A thread is idle if it waits for a job on an empty queue. For a pool thread with no further jobs queued,
+    only the current job counts as unfinished work.
     """
     callee = None
-    for caller in _walk_stack(frame):
-        if _waits_for_job(caller):
-            return None
-        if _is_pool_without_backlog(caller):
-            return None if callee is None else UnfinishedWork(test, callee)
-        callee = caller
+    with reading_other_threads():
+        for caller in _walk_stack(_innermost_frame(thread)):
+            if _waits_for_job(caller):
+                return None
+            if _is_pool_without_backlog(caller):
+                return None if callee is None else UnfinishedWork(test, callee)
+            callee = caller
     return UnfinishedWork(test)
 
 
-def innermost_frame(thread: threading.Thread) -> FrameType | None:
+def _innermost_frame(thread: threading.Thread) -> FrameType | None:
     """Return the innermost frame of a thread. None for a greenlet, or if the thread has ended."""
     return sys._current_frames().get(thread.ident or 0)
 
