@@ -47,6 +47,7 @@ class FinalizerGuard:
     """Keeps the garbage collector from running finalizers in the middle of server code."""
 
     def __init__(self) -> None:
+        self._callback = _PerThreadCallback()
         self._paused_threshold = 0
         self._has_frozen = False
         self._user_has_frozen = False
@@ -80,7 +81,7 @@ class FinalizerGuard:
         self._collection_timer = None
         self._user_has_frozen = False
         self._join_collector = lambda: None  # After a fork, the last collector is the parent's thread.
-        callback = _PerThreadCallback()
+        callback = self._callback = _PerThreadCallback()
         callback.hook = partial(self._skip_collection, loop)
         callbacks = gc.callbacks if _IS_SUPPORTED else []
         callbacks.append(callback)
@@ -131,10 +132,17 @@ class FinalizerGuard:
     def _collect(self) -> None:
         """Run a full collection, unless the user has turned automatic collections off."""
         start_s = thread_time()
-        if gc.isenabled() and (self._paused_threshold or gc.get_threshold()[0]):
-            gc.collect()
-        interval_s = max(_MIN_INTERVAL_S, (thread_time() - start_s) / _MAX_TIME_SHARE)
-        self._next_collection_s = real_time.monotonic() + interval_s
-        self._growth.reset()
-        self._user_has_frozen = False
+        is_on = gc.isenabled() and (self._paused_threshold or gc.get_threshold()[0])
+        if not is_on or self._try_collection():
+            interval_s = max(_MIN_INTERVAL_S, (thread_time() - start_s) / _MAX_TIME_SHARE)
+            self._next_collection_s = real_time.monotonic() + interval_s
+            self._growth.reset()
+            self._user_has_frozen = False
         self._is_collecting = False
+
+    def _try_collection(self) -> bool:
+        """Return whether `gc.collect` has worked. It does nothing while another thread is collecting."""
+        phases: list[str] = []
+        self._callback.hook = lambda phase, _info: phases.append(phase)
+        gc.collect()
+        return bool(phases)

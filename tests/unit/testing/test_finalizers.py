@@ -225,6 +225,28 @@ def test_growth_starts_a_full_collection_long_before_its_timer(thread):
 
 
 @pytest.mark.level(2)
+def test_growth_still_counts_if_another_collection_prevented_the_full_one(thread):
+    guard = thread._finalizers
+
+    def try_during_this_collection():
+        thread.call(guard._start_collector)
+        guard._join_collector()
+
+    def skip_collection():
+        thread.call(gc.collect)
+        return garbage() is None
+
+    gc.set_threshold(10**9)
+    cycle = Cycle()
+    cycle.content = [[] for _ in range(sys.getallocatedblocks() // 2 + 300_000)]
+    garbage = weakref.ref(cycle)
+    weakref.finalize(Cycle(), try_during_this_collection)
+    gc.collect()
+    del cycle
+    wait_until(skip_collection)
+
+
+@pytest.mark.level(2)
 def test_a_skipped_collection_waits_for_the_timer_if_nothing_grows(thread):
     gc.disable()
     thread.call(gc.collect)
