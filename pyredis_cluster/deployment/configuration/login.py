@@ -97,7 +97,7 @@ class Accounts:
         best_login = Login(user)
         best_count = 0
         for login, candidate in self._list_logins(user):
-            allowed_count = sum([_may_run(candidate, command) for command in commands])
+            allowed_count = sum([self._may_run(candidate, command) for command in commands])
             if allowed_count > best_count:
                 best_login, best_count = login, allowed_count
         if best_count < len(commands) and not user:
@@ -127,7 +127,7 @@ class Accounts:
         user = self._users.initial.get(login.name)
         if user is None or not user.accepts(login.password.encode("utf-8", "surrogateescape")):
             return False
-        return all(_may_run(user, command) for command in commands)
+        return all(self._may_run(user, command) for command in commands)
 
     def find_default_password(self) -> str:
         """Return the password of the default user, or "" if that user needs none or is disabled.
@@ -153,6 +153,14 @@ class Accounts:
         if configured := self._list_passwords(name):
             return Login(user, configured[0].decode("utf-8", "surrogateescape"))
         return Login(user, self._configs[0].text("requirepass") if name == DEFAULT_USER else "")
+
+    def _may_run(self, user: User, command: str) -> bool:
+        """Whether the ACL rules of `user` allow `command`, such as "CLUSTER SLOTS"."""
+        if user.allows_everything:
+            return True
+        argv = command.encode().split(b" ")
+        declared = self._users.catalog.command_of(argv)
+        return declared is not None and user.denial(declared, argv) is None
 
     def _list_logins(self, only_user: str) -> Iterator[tuple[Login, User]]:
         """Yield (login, user) for each enabled user whose password is known, the default user first."""
@@ -239,16 +247,3 @@ def default_user_password(config: Config) -> str:
 def needs_no_password(config: Config) -> bool:
     """Whether clients can run commands without logging in."""
     return read_accounts(config).default.is_anonymous
-
-
-def _may_run(user: User, command: str) -> bool:
-    """Whether the ACL rules of `user` allow `command`, such as "CLUSTER SLOTS"."""
-    if user.allows_everything:  # This saves importing the commands.
-        return True
-    from pyredis_cluster.commands.registry import COMMANDS
-
-    argv = command.encode().split(b" ")
-    declared = COMMANDS[argv[0].lower()]
-    if declared.subcommands:
-        declared = declared.subcommands[argv[1].lower()]
-    return user.denial(declared, argv) is None

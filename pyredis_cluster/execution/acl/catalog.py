@@ -114,6 +114,13 @@ class Catalog:
             raise UnknownNameError
         return found
 
+    def command_of(self, argv: list[bytes]) -> Command | None:
+        """The command or subcommand that a request would run; None if this server does not have it."""
+        command = self._declared.get(argv[0].lower())
+        if command is not None and command.subcommands and len(argv) > 1:
+            return command.subcommands.get(argv[1].lower())
+        return command
+
     def bit_of(self, command: Command) -> int:
         """The bit that stands for a command in a set of commands. Its subcommands have their own bits."""
         return self._bits[command.name.lower().encode()]
