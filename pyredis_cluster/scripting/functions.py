@@ -79,7 +79,7 @@ class Functions:
             try:
                 self._link([self._kept(code)])
             except CommandError as error:
-                self._server.host.log.warning(f"A library of functions cannot be used: {error}")
+                self._server.host.log.warning(f"A library of functions cannot be used: {error.drop_frames()}")
         self._compiled = sources
         self._memory.set(_FUNCTION_BYTES * len(self._functions))
 
@@ -145,6 +145,7 @@ class Functions:
         except CommandError as error:
             if error is not NOT_INSTALLED:
                 raise
+            error.drop_frames()
             return Library(_split_metadata(code)[0], code)
 
     def load(self, code: bytes, *, may_replace: bool, timeout_ms: int | None) -> bytes:

@@ -10,7 +10,6 @@ our own, which Redis refuses before anything has changed:
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
@@ -379,8 +378,10 @@ class RedisMigrations(Migrations):
 
     def loaded(self, imports: Sequence[SlotImport], task: bytes) -> None:
         # `task` comes from an AUX field of the RDB file. Ignore it if it is missing or malformed.
-        with suppress(CommandError):
+        try:
             self._follow(task)
+        except CommandError as error:
+            error.drop_frames()
 
 
 def _operation(job: Job) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import re
 from dataclasses import dataclass, field
 
@@ -170,8 +169,10 @@ class _Moving:
             db.discard_replaced(key)
             db.changed(key, NOTIFY_GENERIC, b"del")
             if self._server.log_moved_key is not None:
-                with contextlib.suppress(CommandError):  # The key has moved anyway. The failure is logged.
+                try:
                     self._server.log_moved_key(db.index, key, 0, b"")
+                except CommandError as log_error:  # The key has moved anyway. The failure is logged.
+                    log_error.drop_frames()
         if deleted:
             self._server.propagation.replace(db.index, [b"DEL", *deleted])
         if error is not None:

@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.execution.interfaces.connection import NoConnection, Receiver, Wire
@@ -121,8 +120,10 @@ class Debugging(Receiver):
         if self._is_sync:
             if server.keyspace.unsettled:
                 server.settle(self._call.db.index, self._argv)
-            with suppress(CommandError):
+            try:
                 self._scripting.scripts.load(self._argv[1])
+            except CommandError as error:
+                error.drop_frames()
             server.host.log.notice("Redis synchronous debugging eval session ended")
             server.host.thaw()
         else:

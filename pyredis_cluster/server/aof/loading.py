@@ -368,7 +368,8 @@ class _FileLoading:
             return False
         try:
             library_adder(self._server.state)(request[2])
-        except CommandError:
+        except CommandError as error:
+            error.drop_frames()
             return False
         return True
 

@@ -318,7 +318,8 @@ class Index:
                 row[name] = value_of_node(node, self.reader)
         try:
             return is_true(self._filter.evaluate(row))
-        except CommandError:
+        except CommandError as error:
+            error.drop_frames()
             return False
 
 

@@ -263,7 +263,8 @@ class MigrationDriver(SlotMigrations):
             return True
         try:
             import_log.add_slots(job.slots)
-        except CommandError:
+        except CommandError as error:
+            error.drop_frames()
             return False
         return True
 
