@@ -85,10 +85,9 @@ def _find_keys(request: list[bytes]) -> Sequence[bytes]:
     # Imported here, because `status --web` needs no part of the server.
     from pyredis_cluster.commands.registry import COMMANDS
     from pyredis_cluster.execution.acl.key_access import key_accesses
+    from pyredis_cluster.execution.declarations.command import find_command
 
-    command = COMMANDS.get(request[0].lower())
-    if command is not None and command.subcommands and len(request) > 1:
-        command = command.subcommands.get(request[1].lower())
+    command = find_command(COMMANDS, request)
     if command is None or len(request) < abs(command.arity):
         return []
     return [request[index] for index, _ in key_accesses(command, request)]

@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import Final, NamedTuple
 
 from pyredis_cluster.execution.acl.errors import UnknownNameError
-from pyredis_cluster.execution.declarations.command import Category, Command, category_names
+from pyredis_cluster.execution.declarations.command import Category, Command, category_names, find_command
 from pyredis_cluster.version import DEFAULT, Version, has
 
 ALL: Final = -1
@@ -116,10 +116,7 @@ class Catalog:
 
     def command_of(self, argv: list[bytes]) -> Command | None:
         """The command or subcommand that a request would run; None if this server does not have it."""
-        command = self._declared.get(argv[0].lower())
-        if command is not None and command.subcommands and len(argv) > 1:
-            return command.subcommands.get(argv[1].lower())
-        return command
+        return find_command(self._declared, argv)
 
     def bit_of(self, command: Command) -> int:
         """The bit that stands for a command in a set of commands. Its subcommands have their own bits."""

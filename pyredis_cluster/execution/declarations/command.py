@@ -8,7 +8,7 @@ Source: the command tips, key specifications and COMMAND pages of the Redis docu
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Flag, auto
 from typing import Any, TypedDict, TypeVar
@@ -271,6 +271,14 @@ class Command:
     def key_range(self) -> tuple[int, int, int]:
         """First key, last key and step for COMMAND INFO; zeros if there are no keys."""
         return legacy_range(self.keys)
+
+
+def find_command(commands: Mapping[bytes, Command], argv: Sequence[bytes]) -> Command | None:
+    """The command or subcommand that a request names; None if it is not among `commands`."""
+    command = commands.get(argv[0].lower())
+    if command is not None and command.subcommands and len(argv) > 1:
+        return command.subcommands.get(argv[1].lower())
+    return command
 
 
 def category_names(categories: Category) -> list[bytes]:

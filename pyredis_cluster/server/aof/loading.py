@@ -14,6 +14,7 @@ from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.commands.registry import commands_with
+from pyredis_cluster.execution.declarations.command import find_command
 from pyredis_cluster.execution.interfaces.connection import NoConnection
 from pyredis_cluster.execution.replication.replay import ReplaySession
 from pyredis_cluster.module_finder import optional_modules
@@ -476,9 +477,7 @@ def module_with(request: Request) -> str:
 def is_of_any_version(request: Request) -> bool:
     """Whether the newest Redis or Valkey has the command of `request`, with this number of arguments."""
     for of in NEWEST:
-        command = commands_with(of, optional_modules()).get(request[0].lower())
-        if command is not None and command.subcommands and len(request) > 1:
-            command = command.subcommands.get(request[1].lower())
+        command = find_command(commands_with(of, optional_modules()), request)
         if command is not None and _has_arity(request, command.arity):
             return True
     return False
