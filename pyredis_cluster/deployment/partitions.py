@@ -64,11 +64,22 @@ async def move_cuts(moved: Member, old_port: int, nodes: Collection[Member]) -> 
 
 
 async def forget_cuts(removed: Member, nodes: Collection[Member]) -> None:
-    """End the partitions between a removed node and `nodes`, because a new node may get its port."""
+    """End the partitions between a removed node and `nodes`, because a new node may get its port.
+
+    What the removed node has sent into a partition is lost. It must not arrive when the partition ends.
+    """
     removed.cuts.troubles = []
     address = removed.host, removed.port
     for node in nodes:
-        await _update_cuts(node, [trouble for trouble in node.cuts.troubles if trouble.peer != address])
+        remaining = [trouble for trouble in node.cuts.troubles if trouble.peer != address]
+        if node.is_up and remaining != node.cuts.troubles:
+            await node.call(_discard_blocked_data, address)
+        await _update_cuts(node, remaining)
+
+
+def _discard_blocked_data(node: LocalNode, sender: tuple[str, int]) -> None:
+    if node.is_up:
+        node.server.drop_blocked_connections(sender)
 
 
 async def _update_cuts(node: Member, troubles: list[WireTrouble]) -> None:

@@ -237,6 +237,11 @@ class Server:
         """
         return self._faulty_network.drop(wire) if self._faulty_network is not None else 0
 
+    def drop_blocked_connections(self, peer: tuple[str, int]) -> None:
+        """Close the connections on which a fault holds back the data from `peer`, and discard that data."""
+        if self._faulty_network is not None:
+            self._faulty_network.drop_blocked(peer)
+
     async def start(self) -> None:
         """Open the sockets, load the data, and serve clients.
 

@@ -118,6 +118,15 @@ async def test_a_new_node_joins_although_its_first_handshakes_are_lost():
         assert (await adding).node_id in founders[0].core.state.nodes
 
 
+async def test_a_write_does_not_cross_a_partition_when_the_primary_is_removed():
+    async with Cluster(endpoint=True) as cluster:
+        primary, replica = cluster.nodes[0], cluster.replicas[0]
+        cluster.partition([replica], [node for node in cluster.nodes if node is not replica])
+        primary.run("SET", "b", 1)
+        await cluster.replace_node(primary, grace_s=1)
+        assert replica.run("DBSIZE") == 0
+
+
 async def test_a_replica_that_has_missed_the_replacement_of_its_primary_follows_the_new_one():
     async with Cluster(endpoint=True) as cluster:
         replica = cluster.replicas[0]

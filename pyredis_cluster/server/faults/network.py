@@ -132,6 +132,14 @@ class FaultyNetwork(Network, OutputDelays):
             connection.abort()
         return len(connections)
 
+    def drop_blocked(self, peer: tuple[str, int]) -> None:
+        """Close the connections on which a fault holds back the data from `peer`, and discard that data."""
+        for each in self._wires.values():
+            for connection in list(each._connections):
+                troubles = each.troubles_of(connection.peer, connection)
+                if any(trouble.peer == peer and trouble.blocks_in for trouble in troubles):
+                    connection.abort()
+
     def _list_connections(self, wire: str) -> list[FaultyConnection]:
         return list(self._wires[wire]._connections) if wire in self._wires else []
 
