@@ -263,11 +263,12 @@ def test_a_cluster_node_that_is_asked_to_replace_itself_replies_with_its_success
 
 def test_a_node_that_is_asked_to_restart_itself_does_so_once_and_keeps_the_caller(nodes):
     first = nodes.ports[0]
+    earlier_starts = nodes.events().count(f"{first} starts")
     with RawClient(first, timeout_s=90) as client:
         for action in ("RESTART", "REBOOT"):
             assert client.call("FAULT", "NODE", first, action) == b"+OK\r\n"
         assert client.call("PING") == b"+PONG\r\n"
-    assert nodes.events().count(f"{first} starts") == 2
+    assert nodes.events().count(f"{first} starts") == earlier_starts + 2
 
 
 @shapes("cluster")
