@@ -64,26 +64,26 @@ async def move_cuts(moved: Member, old_port: int, nodes: Collection[Member]) -> 
 
 
 async def forget_cuts(removed: Member, nodes: Collection[Member]) -> None:
-    """End the partitions between a removed node and `nodes`, because a new node may get its port.
-
-    What the removed node has sent into a partition is lost. It must not arrive when the partition ends.
-    """
+    """End the partitions between a removed node and `nodes`, because a new node may get its port."""
     removed.cuts.troubles = []
     address = removed.host, removed.port
     for node in nodes:
-        remaining = [trouble for trouble in node.cuts.troubles if trouble.peer != address]
-        if node.is_up and remaining != node.cuts.troubles:
-            await node.call(_discard_blocked_data, address)
-        await _update_cuts(node, remaining)
-
-
-def _discard_blocked_data(node: LocalNode, sender: tuple[str, int]) -> None:
-    if node.is_up:
-        node.server.drop_blocked_connections(sender)
+        await _update_cuts(node, [trouble for trouble in node.cuts.troubles if trouble.peer != address])
 
 
 async def _update_cuts(node: Member, troubles: list[WireTrouble]) -> None:
-    if troubles != node.cuts.troubles:
-        node.cuts.troubles = troubles
-        if node.is_up:
-            await node.call(set_cuts, troubles)
+    """Replace a node's cuts. Unlike healing, this discards the data that a removed cut has held back."""
+    if troubles == node.cuts.troubles:
+        return
+    removed = [trouble for trouble in node.cuts.troubles if trouble not in troubles]
+    node.cuts.troubles = troubles
+    if node.is_up:
+        await node.call(_replace_cuts, removed, troubles)
+
+
+def _replace_cuts(node: LocalNode, removed: list[WireTrouble], troubles: list[WireTrouble]) -> None:
+    if node.is_up:
+        for trouble in removed:
+            assert trouble.peer is not None
+            node.server.drop_blocked_connections(trouble.peer)
+    set_cuts(node, troubles)

@@ -212,6 +212,21 @@ def test_a_paused_or_partitioned_replica_acknowledges_writes_only_after_the_faul
 
 
 @several
+@pytest.mark.parametrize("operation", ["kill", "restart", "move"])
+def test_a_write_does_not_cross_a_partition_when_the_primary_goes_down(nodes, operation):
+    first, replica = nodes.ports[0], nodes.ports[2]
+    nodes.isolate(replica)
+    write(nodes, "lost")
+    nodes.port = replica  # FAULT needs a node that stays up.
+    try:
+        getattr(nodes, operation)(first)
+        assert ask(replica, "DBSIZE") == b"0"
+    finally:
+        nodes.reset()
+        nodes.port = first
+
+
+@several
 @pytest.mark.level(1)
 def test_a_reset_after_a_failover_makes_the_original_primary_the_primary_again(nodes, shape):
     first = nodes.ports[0]
