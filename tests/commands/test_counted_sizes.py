@@ -208,6 +208,18 @@ def test_the_ledger_does_not_drift_with_the_expiring_fields_of_valkey():
     _check_random_steps({"valkey_version": "9.1"}, "expiring fields", 3000, SEED)
 
 
+@pytest.mark.parametrize("trim", ["MINID 3", "MINID ~ 3", "MINID 3 DELREF"])
+def test_a_trim_that_frees_only_deleted_entries_reduces_the_size(trim):
+    harness = Harness(redis_version="8.8", stream_node_max_entries=2, **LIMITED)
+    for entry_id in (1, 2, 3):
+        harness.run(f"XADD k {entry_id} f v")
+    harness.run("XDEL k 2")
+    harness.run("XTRIM k MINID 2")
+    assert harness.run(f"XTRIM k {trim}") == 0
+    db = harness.state.keyspace.databases[0]
+    assert db.sizes[b"k"] == key_bytes(db, b"k", db.values[b"k"].copy())
+
+
 ADDING = {
     "hash": "HSET k {name} {text}",
     "set": "SADD k {name}{text}",

@@ -97,6 +97,8 @@ class TrimOptions:
         removed = self._remove(stream, self._limit or 0)
         if removed:
             call.db.notify(key, NOTIFY_STREAM, b"xtrim")
+        else:
+            call.db.resized(key)  # A node that had only deleted entries may be gone.
         return removed
 
     def _remove(self, stream: Stream, limit: int) -> int:
