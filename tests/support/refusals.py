@@ -155,6 +155,7 @@ def replicas_are_too_few(pair):
 @scenario
 def the_primary_is_loading(pair):
     pair.primary.call("DEBUG", "POPULATE", 20_000)
+    pair.wait_for_info(b"rdb_bgsave_in_progress:0")  # The replica's full sync has had one.
     assert pair.primary.call("SAVE") == OK
     pair.expect_healthy()
     pair.restart_slowly()
