@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from pyredis_cluster.admin.claims import NewClaims
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import ReplyError
 from pyredis_cluster.admin.joining import wait_for_epoch
@@ -44,6 +45,7 @@ class Executor:
         self._cluster = cluster
         self._mover = SlotMover(environment, cluster, options)
         self._transactions = Transactions(cluster)
+        self._new_claims = NewClaims(environment, cluster)
 
     def run(self, steps: Iterable[Step]) -> None:
         """Execute the steps in order. If one fails, its error is raised, and the others are not executed."""
@@ -63,7 +65,9 @@ class Executor:
             case MoveSlot(source, target, slot, keys_only=True):
                 self._mover.move_keys(source, target, slot)
             case MoveSlot(source, target, slot, is_open=is_open):
+                self._new_claims.wait_before_import(target, source, slot)
                 self._mover.move(source, target, slot, is_open=is_open)
+                self._new_claims.add(target, slot)
             case Together(changes):
                 self._apply(changes)
             case _:
@@ -79,10 +83,15 @@ class Executor:
                 self._console.write(f"{text}\n")
 
     def _apply(self, changes: Sequence[Change]) -> None:
+        for change in changes:
+            if isinstance(change, ImportSlot):
+                self._new_claims.wait_before_import(change.node, change.source, change.slot)
         requests = [request for change in changes for request in self._requests_for(change)]
         _raise_errors(self._cluster.call_all(changes[0].node, requests))
         for change in changes:
             _update_node(change)
+            if _is_claim(change):
+                self._new_claims.add(change.node, change.slot)
 
     def _requests_for(self, change: Change) -> Requests:
         match change:
@@ -116,6 +125,13 @@ def _raise_errors(replies: Sequence[Reply]) -> None:
             _raise_errors(reply)
         elif isinstance(reply, ReplyError) and _NOBODY_HAS_IT not in reply.text:
             raise reply
+
+
+def _is_claim(change: Change) -> bool:
+    """Whether the change makes its node the owner of the slot."""
+    if isinstance(change, AssignSlot):
+        return change.owner is change.node
+    return isinstance(change, TakeSlot)
 
 
 def _update_node(change: Change) -> None:

@@ -94,7 +94,27 @@ def wait_for_epoch(environment: Environment, cluster: LiveCluster, node: Node, o
         if has_heard and _own_epoch(view) != owner_epoch:
             return
         environment.sleep(_POLL_S)
-    raise AdminError(f"[ERR] Node {node} does not hear from {owner}. Check the cluster bus, and try again.")
+    raise _not_heard(node, owner)
+
+
+def wait_for_claim(
+    environment: Environment, cluster: LiveCluster, node: Node, owner: Node, slot: int
+) -> None:
+    """Wait until `node` lists `owner` with the slot, and with its current config epoch.
+
+    Raises AdminError after about 30 seconds.
+    """
+    owner_epoch = _own_epoch(ask_nodes(cluster.links[owner]))
+    for _ in range(_MOST_POLLS_FOR_EPOCH):
+        for seen in ask_nodes(cluster.links[node]):
+            if seen.node_id == owner.node_id and slot in seen.slots and seen.config_epoch >= owner_epoch:
+                return
+        environment.sleep(_POLL_S)
+    raise _not_heard(node, owner)
+
+
+def _not_heard(node: Node, owner: Node) -> AdminError:
+    return AdminError(f"[ERR] Node {node} does not hear from {owner}. Check the cluster bus, and try again.")
 
 
 def _own_epoch(view: Sequence[Node]) -> int:

@@ -3,6 +3,8 @@
 import asyncio
 import time
 from contextlib import closing, contextmanager
+from dataclasses import replace
+from itertools import permutations
 
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.errors import ReplyError
@@ -103,8 +105,11 @@ class SimulatedLink(asyncio.Protocol, Link):
 
 
 @contextmanager
-def simulated_trio(version, slot_count=SLOT_COUNT):
-    """Our nodes, which emulate a version such as "redis-8.8". Time passes only in `sleep`."""
+def simulated_trio(version, slot_count=SLOT_COUNT, latency_s=0):
+    """Our nodes, which emulate a version such as "redis-8.8". Time passes only in `sleep`.
+
+    `latency_s` delays the traffic between nodes, so time also passes in MIGRATE.
+    """
     product, number = version.split("-")
     directives = {
         "cluster-enabled": True,
@@ -115,6 +120,9 @@ def simulated_trio(version, slot_count=SLOT_COUNT):
     with SimulatedWorld(seed=1) as world:
         world.network.quality.latency_s = 0
         hosts = [world.host(**directives) for _ in NODES]
+        for source, target in permutations(hosts, 2):
+            quality = replace(world.network.quality, latency_s=latency_s)
+            world.network.set_quality(source.address, target.address, quality)
         for host in hosts:
             world.run(host.start())
         yield Trio(
