@@ -222,12 +222,14 @@ def test_finalizers_of_other_threads_run_in_those_threads_while_the_server_threa
 ):
     """This thread builds tuples, and drops objects whose finalizers must run here and at once."""
     freed = []
+    is_building = threading.Event()
 
     class Handle:
         def __del__(self):
             freed.append(threading.get_ident())
 
     def collect():
+        assert is_building.wait(10)
         for generation in (0, 1, 2) * 3:
             gc.collect(generation)
 
@@ -239,5 +241,6 @@ def test_finalizers_of_other_threads_run_in_those_threads_while_the_server_threa
         request.addfinalizer(lambda: gc.callbacks.remove(later_callback))
         collecting = pool.submit(SHARED.call, collect)
         while not collecting.done():
+            is_building.set()
             tuple(Handle() for _ in range(50))
     assert set(freed) == {threading.get_ident()}
