@@ -11,6 +11,7 @@ from concurrent.futures import Future
 from types import BuiltinMethodType, CodeType, FrameType, FunctionType
 from typing import Any, Final
 
+from pyredis_cluster.finders import stale_hooks
 from pyredis_cluster.finders.guard.call_stack import is_in_extra_call
 from pyredis_cluster.finders.guard.drivers import (
     DRIVER_METHODS,
@@ -92,7 +93,7 @@ class CallWatch:
                 if not (type(cls) is type and cls in _DATA_TYPES):
                     self._check_return_value(argument, frame)
         except (SideEffectRefused, PermissionError):
-            _keep_profile_function(frame)
+            _reinstall_profile_function(frame)
             raise
 
     def _choose_checks(self, frame: FrameType) -> list[_Check]:
@@ -185,13 +186,14 @@ def _stop_or_release_thread(frame: FrameType) -> None:
     Such a call had hung, and must not go on, because the test's mocks may be gone by now. So raise
     SideEffectRefused as soon as `frame` is project code.
     """
+    stale_hooks.keep_profile_function()
     if not is_in_extra_call():
         sys.setprofile(None)
     elif PROJECT.file_of(frame).is_project_code:
         raise SideEffectRefused(_ABANDONED)
 
 
-def _keep_profile_function(frame: FrameType) -> None:
+def _reinstall_profile_function(frame: FrameType) -> None:
     """Set the profile function again after Python has removed it for raising an exception in `frame`.
 
     The application may catch that exception, or have a `finally` block. A trace function learns of the

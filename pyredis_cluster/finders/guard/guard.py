@@ -185,10 +185,10 @@ class Guard:
             self._policy.is_tearing_down = False
             if self._calls.is_on:
                 _WATCHING.remove(self)
-                self._calls.is_on = False
                 # The profiler of cProfile is not callable, and cannot be set again.
                 sys.setprofile(previous_profile if callable(previous_profile) else None)
                 threading.setprofile(previous_thread_profile)
+                self._calls.is_on = False  # Only now, or this thread would keep our function as a stale one.
             if pauses_collector:
                 gc.enable()
 

@@ -19,7 +19,7 @@ from typing import Any, Final
 from unittest.mock import patch
 from weakref import WeakKeyDictionary
 
-from pyredis_cluster.finders import frameworks
+from pyredis_cluster.finders import frameworks, stale_hooks
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 from pyredis_cluster.finders.record.failures import Failure, is_connection_error
 from pyredis_cluster.finders.record.gates import install_gates
@@ -54,6 +54,8 @@ class Tracer:
         self.on_swallowed = on_swallowed
         self.is_on = False
         self._thread = threading.get_ident()
+        self._trace_function: Callable[..., Any] | None = None
+        """`_on_call`, during `trace`. All threads get this one object; `stale_hooks` says why we hold it."""
         self.ticks = itertools.count(1)
         """A counter that orders the starts and ends of all spans."""
         self.errors: list[tuple[Span, BaseException]] = []
@@ -95,14 +97,16 @@ class Tracer:
             patch.object(Thread, "start", start),
         ):
             self.is_on = True
-            threading.settrace(self._on_call)
-            sys.settrace(self._on_call)
+            self._trace_function = self._on_call
+            threading.settrace(self._trace_function)
+            sys.settrace(self._trace_function)
             try:
                 yield
             finally:
                 self.is_on = False
                 sys.settrace(original_trace)
                 threading.settrace(original_thread_trace)
+                self._trace_function = None  # It is a reference cycle.
 
     def note_sender(self, number: int, stacks: Iterable[Stack]) -> None:
         """Record which traced client call has sent the request with this number.
@@ -147,7 +151,7 @@ class Tracer:
         for frame in reversed(frames_from(sys._getframe(1))):
             frame.f_trace = None  # Otherwise `_on_call` would take it for a resumed frame.
             frame.f_trace = self._on_call(frame)
-        sys.settrace(self._on_call)
+        sys.settrace(self._trace_function)
 
     async def wait_in_task(self) -> None:
         """Like `wait`, for an asyncio client. It never suspends."""
@@ -159,7 +163,7 @@ class Tracer:
         """Run `work` in an executor's thread, and trace it as part of the frame that submitted it."""
         _CURRENT.set(submitter)
         if self.is_on:
-            sys.settrace(self._on_call)
+            sys.settrace(self._trace_function)
         return work(*args, **options)
 
     def _current_frame_tracer(self) -> _FrameTracer | None:
@@ -184,8 +188,9 @@ class Tracer:
         if file.role is Role.MACHINERY:
             return None
         if not self.is_on:
-            if threading.get_ident() != self._thread:
-                sys.settrace(None)  # This thread has outlived its test.
+            if threading.get_ident() != self._thread:  # This thread has outlived its test.
+                stale_hooks.keep_trace_function()
+                sys.settrace(None)
             return None
         outer = frame.f_back
         # Skip calls within one kind of code, but not in a test file, which has both tests and helpers.

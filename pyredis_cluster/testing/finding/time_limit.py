@@ -118,6 +118,10 @@ def _silence_tasks() -> None:
             task.add_done_callback(retrieve_exception)
 
 
+def _ignore_call(frame: FrameType, event: str, argument: object) -> None:
+    """Follow no frame. A lambda could be freed too early; `finders/stale_hooks.py` has the reason."""
+
+
 class _Alarm:
     """Raises `error` in the main thread after `limit_s`, repeatedly, until `has_run_ended` is set."""
 
@@ -160,7 +164,7 @@ class _Alarm:
 
         This stops a test that catches every exception, including our timeout.
         """
-        sys.settrace(lambda *_: None)  # Python ignores `f_trace` unless a global trace function is set.
+        sys.settrace(_ignore_call)  # Python ignores `f_trace` unless a global trace function is set.
         while frame is not None:
             if PROJECT.file_of(frame).is_project_code:
                 frame.f_trace = self._raise_after_except
