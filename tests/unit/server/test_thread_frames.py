@@ -46,6 +46,7 @@ def thresholds():
     gc.set_threshold(*before)
 
 
+@pytest.mark.level(2)
 @pytest.mark.parametrize(
     "reading",
     [
