@@ -12,6 +12,8 @@ from pyredis_cluster.commands.registry import COMMANDS
 from pyredis_cluster.commands.server.command import _described
 from pyredis_cluster.execution.table import CommandTable
 
+NOT_NEEDED_AT_START = ["admin", "cli", "commands.geo", "finders", "modules", "scripting", "sentinel"]
+
 
 def run(script):
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
@@ -81,9 +83,12 @@ asyncio.run(main())
 
 
 @pytest.mark.level(2)
-@pytest.mark.parametrize(("kind", "most_modules"), [("Server", 376), ("Cluster", 479)])
+@pytest.mark.parametrize(("kind", "most_modules"), [("Server", 410), ("Cluster", 520)])
 def test_a_first_client_needs_a_limited_number_of_modules(kind, most_modules):
-    """Each module delays the first test of a run. Import those that it does not need at their first use."""
+    """Each module delays the first test of a run. Import those that it does not need at their first use.
+
+    The limits leave room for some new modules, but not for a large package.
+    """
     imported = run(f"""
 import sys
 from pyredis_cluster import {kind}
@@ -92,7 +97,7 @@ with {kind}() as servers:
     servers.client().set("key", "value")
 print(*[name for name in sys.modules if name.startswith("pyredis_cluster.")])
 """)
-    assert "pyredis_cluster.commands.geo" not in imported
+    assert [name for name in NOT_NEEDED_AT_START if f"pyredis_cluster.{name}" in imported] == []
     assert len(imported) <= most_modules
 
 
