@@ -58,6 +58,7 @@ RELEASES = {
     "58c4feae": {*REPORTS},
     "bdf9b7ee": {*REPORTS},
     "62539027": {*REPORTS},
+    "28a709d1": {*REPORTS},
 }
 """The stored runs of each release. The baselines of the first name kinds of faults, later ones rules."""
 

@@ -116,6 +116,11 @@ SAVE | WAIT 1 0 | 1> REPLICAOF NO ONE | 1> SET {b}later 1 | 1> SAVE | ? 1> MGET 
 _UPGRADED = """
 1> FAULT NODE $PORT REBOOT REDIS-VERSION 7.2 | 1> FAULT WAIT
 """
+# The first node ran as 6.2 in between, with a second AOF. A file in its folder names its last version.
+_ROLLED_BACK = """
+1> FAULT NODE $PORT REBOOT REDIS-VERSION 6.2 | 1> FAULT WAIT
+1> FAULT NODE $PORT REBOOT REDIS-VERSION 7.2 | 1> FAULT WAIT
+"""
 _SENTINEL = """
 2> SENTINEL SET mymaster parallel-syncs 7
 ? 2> SENTINEL MYID | ? 2> SENTINEL GET-MASTER-ADDR-BY-NAME mymaster | ? 1> CONFIG GET replicaof
@@ -239,6 +244,13 @@ RELEASES = {
         "rewritten": Sample("--standalone --maxmemory 9mb", _REWRITTEN),
         "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + _NEWER_ON_REPLICA),
     },
+    "28a709d1": {
+        "moving-slot": Sample(_TWO, _CLASSIC + _STREAMS + _FUNCTIONS + _NODES + _MOVING + "SAVE | 1> SAVE"),
+        "modules-aof": Sample(f"{_ONE} {_AOF} --redis-version 8.10", _NEWEST),
+        "rolled-back": Sample(f"{_TWO} {_AOF} {_FAULT}", _CLASSIC + _ROLLED_BACK),
+        "rewritten": Sample("--standalone --maxmemory 9mb", _REWRITTEN),
+        "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + _NEWER_ON_REPLICA),
+    },
 }
 
 
@@ -295,7 +307,7 @@ def _store(sample: Sample, checkout: str, target: Path) -> None:
             replies = ask(sample, port, questions=True)
             # Killed, so that the files stay as they are while the nodes run.
             process.signal(signal.SIGKILL)
-        shutil.copytree(directory / "data", target, ignore=shutil.ignore_patterns("*.log"))
+        shutil.copytree(directory / "data", target, ignore=shutil.ignore_patterns("*.log", "safety-copies"))
         for path in target.glob("*/sentinel.conf"):
             path.write_text(path.read_text().replace(str(directory / "data"), DATA))
     (target / "replies.json").write_text(json.dumps(replies, indent=1) + "\n")

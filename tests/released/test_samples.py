@@ -71,6 +71,12 @@ def test_a_sample_has_rdb_format_9() -> None:
     assert file.read_bytes().startswith(b"REDIS0009")
 
 
+def test_a_sample_has_the_files_of_a_rollback() -> None:
+    (record,) = (HERE / "28a709d1" / "rolled-back").glob("*/changed-version")
+    assert record.read_text() == "--redis-version 7.2\n"
+    assert record.with_name("appendonlydir-6.2").is_dir()
+
+
 def test_a_sample_has_a_padded_nodes_conf() -> None:
     texts = [path.read_text() for path in (HERE / "98d70bf" / "moving-slot").glob("*/nodes.conf")]
     assert ["    \n" in text and "[7365-" in text for text in texts] == [True, True]

@@ -88,7 +88,8 @@ def test_every_call_is_still_possible():
 
 
 @pytest.mark.parametrize(
-    "release", ["22644c7f", "a760c98e", "39c15b2b", "548cbe35", "58c4feae", "bdf9b7ee", "62539027"]
+    "release",
+    ["22644c7f", "a760c98e", "39c15b2b", "548cbe35", "58c4feae", "bdf9b7ee", "62539027", "28a709d1"],
 )
 def test_every_option_is_still_declared(release):
     here = Path(__file__).parent
