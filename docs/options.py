@@ -31,7 +31,7 @@ VARIABLES = {
         " [in your thread](../tasks/your-test-process.md#commands-in-your-thread).",
     ),
     "PYREDIS_CLUSTER_HOME": (
-        "`up`, `down`, `logs`, `ps`, `node`, `status`",
+        "`up`, `down`, `logs`, `ps`, `node`, `restore`, `status`",
         "Holds the files of [detached deployments](up.md#in-the-background).",
     ),
     "PYREDIS_CLUSTER_SERVER_VERSION": (

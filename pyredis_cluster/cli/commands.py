@@ -6,6 +6,7 @@ import json
 import os
 import re
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
@@ -253,6 +254,31 @@ def node(
     if version and action not in ("start", "restart"):
         raise click.UsageError(f"Only `start` and `restart` accept a version, not `{action}`.")
     control_nodes(action, selectors, name, version)
+    return 0
+
+
+@program.command(no_args_is_help=True)
+@click.option(
+    "--dir", "directory", required=True, metavar="DIR", help="The --dir of `up`, or the `dir` of a `Server`."
+)
+@click.argument("copy", required=False)
+def restore(directory: str, copy: str | None) -> int:
+    """List the safety copies of a data directory, or go back to the one named COPY.
+
+    A safety copy is made before nodes start with another version, or come back with other directives. To go
+    back, stop all nodes first. Their present data becomes another copy, so you can undo the restore. Your own
+    files in the directory stay as they are.
+
+    If a restore is interrupted, run it again. No node starts until it has finished.
+    """
+    from pyredis_cluster.cli.restore.command import go_back, list_copies
+
+    if "" in (directory, copy):  # An unset variable in a script must not choose the current directory.
+        raise click.UsageError("--dir and COPY must not be empty.")
+    if copy is None:
+        list_copies(Path(directory))
+    else:
+        go_back(Path(directory), copy)
     return 0
 
 

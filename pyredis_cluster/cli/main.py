@@ -23,7 +23,7 @@ from pyredis_cluster.cli.exit_codes import INTERRUPTED
 if TYPE_CHECKING:
     from pyredis_cluster.config.loader import ConfigFileError
 
-SUBCOMMANDS = frozenset({"up", "down", "logs", "ps", "node", "run", "status", "cluster", "cli"})
+SUBCOMMANDS = frozenset({"up", "down", "logs", "ps", "node", "restore", "run", "status", "cluster", "cli"})
 """The subcommands. A configuration file with such a name has to be given as `./up`."""
 _WRITE_ERRORS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO, errno.EPIPE)
 _P = ParamSpec("_P")

@@ -45,6 +45,7 @@ Subcommands:
        logs     Show what those servers have logged.
        ps       List the deployments that are running.
        node     Stop, kill, start, restart, pause or resume one of their nodes.
+       restore  List the safety copies of a data directory, or go back to one.
        run      Run a command, such as a test suite, with a temporary cluster.
        status   Show the nodes, their roles and their health.
        cluster  Create, check, reshard or repair a cluster, like redis-cli --cluster.

@@ -11,9 +11,17 @@ from pathlib import Path
 from pyredis_cluster.server.storage.files import force_to_disk, rename, replace_file, sync_directory
 
 
+def describe_os_error(error: OSError) -> str:
+    """Return the file and the cause of an error, as in `data/dump.rdb: Permission denied`."""
+    if error.filename:
+        return f"{error.filename}: {error.strerror}"
+    return error.strerror or str(error)
+
+
 def copy_file(source: Path, target: Path) -> None:
     """Create or replace `target` atomically, so that it survives a power failure. Raises OSError."""
-    temporary = target.with_name(f"temp-{target.name}")
+    # No user gives a file this name. It is always the same, so the next copy replaces one that a kill left.
+    temporary = target.with_name(f"temp-pyredis-{target.name}")
     try:
         with source.open("rb") as original, temporary.open("wb") as copy:
             shutil.copymode(source, temporary)

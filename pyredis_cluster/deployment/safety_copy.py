@@ -7,15 +7,20 @@ import contextlib
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from pyredis_cluster.deployment.configuration.changes import NodeChanges
 from pyredis_cluster.deployment.configuration.directives import directive_text
+from pyredis_cluster.deployment.file_backup import describe_os_error
 from pyredis_cluster.deployment.node import LocalNode, Member
-from pyredis_cluster.deployment.saved_data.conf_files import DEFAULT_NAMES
-from pyredis_cluster.deployment.saved_data.copy_folder import COPIES_FOLDER, finish_copy, unfinished_copy
+from pyredis_cluster.deployment.saved_data.conf_files import DEFAULT_NAMES, Directives
+from pyredis_cluster.deployment.saved_data.copy_folder import finish_copy, unfinished_copy
+from pyredis_cluster.deployment.saved_data.copy_record import CopyRecord
+from pyredis_cluster.deployment.saved_data.files import get_file_names
 from pyredis_cluster.deployment.saved_data.node_copy import Digests, NodeFolder, copy_node, copy_records
 from pyredis_cluster.server.errors import StateError
+from pyredis_cluster.server.storage.restore_guard import COPIES_FOLDER, format_restore_command
+from pyredis_cluster.version import title_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Timeline
@@ -30,7 +35,12 @@ class UserFolder:
     other_nodes: Sequence[NodeFolder] = ()
     """The folders of servers that this deployment does not control."""
     records: Sequence[str] = ()
-    """The names of the files and subfolders that belong to all nodes."""
+    """The names of the files and subfolders that belong to all nodes. Only `up` has some."""
+
+    @property
+    def node_folders(self) -> list[NodeFolder]:
+        """The folders of all servers."""
+        return [*self.nodes.values(), *self.other_nodes]
 
 
 class SafetyCopy:
@@ -48,7 +58,7 @@ class SafetyCopy:
             if (folder := self._find_folder()) is not None and (path := self._locate(folder)) is not None:
                 return (
                     f"The data from before the first change is in {path}. To go back, stop all nodes, and"
-                    f" replace their files in {folder.path} with those of this copy."
+                    f" run `{format_restore_command(folder.path, path.name)}`."
                 )
         return ""
 
@@ -63,7 +73,7 @@ class SafetyCopy:
             async with self._lock:
                 await self._keep(node, changes)
         except OSError as error:
-            cause = f"{error.filename}: {error.strerror}" if error.filename else error.strerror or str(error)
+            cause = describe_os_error(error)
             raise StateError(f"the change is refused, as no safety copy can be made first: {cause}") from None
 
     async def _keep(self, node: Member, changes: NodeChanges) -> None:
@@ -77,7 +87,8 @@ class SafetyCopy:
                 self._name = name
             if name:
                 path = folder.path / COPIES_FOLDER / name
-                self._timeline.add(f"{node.host}:{node.port}", "safety_copy", path=str(path))
+                command = format_restore_command(folder.path, name)
+                self._timeline.add(f"{node.host}:{node.port}", "safety_copy", path=str(path), restore=command)
 
 
 def _add_file_names(folder: UserFolder, node: Member, changes: NodeChanges) -> UserFolder:
@@ -89,8 +100,21 @@ def _add_file_names(folder: UserFolder, node: Member, changes: NodeChanges) -> U
     return replace(folder, nodes={**folder.nodes, node: replace(old, file_names=(*old.file_names, names))})
 
 
+def copy_stopped_nodes(folder: UserFolder, versions: Sequence[str]) -> Path:
+    """Copy a --dir in which no node runs, and return the path of the copy. Raises OSError."""
+    with unfinished_copy(folder.path) as target:
+        digests = copy_records(folder.path, folder.records, target)
+        for node_folder in folder.node_folders:
+            place = node_folder.path.relative_to(folder.path)
+            digests |= _prefix_names(place, copy_node(node_folder, target / place))
+        name = finish_copy(target, digests, _make_record(folder, [], versions))
+    return folder.path / COPIES_FOLDER / name
+
+
 async def _copy_folder(folder: UserFolder) -> str:
     """Copy all nodes, and return the name of the copy; empty if they have no files. Raises OSError."""
+    file_names = []
+    versions = []
     with unfinished_copy(folder.path) as target:
         digests = copy_records(folder.path, folder.records, target)
         async with _stalling(list(folder.nodes)):
@@ -98,14 +122,46 @@ async def _copy_folder(folder: UserFolder) -> str:
                 place = node_folder.path.relative_to(folder.path)
                 if node is not None and node.is_up:
                     copied = await node.call(_copy_running_node, node_folder, target / place)
+                    file_names.append(copied.file_names)
+                    versions.append(copied.version)
+                    digests |= _prefix_names(place, copied.digests)
                 else:
-                    copied = copy_node(node_folder, target / place)
-                digests |= {(place / name).as_posix(): digest for name, digest in copied.items()}
-        return finish_copy(target, digests) if digests else ""
+                    digests |= _prefix_names(place, copy_node(node_folder, target / place))
+        return finish_copy(target, digests, _make_record(folder, file_names, versions)) if digests else ""
 
 
-def _copy_running_node(node: LocalNode, folder: NodeFolder, target: Path) -> Digests:
-    return copy_node(folder, target, node.server if node.is_up else None)
+def _prefix_names(place: Path, digests: Digests) -> Digests:
+    return {(place / name).as_posix(): digest for name, digest in digests.items()}
+
+
+def _make_record(
+    folder: UserFolder, names_in_use: Sequence[Directives], versions: Sequence[str]
+) -> CopyRecord:
+    """Return the record of a copy. `names_in_use` are those of running nodes, which CONFIG SET can change."""
+    file_names = [names for node_folder in folder.node_folders for names in node_folder.file_names]
+    relative_names = [_make_relative(names, folder.path) for names in [*file_names, *names_in_use]]
+    return CopyRecord(bool(folder.records), relative_names, versions)
+
+
+def _make_relative(names: Directives, folder: Path) -> Directives:
+    """Return `names` with the path of nodes.conf seen from `folder`, if it is an absolute one in there."""
+    nodes_conf = Path(names["cluster-config-file"])
+    if not nodes_conf.is_relative_to(folder):
+        return names
+    return {**names, "cluster-config-file": nodes_conf.relative_to(folder).as_posix()}
+
+
+class _CopiedNode(NamedTuple):
+    digests: Digests
+    file_names: Directives
+    version: str
+
+
+def _copy_running_node(node: LocalNode, folder: NodeFolder, target: Path) -> _CopiedNode:
+    digests = copy_node(folder, target, node.server if node.is_up else None)
+    config = node.server.config
+    file_names = folder.file_names[0] if config.is_sentinel else get_file_names(config)
+    return _CopiedNode(digests, file_names, title_of(config.version))
 
 
 @contextlib.asynccontextmanager

@@ -29,7 +29,7 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
     "resumed": ("resumes", "The server is told to end its pause."),
     "reset": ("are reset", "FAULT RESET begins. The node is `all nodes`."),
     "safety_copy": (
-        "keeps a safety copy in {path}; to go back, stop all nodes and replace their files with it",
+        "keeps a safety copy in {path}; to go back, stop all nodes and run: {restore}",
         "The data of `dir` or `--dir` is copied before the first changed start.",
     ),
     "error_reply": (

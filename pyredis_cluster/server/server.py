@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import random
 import signal
 from collections import ChainMap
@@ -64,6 +65,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.sentinel.driver import SentinelDriver
     from pyredis_cluster.server.storage.handover import Handover
     from pyredis_cluster.server.storage.import_log import ImportLog
+    from pyredis_cluster.server.storage.restore_guard import ServerGuard
     from pyredis_cluster.system import Clock, Disk, Programs, Random
 
 
@@ -104,6 +106,7 @@ class Server:
             self.network = self._faulty_network = _faulty(self.network, random_source)
         self._own_disk: SystemDisk | None = None
         self._directories = ServerDirectories()
+        self._restore_guard: ServerGuard | None = None
         if disk is None:
             disposable_directory = config.text("dir") if is_disposable else None
             disk = self._own_disk = SystemDisk(loop, self._directories.locate, disposable_directory)
@@ -272,6 +275,9 @@ class Server:
         if self.stopped.is_set():
             return
         self._directories.enter(self.config.text("dir"))
+        if self._restore_guard is not None:
+            with contextlib.suppress(StartError):  # The server reads no files from its new directory.
+                self._restore_guard.enter(self.config.text("dir"))
         if self.owns_process and self.config.text("logfile"):
             self.log.to_file(self.config.path("logfile"))
 
@@ -280,6 +286,7 @@ class Server:
         self.replication_roles.start()
         self._announce_mode(is_listening=False)
         try:
+            self._guard_directory()
             self._check_configuration()
             self._load_certificates()
             if self.config.flag("cluster-enabled"):
@@ -322,6 +329,7 @@ class Server:
         self.log.role = "X"
         self._announce_mode(is_listening=False)
         try:
+            self._guard_directory()
             self._check_configuration()
             self._load_certificates()
             self.sentinel = SentinelDriver(self, self._programs)
@@ -333,6 +341,20 @@ class Server:
             raise
         self.cron.start()
         self.sentinel.start()
+
+    def _guard_directory(self) -> None:
+        """Keep `restore` out of a `dir` on the real disk. Raises StartError if a restore is unfinished."""
+        if self._own_disk is None:
+            return
+        # Imported here, because the servers of most tests keep their files in memory.
+        from pyredis_cluster.server.storage.restore_guard import ServerGuard
+
+        self._restore_guard = ServerGuard()
+        try:
+            self._restore_guard.enter(self.config.text("dir"))
+        except StartError as error:
+            self.log.warning(str(error))
+            raise
 
     def _check_configuration(self) -> None:
         """Apply `rename-command` and `user` lines. Raises StartError for unsupported configurations."""
@@ -678,6 +700,8 @@ class Server:
         if self._own_disk is not None:
             self._own_disk.close()
         self._directories.close()
+        if self._restore_guard is not None:
+            self._restore_guard.close()
         if self._faulty_network is not None:
             self._faulty_network.release()
 

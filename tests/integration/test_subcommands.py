@@ -117,6 +117,18 @@ def test_logs_shows_that_a_node_stopped(detached):
     wait_until(lambda: f"127.0.0.1:{detached} is stopped" in run("pyredis-cluster logs"))
 
 
+def test_restore_goes_back_to_the_safety_copy_of_a_server(tmp_path):
+    config = {"dir": str(tmp_path), "appendonly": "yes"}
+    with Server(config=config) as server:
+        server.run("SET", "key", "value")
+        server.restart(redis_version="7.4")
+        server.run("FLUSHALL")
+    name = run("pyredis-cluster restore --dir .").splitlines()[1].split()[0]
+    run(f"pyredis-cluster restore --dir . {name}")
+    with Server(config=config) as server:
+        assert server.run("DBSIZE") == 1
+
+
 def test_pyredis_cluster_runs_a_server_that_saves_at_shutdown(tmp_path):
     port = free_port()
     server = Program("server", (str(SCRIPTS / "pyredis-cluster"), "--bind", "127.0.0.1"), "7.2")

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from pyredis_cluster.deployment.initial_data.files import ambiguity_error
+from pyredis_cluster.deployment.initial_data.files import ambiguity_error, load_error
 from pyredis_cluster.deployment.initial_data.saved_servers import DataFiles
 from pyredis_cluster.deployment.saved_data.conf_files import (
     DEFAULT_NAMES,
@@ -18,9 +18,9 @@ from pyredis_cluster.deployment.saved_data.conf_files import (
     read_conf_files,
     read_up_record,
 )
-from pyredis_cluster.deployment.saved_data.copy_folder import COPIES_FOLDER
 from pyredis_cluster.deployment.saved_data.server import SavedServer
 from pyredis_cluster.server.storage.import_log import IMPORT_LOG_NAME
+from pyredis_cluster.server.storage.restore_guard import COPIES_FOLDER, describe_unfinished_restore
 
 MANIFEST_NAME: Final = re.compile(r".+\.manifest(\.gz)?")
 AOF_PART_NAME: Final = re.compile(r"(?P<aof>.+)\.\d+\.(base\.(rdb|aof)|(?P<incr>incr)\.aof)(\.gz)?")
@@ -65,6 +65,8 @@ def search_folder(folder: Path, depth: int = _MAX_DEPTH, outer_confs: Sequence[P
 
     `outer_confs` are configuration files elsewhere that apply to it. Raises OSError and InitialDataError.
     """
+    if message := describe_unfinished_restore(folder):
+        raise load_error(str(folder), message)
     files, subfolders = _list_folder(folder)
     if read_up_record(folder) is not None:
         return _search_directory_of_up(files, subfolders)

@@ -95,6 +95,12 @@ def read_conf_files(paths: Iterable[Path]) -> ConfFiles:
     return confs
 
 
+def read_rewritten_names(paths: Iterable[Path], names: Directives) -> list[Directives]:
+    """Return the file `names` as each redis.conf in `paths` changes them, if it exists. Raises OSError."""
+    confs = read_conf_files(filter(Path.is_file, paths))
+    return [{each: own.get(each, name) for each, name in names.items()} for own in confs.servers]
+
+
 def read_up_record(folder: Path) -> UpRecord | None:
     """Return the options of the last start if `up --dir` has used `folder`, or else None. Raises OSError."""
     path = folder / _UP_FILE

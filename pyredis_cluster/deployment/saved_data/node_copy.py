@@ -55,7 +55,7 @@ def copy_node(folder: NodeFolder, target: Path, server: Server | None = None) ->
         all_names.append(get_file_names(server.config))
     files = set(_list_files(folder, all_names))
     digests: Digests = {}
-    _make_folder(target, like=folder.path)
+    make_folder(target, like=folder.path)
 
     if server is not None and (server.config.save_points or is_aof_unfinished(server)):
         dump = folder.path / server.config.text("dbfilename")
@@ -72,7 +72,7 @@ def copy_node(folder: NodeFolder, target: Path, server: Server | None = None) ->
     changing_names = {HISTORY_FILE, "sentinel.conf", *[names["cluster-config-file"] for names in all_names]}
     for file in files:
         name = file.relative_to(folder.path) if file.is_relative_to(folder.path) else Path(file.name)
-        _copy_with_time(file, target / name)
+        copy_with_time(file, target / name)
         is_compared = file not in current_aof and str(name) not in changing_names
         digests[name.as_posix()] = _digest_file(target / name) if is_compared else ""
     return digests
@@ -84,7 +84,7 @@ def copy_records(folder: Path, names: Iterable[str], target: Path) -> Digests:
     for path in [folder / name for name in names]:
         for file in filter(Path.is_file, [path, *path.glob("*")]):
             name = file.relative_to(folder)
-            _copy_with_time(file, target / name)
+            copy_with_time(file, target / name)
             digests[name.as_posix()] = _digest_file(target / name)
     return digests
 
@@ -113,14 +113,14 @@ def _list_files(folder: NodeFolder, all_names: Iterable[Directives]) -> Iterator
                 yield file
 
 
-def _make_folder(path: Path, like: Path) -> None:
+def make_folder(path: Path, like: Path) -> None:
     """Create a folder that others can access no more than the folder `like`."""
     path.mkdir(mode=like.stat().st_mode & 0o777 | 0o700, parents=True, exist_ok=True)
 
 
-def _copy_with_time(source: Path, target: Path) -> None:
+def copy_with_time(source: Path, target: Path) -> None:
     """Copy a file with its modification time, which can decide between a snapshot and an AOF."""
-    _make_folder(target.parent, like=source.parent)
+    make_folder(target.parent, like=source.parent)
     status = source.stat()
     copy_file(source, target)
     os.utime(target, ns=(status.st_atime_ns, status.st_mtime_ns))

@@ -1,4 +1,4 @@
-"""Whatever a rehearsal does in a user's folder, the saved keys can be recovered as the manual says.
+"""Whatever a rehearsal does in a user's folder, the saved keys can be recovered with `restore`.
 
 `PYREDIS_TEST_REHEARSALS=100` runs that many sequences under `up --dir`, and as many with `dir` in Python.
 """
@@ -7,12 +7,12 @@ import contextlib
 import os
 import random
 import re
-import shutil
 from pathlib import Path
 
 import pytest
 
 from pyredis_cluster import Server, StartError
+from pyredis_cluster.cli.commands import run_subcommand
 from tests.deployment.drivers import RefusedError, ask, version_arguments
 from tests.support.detached import DetachedUp
 from tests.support.program import wait_until
@@ -162,16 +162,8 @@ def read_saved_keys(ports):
     return found
 
 
-def go_back(copy, folder, also_deleted=()):
-    """Do what docs/reference/data-directory.md says."""
-    names = [path.name for path in copy.iterdir() if not path.name.startswith(".")]
-    for path in [folder / name for name in (*names, *also_deleted)]:
-        if path.is_dir():
-            shutil.rmtree(path)
-        else:
-            path.unlink(missing_ok=True)
-    for name in names:
-        (shutil.copytree if (copy / name).is_dir() else shutil.copy2)(copy / name, folder / name)
+def go_back(copy, folder):
+    assert run_subcommand(["restore", "--dir", str(folder), copy.name]) == 0
 
 
 @pytest.mark.parametrize("seed", range(COUNT))
@@ -217,7 +209,7 @@ def test_saved_keys_of_a_server_can_be_recovered_after_a_rehearsal(seed, tmp_pat
             copy = copy or rehearsal.find_copy()
             has_changed = rehearsal.has_changed
     if copy:
-        go_back(copy, tmp_path, also_deleted=("dump.rdb", "appendonlydir", "nodes.conf"))
+        go_back(copy, tmp_path)
     with Server(config=config) as server:
         assert read_saved_keys([server.port]) == SAVED, rehearsal.steps
     assert copy or not has_changed, "no safety copy was named"

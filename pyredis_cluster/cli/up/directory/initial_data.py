@@ -16,7 +16,7 @@ from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
 
-_MARK_FILE: Final = "load-is-unfinished"
+LOAD_MARK: Final = "load-is-unfinished"
 """Exists while a load is unfinished. Lists the nodes' ports, and the paths that existed before the load."""
 _LOCK_FILE: Final = "load.lock"
 """The loading process holds this lock, so that other processes can tell that it has not been killed."""
@@ -53,7 +53,7 @@ def undo_load_on_failure(options: UpOptions) -> Iterator[None]:
         with _hold_load_lock(root):
             ports = list(options.shape.ports)
             mark = {"ports": ports, "kept": _list_node_paths(root, ports)}
-            write_privately(str(root / _MARK_FILE), json.dumps(mark))
+            write_privately(str(root / LOAD_MARK), json.dumps(mark))
             try:
                 yield
             finally:
@@ -66,13 +66,13 @@ def undo_load_on_failure(options: UpOptions) -> Iterator[None]:
 
 def finish_load(directory: str) -> None:
     """Mark the load as complete, so that the nodes' files are kept. Raises OSError."""
-    Path(directory, _MARK_FILE).unlink(missing_ok=True)
+    Path(directory, LOAD_MARK).unlink(missing_ok=True)
 
 
 def undo_unfinished_load(directory: str) -> None:
     """If an earlier `up` was killed during --load, delete its new files. Raises OSError and UpError."""
     root = Path(directory)
-    if (root / _MARK_FILE).exists():
+    if (root / LOAD_MARK).exists():
         with _hold_load_lock(root):
             _delete_loaded_files(root)
 
@@ -95,9 +95,9 @@ def _hold_load_lock(root: Path) -> Iterator[None]:
 
 def _delete_loaded_files(root: Path) -> None:
     """Delete the files that an unfinished load has created, if there was one."""
-    if not (root / _MARK_FILE).exists():
+    if not (root / LOAD_MARK).exists():
         return
-    mark = json.loads((root / _MARK_FILE).read_bytes())
+    mark = json.loads((root / LOAD_MARK).read_bytes())
     new_paths = set(_list_node_paths(root, map(int, mark["ports"]))) - set(mark["kept"])
     for name in sorted(new_paths, reverse=True):  # In reverse order, a directory comes after its content.
         if (root / name).is_dir():

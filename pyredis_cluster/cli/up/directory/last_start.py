@@ -18,6 +18,8 @@ from pyredis_cluster.cli.up.shape import Monitoring, Shape, UpError, option_name
 LAST_START_FILE = "cluster.json"
 _RELATIVE_PATHS = "relative_paths"
 """The paths of input files, seen from --dir. Older versions would refuse them among the `options`."""
+_VERSION = "version"
+"""Is outside the `options` for the same reason."""
 _ENCODING = "latin-1"
 """The encoding of directives in JSON: they are bytes, and latin-1 has a character for every byte."""
 
@@ -28,7 +30,7 @@ class LastStart:
 
     `host` is the address that the nodes use for each other. It is empty if the last start was by an
     older version of `up`, which stored only the `Shape`. `data_files` has the directives that name data
-    files, with their values.
+    files, with their values. `version` is a title such as `Redis 7.2`; versions before 0.12 stored none.
     """
 
     shape: Shape
@@ -41,6 +43,7 @@ class LastStart:
     data_files: Mapping[str, str] = field(default_factory=dict)
     tls: bool = False
     monitoring: Monitoring = field(default_factory=Monitoring)
+    version: str = ""
 
 
 def read_last_start(directory: str | None) -> LastStart | None:
@@ -88,7 +91,7 @@ def _parse_last_start(stored: Any) -> LastStart:
         options["bind"] = tuple(options["bind"])
         options["directives"] = options["directives"].encode(_ENCODING)
         options["monitoring"] = Monitoring(**options.get("monitoring", {}))
-    return LastStart(shape, **options)
+    return LastStart(shape, **options, version=str(stored.get(_VERSION, "")))
 
 
 def _follow_project(start: LastStart, relative_paths: Mapping[str, str], directory: str) -> LastStart:
@@ -120,9 +123,10 @@ def save_last_start(directory: str | None, start: LastStart) -> None:
         return
     options = asdict(start)
     shape = options.pop("shape")
+    version = options.pop("version")
     options["directives"] = start.directives.decode(_ENCODING)
     path = os.path.join(directory, LAST_START_FILE)
-    stored = shape | {"options": options}
+    stored = shape | {"options": options, _VERSION: version}
     if relative_paths := _relative_paths(start, directory):
         stored[_RELATIVE_PATHS] = relative_paths
     # The directives may contain passwords.

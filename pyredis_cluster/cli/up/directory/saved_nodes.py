@@ -17,7 +17,7 @@ from pyredis_cluster.server.storage.files import exists
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
-_FIRST_START_MARK = "first-start-is-unfinished"
+FIRST_START_MARK = "first-start-is-unfinished"
 
 
 class SavedNodes(NamedTuple):
@@ -64,7 +64,7 @@ def _find_added_ports(options: UpOptions, directory: str, nodes_conf: str) -> li
     ports = [
         int(name)
         for name in os.listdir(directory)
-        if name.isdecimal() and _belongs_to_port(Path(directory, name, nodes_conf), name)
+        if name.isdecimal() and belongs_to_port(Path(directory, name, nodes_conf), name)
     ]
     added = {port for port in ports if 0 < port <= HIGHEST_PORT and port not in options.shape.ports}
     if not added:
@@ -74,7 +74,7 @@ def _find_added_ports(options: UpOptions, directory: str, nodes_conf: str) -> li
     return sorted(added.difference(taken(options.host, added)))
 
 
-def _belongs_to_port(nodes_conf: Path, port: str) -> bool:
+def belongs_to_port(nodes_conf: Path, port: str) -> bool:
     """Whether the `myself` line of this nodes.conf has `port`. If not, the file is a copy or is unusable."""
     with contextlib.suppress(OSError):
         for node in find_node_lines(nodes_conf.read_text("latin-1")):
@@ -89,7 +89,7 @@ def begin_first_start(directory: str, plans: Sequence[NodePlan], nodes_conf: str
     If an earlier first start was killed, only some nodes may have a nodes.conf. Delete those files, so that
     all nodes form a new cluster.
     """
-    mark = Path(directory, _FIRST_START_MARK)
+    mark = Path(directory, FIRST_START_MARK)
     files = [Path(node.directory, nodes_conf) for node in plans]
     has_content = [file.exists() and file.stat().st_size > 0 for file in files]
     if not any(has_content):
@@ -101,7 +101,7 @@ def begin_first_start(directory: str, plans: Sequence[NodePlan], nodes_conf: str
 
 def end_first_start(directory: str) -> None:
     """Remove the mark of `begin_first_start`, if there is one. Raises OSError."""
-    Path(directory, _FIRST_START_MARK).unlink(missing_ok=True)
+    Path(directory, FIRST_START_MARK).unlink(missing_ok=True)
 
 
 def _saved_primary_port(options: UpOptions, directory: str) -> int:

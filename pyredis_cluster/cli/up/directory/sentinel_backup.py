@@ -17,7 +17,7 @@ from pyredis_cluster.cli.up.options import NodePlan
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.server.storage.files import exists
 
-_BACKUP: Final = "sentinels-before-start.json"
+SENTINEL_BACKUP: Final = "sentinels-before-start.json"
 """The backup file. It maps the relative paths of cluster.json and of each sentinel.conf to their texts."""
 
 
@@ -31,7 +31,7 @@ def back_up_sentinels(directory: str, plans: Sequence[NodePlan]) -> Iterator[Non
     paths = [Path(node.conf_file) for node in plans if node.is_sentinel and exists(node.conf_file)]
     if paths:
         texts = {str(path.relative_to(root)): _read(path) for path in [root / LAST_START_FILE, *paths]}
-        write_privately(str(root / _BACKUP), json.dumps(texts))
+        write_privately(str(root / SENTINEL_BACKUP), json.dumps(texts))
     try:
         yield
     finally:
@@ -41,9 +41,9 @@ def back_up_sentinels(directory: str, plans: Sequence[NodePlan]) -> Iterator[Non
 def restore_sentinels(directory: str) -> None:
     """If an unfinished start has left a backup, restore the sentinels' files from it. Raises OSError."""
     root = Path(directory)
-    if not exists(str(root / _BACKUP)):
+    if not exists(str(root / SENTINEL_BACKUP)):
         return
-    texts = json.loads(_read(root / _BACKUP))
+    texts = json.loads(_read(root / SENTINEL_BACKUP))
     # If cluster.json has changed, the start did succeed, and was killed before it could delete the backup.
     if texts.pop(LAST_START_FILE) == _read(root / LAST_START_FILE):
         for name, text in texts.items():
@@ -54,7 +54,7 @@ def restore_sentinels(directory: str) -> None:
 
 def discard_sentinel_backup(directory: str) -> None:
     """Delete the backup, so that the sentinels' present files are kept. Raises OSError."""
-    Path(directory, _BACKUP).unlink(missing_ok=True)
+    Path(directory, SENTINEL_BACKUP).unlink(missing_ok=True)
 
 
 def _read(path: Path) -> str:

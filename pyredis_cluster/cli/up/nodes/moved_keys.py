@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.node import LocalNode, Member
     from pyredis_cluster.server.server import Server
 
-_SET_ASIDE_FILE: Final = "moved-keys.aof"
+SET_ASIDE_FILE: Final = "moved-keys.aof"
 
 
 def protect_moved_keys(server: Server) -> None:
@@ -85,8 +85,8 @@ def _set_foreign_keys_aside(server: Server) -> None:
 def _set_aside(server: Server, keys: Sequence[DumpedKey]) -> None:
     """Add keys to the server's moved-keys.aof."""
     if keys:
-        content = encode_keys([*_read_keys(server, _SET_ASIDE_FILE), *keys])
-        server.disk.replace_content(server.config.in_directory(_SET_ASIDE_FILE), content)
+        content = encode_keys([*_read_keys(server, SET_ASIDE_FILE), *keys])
+        server.disk.replace_content(server.config.in_directory(SET_ASIDE_FILE), content)
 
 
 def _read_keys(server: Server, name: str) -> list[DumpedKey]:
@@ -124,7 +124,7 @@ async def review_moved_keys(nodes: Sequence[Member]) -> list[str]:
 
 def _list_set_aside(node: LocalNode) -> set[Location]:
     """Return (database, key) for each key in the node's moved-keys.aof."""
-    return {(dumped.database, dumped.key) for dumped in _read_keys(node.server, _SET_ASIDE_FILE)}
+    return {(dumped.database, dumped.key) for dumped in _read_keys(node.server, SET_ASIDE_FILE)}
 
 
 def _find_missing(node: LocalNode, locations: set[Location]) -> set[Location]:
@@ -149,9 +149,9 @@ def _archive_missing_keys(node: LocalNode, missing: set[Location]) -> str:
         path = server.config.in_directory(f"dropped-keys-{time.time_ns() // 1_000_000}.aof")
         keys = [
             dumped
-            for dumped in _read_keys(server, _SET_ASIDE_FILE)
+            for dumped in _read_keys(server, SET_ASIDE_FILE)
             if (dumped.database, dumped.key) in missing
         ]
         server.disk.replace_content(path, encode_keys(keys))
-    server.disk.remove(server.config.in_directory(_SET_ASIDE_FILE))
+    server.disk.remove(server.config.in_directory(SET_ASIDE_FILE))
     return path

@@ -22,6 +22,7 @@ from pyredis_cluster.config.layers import select_lines
 from pyredis_cluster.deployment.configuration.directives import VERSION_DIRECTIVES
 from pyredis_cluster.deployment.own_addresses import select_own_addresses
 from pyredis_cluster.protocol.words import split_words
+from pyredis_cluster.version import title_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -136,4 +137,5 @@ def options_to_remember(options: UpOptions, host: str, config: Config) -> LastSt
         {name: config.text(name) for name in DATA_FILES},
         options.tls,
         options.monitoring,
+        title_of(config.version),
     )

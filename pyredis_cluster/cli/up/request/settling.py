@@ -32,6 +32,8 @@ from pyredis_cluster.cli.up.request.merging import (
     options_to_remember,
 )
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.server.storage.restore_guard import use_directory
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -62,8 +64,9 @@ def settle_options(request: UpRequest) -> Iterator[FinalOptions]:
     during the block; a temporary one is deleted afterwards. Raises UpError and OSError.
     """
     if (given_directory := request.options.directory) is not None:
-        undo_unfinished_load(given_directory)
-        restore_sentinels(given_directory)
+        with _excluding_restore(given_directory):
+            undo_unfinished_load(given_directory)
+            restore_sentinels(given_directory)
     chosen, not_loaded_notes = _drop_load_if_data_exists(request.options)
     last = read_last_start(chosen.directory)
     if last is None:
@@ -110,10 +113,25 @@ def _open_directory(given_directory: str | None) -> Iterator[str]:
     """Yield the absolute path of --dir, which is created if needed, or else a temporary directory."""
     if given_directory is not None:
         os.makedirs(given_directory, exist_ok=True)
-        yield os.path.abspath(given_directory)
+        with _excluding_restore(given_directory):
+            yield os.path.abspath(given_directory)
         return
     with scratch_directory() as directory:
         yield directory
+
+
+@contextlib.contextmanager
+def _excluding_restore(directory: str) -> Iterator[None]:
+    """Keep `restore` out of --dir during the block. Raises UpError if a restore has not finished there."""
+    try:
+        lock = use_directory(directory)
+    except StartError as error:
+        raise UpError(str(error)) from None
+    try:
+        yield
+    finally:
+        if lock is not None:
+            lock.close()
 
 
 def _add_certificates(options: UpOptions, directory: str) -> UpOptions:

@@ -1,0 +1,183 @@
+"""`restore` in the `dir` of a `Server`."""
+
+import re
+import shutil
+import stat
+import sys
+
+import pytest
+
+from pyredis_cluster import Server, StartError
+from pyredis_cluster.server.storage.directory_lock import DirectoryLock
+from tests.deployment.restore.folders import (
+    add_files,
+    find_kept_copy,
+    list_copies,
+    read_files,
+    read_keys,
+    rehearse,
+    restore,
+    serve,
+)
+from tests.support.program import wait_until
+
+pytestmark = pytest.mark.level(2)
+
+NOT_ON_WINDOWS = pytest.mark.skipif(sys.platform == "win32", reason="needs links or modes")
+
+
+def test_copies_are_listed_with_time_version_and_size(folder):
+    assert "has no safety copies" in restore(folder)
+    name = rehearse(folder)
+    heading, row, advice = restore(folder).splitlines()
+    assert heading.split() == ["COPY", "TIME", "VERSION", "SIZE"]
+    size = sum(map(len, read_files(folder / "safety-copies" / name).values()))
+    assert re.fullmatch(rf"{name} +\d{{4}}-\d\d-\d\d \d\d:\d\d:\d\d +Redis 7\.2 +{size}B", row)
+    assert "pyredis-cluster restore --dir" in advice
+
+
+@pytest.mark.level(1)
+def test_restore_brings_the_old_keys_back_and_can_be_undone(folder):
+    kept = find_kept_copy(restore(folder, rehearse(folder)))
+    assert read_keys(folder) == {"old"}
+    assert "Redis 8.6" in restore(folder)
+    restore(folder, kept)
+    assert read_keys(folder) == {"new"}
+
+
+def test_event_names_the_command(folder):
+    with serve(folder) as server:
+        server.restart(redis_version="7.4")
+        (copy,) = list_copies(folder)
+        assert re.search(rf"pyredis-cluster restore --dir \S+ {copy.name}", server.story)
+
+
+def test_second_restore_makes_no_further_copy(folder):
+    name = rehearse(folder)
+    restore(folder, name)
+    assert "To undo" not in restore(folder, name)
+    assert len(list_copies(folder)) == 2
+
+
+def test_files_of_the_user_stay(folder):
+    name = rehearse(folder)
+    mine = add_files(
+        folder,
+        *("redis.conf", "monday.rdb", "dump.rdb.bak", "temp-dump.rdb", "backups/dump.rdb", "7000/dump.rdb"),
+        *("appendonlydir.bak/appendonly.aof.manifest", "appendonlydir/appendonly.aof.manifest.bak"),
+    )
+    restore(folder, name)
+    assert read_files(folder) == mine | read_files(folder / "safety-copies" / name)
+
+
+def test_aof_that_was_begun_after_the_copy_is_removed(folder):
+    with serve(folder, appendonly="no") as server:
+        server.run("SET", "old", 1)
+        server.restart(redis_version="7.4")
+        server.run("CONFIG", "SET", "appendonly", "yes")
+        wait_until((folder / "appendonlydir" / "appendonly.aof.manifest").exists)
+    restore(folder, list_copies(folder)[0].name)
+    assert list(read_files(folder)) == ["dump.rdb"]
+
+
+def test_files_with_other_names_are_restored(folder):
+    names = {"dbfilename": "shop.rdb", "appendfilename": "shop.aof", "appenddirname": "journal"}
+    name = rehearse(folder, **names)
+    mine = add_files(folder, "dump.rdb", "appendonly.aof")
+    restore(folder, name)
+    assert read_files(folder) == mine | read_files(folder / "safety-copies" / name)
+
+
+@NOT_ON_WINDOWS
+def test_files_get_back_their_times_and_modes(folder):
+    copy = folder / "safety-copies" / rehearse(folder)
+    (copy / "dump.rdb").chmod(0o600)
+    restore(folder, copy)
+    assert stat.S_IMODE((folder / "dump.rdb").stat().st_mode) == 0o600
+    for name in read_files(copy):
+        assert (folder / name).stat().st_mtime_ns == (copy / name).stat().st_mtime_ns
+
+
+@NOT_ON_WINDOWS
+def test_copies_may_be_behind_a_link(folder, tmp_path):
+    other_disk = tmp_path / "disk"
+    foreign = add_files(other_disk, "dump.rdb", "appendonlydir/notes", "copies/photos/dump.rdb")
+    (folder / "safety-copies").symlink_to(other_disk / "copies")
+    restore(folder, rehearse(folder))
+    assert read_keys(folder) == {"old"}
+    assert foreign.items() <= read_files(other_disk).items()
+    assert "photos" not in restore(folder)
+
+
+@pytest.mark.parametrize("name", ["missing", "unfinished-x", "..", "."])
+def test_unknown_copy_is_refused_with_the_names_of_the_others(folder, name):
+    existing = rehearse(folder)
+    shutil.copytree(folder / "safety-copies" / existing, folder / "safety-copies" / "unfinished-x")
+    before = read_files(folder)
+    assert restore(folder, name, code=1).endswith(f"Its copies are:\n  {existing}\n")
+    assert read_files(folder) == before
+
+
+def test_wrong_directory_is_named(folder):
+    rehearse(folder)
+    assert "does not exist" in restore(folder / "missing", code=1)
+    assert "is not a directory" in restore(folder / "dump.rdb", code=1)
+    assert f"Did you mean --dir {folder}?" in restore(folder / "safety-copies")
+    assert "must not be empty" in restore("", code=2)
+
+
+def test_emptied_copy_is_refused(folder):
+    copy = folder / "safety-copies" / rehearse(folder)
+    for name in read_files(copy):
+        (copy / name).unlink()
+    assert "has no files of a node" in restore(folder, copy.name, code=1)
+    assert read_keys(folder) == {"new"}
+
+
+def test_changed_copy_is_restored_with_a_note(folder):
+    name = rehearse(folder)
+    (folder / "safety-copies" / name / "dump.rdb").unlink()
+    assert "were changed, deleted or given new times" in restore(folder, name)
+
+
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_restore_is_refused_until_the_server_has_ended(folder, end):
+    name = rehearse(folder)
+    with serve(folder) as server:
+        assert "is in use" in restore(folder, name, code=1)
+        assert len(list_copies(folder)) == 1
+        getattr(server, end)()
+        restore(folder, name)
+        server.start()
+        assert server.run("KEYS", "*") == [b"old"]
+
+
+def test_failed_start_does_not_keep_restore_out(folder):
+    name = rehearse(folder)
+    (folder / "dump.rdb").write_text("damaged")
+    with pytest.raises(StartError), serve(folder, appendonly="no"):
+        pass
+    restore(folder, name)
+
+
+def test_no_server_starts_while_restore_runs(folder):
+    rehearse(folder)
+    lock = DirectoryLock(str(folder), is_exclusive=True)
+    try:
+        with pytest.raises(StartError, match="restore` is running"), serve(folder):
+            pass
+    finally:
+        lock.close()
+
+
+def test_no_server_starts_on_or_loads_an_unfinished_restore(folder):
+    name = rehearse(folder)
+    add_files(folder, "restore-is-unfinished")
+    before = read_files(folder)
+    for server in (serve(folder), Server(load=folder)):
+        with pytest.raises(StartError, match=r"has not finished.*pyredis-cluster restore"), server:
+            pass
+    assert read_files(folder) == before
+    assert "has not finished" in restore(folder)
+    restore(folder, name)
+    assert read_keys(folder) == {"old"}
