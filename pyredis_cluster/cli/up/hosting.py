@@ -6,7 +6,8 @@ import asyncio
 import contextlib
 import tempfile
 from collections.abc import Callable, Coroutine, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.redis_server import run_loop
@@ -19,12 +20,14 @@ from pyredis_cluster.cli.up.directory.last_start import LastStart, read_last_sta
 from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
 from pyredis_cluster.cli.up.directory.saved_nodes import begin_first_start, end_first_start, find_saved_nodes
 from pyredis_cluster.cli.up.directory.sentinel_backup import back_up_sentinels, discard_sentinel_backup
+from pyredis_cluster.cli.up.directory.version_copy import VersionCopy, copy_directory, find_last_version
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, UpRequest, relocate_options
 from pyredis_cluster.cli.up.port_conflicts import check_ports
 from pyredis_cluster.cli.up.report import NodeReport, complain, format_json, format_table
 from pyredis_cluster.cli.up.request.notes import option_notes
 from pyredis_cluster.cli.up.request.settling import FinalOptions, settle_options
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.deployment.file_backup import describe_os_error
 from pyredis_cluster.deployment.saved_data.files import mark_old_aof
 from pyredis_cluster.deployment.shared_ports import SharedPorts
 from pyredis_cluster.printable import printable
@@ -61,12 +64,15 @@ class PreparedNodes:
     """Notes for the user about saved data that is replaced by that of another node."""
     port_notes: Sequence[str] = ()
     """Notes for the user about ports that other programs use, too."""
+    version_copy: VersionCopy | None = None
+    """The safety copy that was made because the version differs from that of the last start."""
 
     @property
     def load_notes(self) -> list[str]:
         """Notes on the files that were loaded, skipped or replaced, and on the keys that were dropped."""
         loaded = [self.fleet.load_summary] if self.fleet.load_summary else self.not_loaded_notes
-        return [*loaded, *self.replaced_notes, *self.fleet.dropped_notes]
+        copied = [self.version_copy.describe()] if self.version_copy else []
+        return [*loaded, *copied, *self.replaced_notes, *self.fleet.dropped_notes]
 
     @property
     def present_options(self) -> UpOptions:
@@ -96,7 +102,13 @@ class PreparedNodes:
     def format_json(self, reports: Sequence[NodeReport], problems: Sequence[str], page_url: str) -> str:
         """Return the line that `up --json` prints."""
         return format_json(
-            self.present_options, reports, page_url, problems, self.load_notes, self.fleet.control_url
+            self.present_options,
+            reports,
+            page_url,
+            problems,
+            self.load_notes,
+            self.fleet.control_url,
+            safety_copy=str(self.version_copy.path) if self.version_copy else "",
         )
 
     async def start(self) -> None:
@@ -119,7 +131,8 @@ class PreparedNodes:
             failure = _add_disk_error(failure, self.directory)
             await self.end()
             explanation = _explain_failed_start(failure, self.options, self.directory)
-            raise UpError("\n".join([explanation, *self.replaced_notes]))
+            copied = [self.version_copy.describe_after_failure()] if self.version_copy else []
+            raise UpError("\n".join([explanation, *copied, *self.replaced_notes]))
         if not self.fleet.is_stopped:
             finish_load(self.directory)
             save_last_start(self.options.directory, self.options_to_save)
@@ -152,7 +165,7 @@ def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None
     try:
         with (
             settle_options(request) as final,
-            _prepare_files(final) as (plans, left_out_notes),
+            _prepare_files(final) as (plans, left_out_notes, version_copy),
             contextlib.closing(SharedPorts()) as shared_ports,
         ):
             options = final.options
@@ -174,6 +187,7 @@ def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None
                     final.not_loaded_notes,
                     replaced_notes,
                     [f"{conflict} `--port auto` avoids such ports." for conflict in conflicts],
+                    version_copy,
                 )
                 return use(nodes)
 
@@ -181,31 +195,45 @@ def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None
     except UpError as error:
         complain(str(error))
     except OSError as error:
-        complain(_describe_os_error(error))
+        complain(describe_os_error(error))
     return 1
 
 
 @contextlib.contextmanager
-def _prepare_files(final: FinalOptions) -> Iterator[tuple[list[NodePlan], list[str]]]:
+def _prepare_files(final: FinalOptions) -> Iterator[tuple[list[NodePlan], list[str], VersionCopy | None]]:
     """Create the nodes' directories, or update those of an earlier start.
 
-    Yield a `NodePlan` for each node to start, and a note for each node that is not started because its
-    directory was deleted.
+    Yield a `NodePlan` for each node to start, a note for each node that is not started because its directory
+    was deleted, and the safety copy if the version changes.
     """
     options, directory, last = final.options, final.directory, final.last_start
     if last is None:
         plans = create_node_directories(options, directory)
         begin_first_start(directory, plans, final.config.text("cluster-config-file"))
-        yield plans, []
+        yield plans, [], None
         return
     ports, left_out_notes = find_saved_nodes(options, directory, final.config)
     plans = create_node_directories(options, directory, ports)
     with advising_versions(plans), contextlib.ExitStack() as stack:
+        version_copy = _copy_if_version_changes(final, last, plans)
         if final.options_to_save != last:
             # The new options are written to the sentinels' files. Undo that if the start fails.
             stack.enter_context(back_up_sentinels(directory, plans))
         _update_files(last, options, plans)
-        yield plans, left_out_notes
+        yield plans, left_out_notes, version_copy
+
+
+def _copy_if_version_changes(
+    final: FinalOptions, last: LastStart, plans: Sequence[NodePlan]
+) -> VersionCopy | None:
+    """Make a safety copy if the nodes get another version than at the `last` start. Raises UpError."""
+    old_version = find_last_version(last, final.options)
+    new_version = final.options_to_save.version
+    if new_version == old_version:
+        return None
+    check_ports(final.options, plans)  # The files of running nodes would not give a whole copy.
+    path = copy_directory(Path(final.directory), plans, replace(last, version=old_version))
+    return VersionCopy(path, old_version, new_version)
 
 
 def _keep_newest_data(options: UpOptions, plans: Sequence[NodePlan]) -> list[str]:
@@ -282,14 +310,8 @@ async def _start_fleet(fleet: Fleet) -> str:
     if isinstance(error, (UpError, StartError, RuntimeError)):
         return str(error) or "The nodes cannot be started."
     if isinstance(error, OSError):
-        return _describe_os_error(error)
+        return describe_os_error(error)
     raise error
-
-
-def _describe_os_error(error: OSError) -> str:
-    if error.filename:
-        return f"{error.filename}: {error.strerror}"
-    return error.strerror or str(error)
 
 
 def _add_disk_error(failure: str, directory: str) -> str:

@@ -125,6 +125,7 @@ def format_json(
     problems: Sequence[str] = (),
     load_notes: Sequence[str] = (),
     control_url: str = "",
+    safety_copy: str = "",
 ) -> str:
     """Return the line of JSON that `up --json` prints after the start.
 
@@ -177,6 +178,8 @@ def format_json(
         result["web"] = web
     if load_notes:
         result["load"] = " ".join(load_notes)
+    if safety_copy:
+        result["safety_copy"] = safety_copy
     return json.dumps(result | {"directory": options.directory, "ready": not problems, "problems": problems})
 
 
