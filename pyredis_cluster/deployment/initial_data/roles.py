@@ -8,7 +8,7 @@ from itertools import combinations
 from pathlib import Path
 
 from pyredis_cluster.deployment.initial_data.files import ambiguity_error
-from pyredis_cluster.deployment.saved_data.cluster_roles import SavedCluster
+from pyredis_cluster.deployment.saved_data.cluster_roles import SavedCluster, find_copying_nodes
 from pyredis_cluster.deployment.saved_data.conf_files import Monitor, NodeLine, NodesConf
 from pyredis_cluster.deployment.saved_data.progress import find_newer_snapshot
 from pyredis_cluster.deployment.saved_data.replication_roles import (
@@ -43,7 +43,12 @@ def choose_servers(
     cluster = SavedCluster(servers)
     others = [server for server in servers if server not in cluster.nodes]
     if any(server.data_files for server in cluster.nodes):
-        _use_newest_dumps(cluster.find_shards(), skip_reasons)
+        orphaned = _find_shards_without_nodes_conf(servers)
+        _use_newest_dumps(cluster.find_shards() | orphaned, skip_reasons)
+        for primary, replicas in orphaned.items():
+            if primary.data_files:
+                _replace_replicas(cluster, primary, replicas)
+                others.remove(primary)
         return _choose_in_cluster(root, cluster) | {server: Role() for server in others if server.data_files}
     record = others[0].up_record
     if record is None or len({server.folder.parent for server in others}) > 1:
@@ -52,6 +57,23 @@ def choose_servers(
     _use_newest_dumps(shards, skip_reasons)
     # The servers of `up` are one shard. If the files name several primaries, the first one counts.
     return _choose_outside_cluster(root, others, list(shards)[:1])
+
+
+def _find_shards_without_nodes_conf(servers: Sequence[SavedServer]) -> Shards:
+    """Return the shards of `up` whose primary has lost its nodes.conf."""
+    nodes_of_up = [server for server in servers if server.up_record is not None]
+    shards: Shards = {}
+    # A port identifies a node only within one directory.
+    for directory in dict.fromkeys(node.folder.parent for node in nodes_of_up):
+        shards |= find_copying_nodes([node for node in nodes_of_up if node.folder.parent == directory])
+    return {primary: replicas for primary, replicas in shards.items() if primary.nodes_conf is None}
+
+
+def _replace_replicas(cluster: SavedCluster, primary: SavedServer, replicas: Sequence[SavedServer]) -> None:
+    """Use the primary's data instead of its replicas' data, with the slots that a replica's file gives."""
+    cluster.nodes[primary] = cluster.nodes[replicas[0]]
+    for replica in replicas:
+        del cluster.nodes[replica]
 
 
 def _use_newest_dumps(shards: Shards, skip_reasons: dict[Path, str]) -> None:

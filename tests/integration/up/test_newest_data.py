@@ -198,6 +198,30 @@ def test_primary_without_its_id_does_not_empty_its_replica(nodes):
     assert list_keys(primary) == list_keys(replica) == {"key"}
 
 
+@with_and_without_aof
+@pytest.mark.parametrize("newest", ["primary", "replica"])
+def test_load_chooses_the_same_data_as_up_if_a_primary_has_lost_its_nodes_conf(nodes, aof, newest):
+    nodes.up("--port", "auto", "--primaries", "1", "--appendonly", aof)
+    primary, replica = nodes.ports
+    write("deleted", primary, replica)
+    ask(primary, "SAVE")
+    if newest == "primary":
+        nodes.run("node", "stop", replica)
+    ask(primary, "DEL", "deleted")
+    if newest == "primary":
+        write("key", primary)
+    else:
+        write("key", primary, replica)
+        nodes.run("node", "kill", primary)
+    nodes.run("down")
+    (nodes.directory / str(primary) / "nodes.conf").unlink()
+
+    with Server(load=nodes.directory) as server:
+        assert list_keys(server.port) == {"key"}
+    nodes.run("up", "--detach", "--dir", "data", code=3)
+    assert list_keys(primary) == {"key"}
+
+
 def test_primary_without_its_id_is_not_called_primary_or_stopped(nodes):
     primary, _ = lose_id_of_primary(nodes)
     assert "It has a new id" in nodes.run("node", "start", primary)
