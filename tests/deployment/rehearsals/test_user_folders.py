@@ -16,6 +16,7 @@ from pyredis_cluster.cli.commands import run_subcommand
 from tests.deployment.drivers import RefusedError, ask, version_arguments
 from tests.support.detached import DetachedUp
 from tests.support.program import wait_until
+from tests.support.seed import SEED
 from tests.support.wire import ConnectionClosedError
 
 pytestmark = pytest.mark.level(2)
@@ -44,7 +45,7 @@ class Rehearsal:
     """Draws the steps. Those that harm the saved keys by themselves come only after a changed start."""
 
     def __init__(self, seed):
-        self.random = random.Random(seed)
+        self.random = random.Random(f"{SEED} {seed}")
         self.steps = []
         self.has_changed = False
         self.messages = ""
