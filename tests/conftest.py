@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 import pytest
 
+from tests.support import by_server
 from tests.support.installed import put_tools_on_path
 from tests.support.lacking import Lacking
 from tests.support.levels import Levels, add_options
@@ -39,14 +40,16 @@ os.environ.pop("PYREDIS_CLUSTER_SERVER_VERSION", None)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the options that choose a level."""
+    """Add the options that choose a level or servers."""
     add_options(parser)
+    by_server.add_options(parser)
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
     """Select the tests of a level, and report real servers and tools that are missing."""
     config.pluginmanager.register(Levels(config))
+    config.pluginmanager.register(by_server)
     config.pluginmanager.register(Lacking(is_strict=os.environ.get("PYREDIS_TEST_STRICT") == "1"))
 
 

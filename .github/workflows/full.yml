@@ -1,4 +1,5 @@
 # For whoever hosts the project on GitHub: each part of `.ci/full`, once a week.
+# The part `hour` only selects from these. It is the check before a release, which release.yml runs.
 name: Full checks
 
 on:

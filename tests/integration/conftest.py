@@ -7,10 +7,10 @@ Some scenarios take long and hardly depend on the version. By default, they only
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
 
 import pytest
 
+from tests.support.by_server import list_parameter_words
 from tests.support.project import new_project
 from tests.support.servers import REDIS_6_2, REDIS_7_0, VALKEY_8_0, VALKEY_9_1, find_real_servers
 
@@ -55,15 +55,6 @@ def project(tmp_path, monkeypatch):
         yield made
 
 
-def _words(value: object) -> Iterator[str]:
-    """All strings in a test's parameter, such as the names of servers, also within tuples and lists."""
-    if isinstance(value, str):
-        yield value
-    elif isinstance(value, list | tuple):
-        for each in value:
-            yield from _words(each)
-
-
 def _is_left_out(item: pytest.Item) -> bool:
     if not isinstance(item, pytest.Function):
         return False
@@ -71,8 +62,7 @@ def _is_left_out(item: pytest.Item) -> bool:
         return True
     if item.originalname not in _ONE_IS_ENOUGH and item.path.name not in _ONE_IS_ENOUGH_FILES:
         return False
-    parameters = item.callspec.params if hasattr(item, "callspec") else {}
-    return any(word in _OTHERS for value in parameters.values() for word in _words(value))
+    return not _OTHERS.isdisjoint(list_parameter_words(item))
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

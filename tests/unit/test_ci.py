@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -13,7 +14,7 @@ from pyredis_cluster.deployment.ports import PortReservation
 from tests.clients.driver.parts import Parts
 from tests.clients.driver.processes import place
 from tests.clients.driver.program import HangError, ProgramError, WrongError
-from tests.support import lacking
+from tests.support import by_server, lacking
 
 pytest_plugins = "pytester"
 
@@ -32,11 +33,26 @@ def fail_once(name):
 def test_timing(): fail_once("late")
 def test_chaos(): fail_once("lost")
 """
+VERSIONED = """
+import pytest
+@pytest.mark.parametrize("pair", [("ours-8.0", "redis-8.0"), ("ours", "valkey-8.0")], ids=["redis", "valkey"])
+def test_pair(pair): pass
+def test_plain(): "Starts REDIS_8_8."
+"""
+PRINTING_SETUP = """
+set -euo pipefail
+root=. python=fake_python
+fake_python() { echo "Python 3.11.2"; }
+step() { printf '\\n%s =' "$1"; (bash() { printf ' %s' "$@"; }; "${@:2}") || true; }
+within() { printf ' %s' "${@:2}"; }
+"""
+"""Replaces `.ci/setup.sh`, so that `.ci/full` prints a line with the commands of each step."""
 TESTS = Path(__file__).parents[1]
+needs_linux = pytest.mark.skipif(not Path("/proc/self").exists(), reason="CI needs /proc of Linux")
 
 
 @pytest.mark.level(2)
-@pytest.mark.skipif(not Path("/proc/self").exists(), reason="CI needs /proc of Linux")
+@needs_linux
 @pytest.mark.parametrize(
     ("selected", "code", "said"),
     [
@@ -60,7 +76,7 @@ def test_only_marked_tests_are_repeated(selected: str, code: int, said: str, tmp
     assert said in result.stdout.splitlines()
 
 
-@pytest.mark.skipif(not Path("/proc/self").exists(), reason="CI needs /proc of Linux")
+@needs_linux
 def test_the_output_ends_with_the_errors_of_failed_steps(tmp_path: Path) -> None:
     script = """
     . "$0"; work=$1
@@ -73,6 +89,85 @@ def test_the_output_ends_with_the_errors_of_failed_steps(tmp_path: Path) -> None
     report = result.stdout.partition("the end")[2].splitlines()
     assert (result.returncode, report[-2:]) == (1, ["early", "hidden"]), result
     assert {"FAILED test_it", "50", "100", "went on"}.intersection(report) == {"FAILED test_it", "100"}
+
+
+def run_full(folder: Path, *words: str, setup: str = PRINTING_SETUP) -> subprocess.CompletedProcess[str]:
+    shutil.copytree(TESTS.parent / ".ci", folder, dirs_exist_ok=True)
+    (folder / "setup.sh").write_text(setup)
+    return subprocess.run(["bash", folder / "full", *words], cwd=folder, capture_output=True, text=True)
+
+
+def list_steps(folder: Path, *words: str) -> dict[str, str]:
+    """Return the commands of `.ci/full` by the title of their step."""
+    result = run_full(folder, *words)
+    assert (result.returncode, result.stderr) == (0, "")
+    return dict(line.split(" = ") for line in result.stdout.strip().splitlines())
+
+
+@needs_linux
+def test_the_hour_has_six_steps_and_leaves_out_the_comparisons(tmp_path: Path) -> None:
+    steps = list_steps(tmp_path, "hour")
+    names = ["long", "redis-suite", "valkey-suite", "sequences", "rehearsals", "repairs"]
+    assert list(steps) == [f"hour: {name}" for name in names]
+    for path in ("conformance", "integration", "deployment/sequences", "deployment/rehearsals", "repairs"):
+        assert f"--ignore=tests/{path}" in steps["hour: long"].split()
+
+
+@needs_linux
+def test_a_whole_part_replaces_its_step_of_the_hour(tmp_path: Path) -> None:
+    steps = list_steps(tmp_path, "hour", "sequences", "long")
+    assert steps.keys().isdisjoint({"hour: sequences", "hour: long"})
+    assert "PYREDIS_TEST_SEQUENCES=400" in steps["sequences"]
+    assert "--ignore=tests/integration" not in steps["long"]
+
+
+@needs_linux
+def test_all_parts_run_once_and_without_the_hour_by_default(tmp_path: Path) -> None:
+    titles = run_full(tmp_path, setup='root=.; step() { echo "$1"; }').stdout.splitlines()
+    assert {"long", "versions", "repairs"} < set(titles)
+    assert len(titles) == len(set(titles))
+    assert not any("hour" in title for title in titles)
+
+
+@needs_linux
+def test_long_leaves_the_comparisons_to_versions_only_with_all_servers(tmp_path: Path) -> None:
+    steps = list_steps(tmp_path, "long", "versions")
+    assert "install-servers --all" in steps["versions"]
+    assert "--server" not in steps["versions"]
+    assert "--ignore=tests/integration" in steps["long"]
+
+    steps = list_steps(tmp_path, "long", "versions", "redis-8.0", "valkey-9.1")
+    assert "install-servers redis-8.0 valkey-9.1" in steps["versions"]
+    assert "--server=redis-8.0 --server=valkey-9.1" in steps["versions"]
+    assert "--ignore=tests/integration" not in steps["long"]
+
+
+@needs_linux
+@pytest.mark.parametrize("words", ["versions redis-9.9", "hour redis-8.8", "huor"])
+def test_a_wrong_name_is_refused_with_the_right_ones(words: str, tmp_path: Path) -> None:
+    result = run_full(tmp_path, *words.split())
+    assert (result.returncode, result.stdout) == (2, "")
+    assert {"hour", "long", "redis-6.2", "valkey-8.1"} < set(result.stderr.split())
+
+
+@pytest.mark.level(2)
+@pytest.mark.parametrize(
+    ("server", "tests"),
+    [
+        ("redis-8.0", ["test_pair[redis]", "test_plain"]),
+        ("valkey-8.0", ["test_pair[valkey]", "test_plain"]),
+        ("redis-7.2", ["test_pair[valkey]", "test_plain"]),
+        ("redis-8.8", ["test_plain"]),
+        ("redis-6.2", []),
+    ],
+)
+def test_a_server_selects_the_tests_that_name_it(
+    server: str, tests: list[str], pytester: pytest.Pytester
+) -> None:
+    pytester.makeconftest(f"from {by_server.__name__} import *; pytest_addoption = add_options")
+    pytester.makepyfile(test_it=VERSIONED)
+    passed, _, _ = pytester.inline_run("-p", "no:asyncio", f"--server={server}").listoutcomes()
+    assert [report.head_line for report in passed] == tests
 
 
 def test_no_test_with_the_seed_of_the_run_may_be_repeated() -> None:
