@@ -391,7 +391,7 @@ def import_command(
         source = parse_address(cluster_from)
         if source is None:
             raise UsageError(
-                "[ERR] Invalid --cluster-from host. You need to pass a valid address (ie. 120.0.0.1:7000)."
+                "[ERR] Invalid --cluster-from host. You need to pass a valid address (ie. 127.0.0.1:7000)."
             )
         password = ask_password() if cluster_from_askpass else cluster_from_pass
         request = ImportRequest(

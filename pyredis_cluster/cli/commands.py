@@ -370,7 +370,9 @@ def _enable_tls_for_rediss_url(
 
 
 @program.command()
-@click.argument("address", nargs=-1, metavar="[HOST:PORT | URL | NAME]", callback=_enable_tls_for_rediss_url)
+@click.argument(
+    "address", nargs=-1, metavar="[HOST:PORT | PORT | URL | NAME]", callback=_enable_tls_for_rediss_url
+)
 @_name_option
 @_directory_option
 @click.option("--watch", is_flag=True, help="Keep refreshing until you press q or Ctrl-C.")
@@ -408,9 +410,10 @@ def status(
 ) -> int:
     """Show a cluster's nodes, slots and replication lag.
 
-    Pass the address or redis:// URL of any node or sentinel, or the name of a detached deployment. By
-    default, `status` checks the deployment that you started from this directory with `up`. If there is none,
-    it connects to 127.0.0.1:7000. The exit code is 1 if there are problems, or if it is not running.
+    Pass the address or redis:// URL of any node or sentinel, its port if it runs on this machine, or the name
+    of a detached deployment. By default, `status` checks the deployment that you started from this directory
+    with `up`. If there is none, it connects to 127.0.0.1:7000. The exit code is 1 if there are problems, or
+    if it is not running.
     """
     from pyredis_cluster.admin.errors import UsageError
     from pyredis_cluster.admin.link import Credentials

@@ -20,7 +20,7 @@ from pyredis_cluster.cli.up.background.messages import (
 )
 from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_running
 from pyredis_cluster.cli.up.background.state_directory import StateDirectory, is_valid_name
-from pyredis_cluster.cli.up.background.view import View, look_at
+from pyredis_cluster.cli.up.background.view import View, look_at, look_at_all
 from pyredis_cluster.cli.up.request.arguments import FIRST_PORT
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.cli.urls import split_url
@@ -30,7 +30,7 @@ _DEFAULT_URL_PORT = 6379
 _HOST_OR_PORT = re.compile(r"localhost|[\d.]+")
 """Matches a host without a port, or a port without a host.
 
-Such a word is treated as an incomplete address, except if a running cluster has that name.
+Such a word is read as an address, except if a running cluster has that name.
 """
 
 
@@ -45,8 +45,8 @@ class Target(NamedTuple):
 def find_node(words: Sequence[str], given: Credentials) -> Target:
     """Return the address and credentials of the node that the command-line arguments `words` refer to.
 
-    They may be an address, a URL, or the name of a detached cluster. Without arguments, the node belongs to
-    the `up` of the current directory, or else it is 127.0.0.1:7000. A password or TLS options in
+    They may be an address, a port, a URL, or the name of a detached cluster. Without arguments, the node
+    belongs to the `up` of the current directory, or else it is 127.0.0.1:7000. A password or TLS options in
     `given` override those of a URL or a detached cluster. Raises UsageError and UpError.
     """
     if len(words) == 1 and "://" in words[0]:
@@ -58,7 +58,20 @@ def find_node(words: Sequence[str], given: Credentials) -> Target:
     with contextlib.suppress(UpError, OSError):
         if len(words) <= 1 and (view := _find_default_deployment("".join(words))) is not None:
             return _target_of(view, given)
+    if len(words) == 1 and words[0].isdecimal():
+        return _find_by_port(words[0], given)
     return Target(address_of(words or [f"127.0.0.1:{FIRST_PORT}"]), given)
+
+
+def _find_by_port(port: str, given: Credentials) -> Target:
+    """Return the one running deployment that has a node on `port`, or else that port of 127.0.0.1."""
+    address = address_of(["127.0.0.1", port])
+    with contextlib.suppress(UpError, OSError):
+        views = look_at_all().values()
+        owners = [view for view in views if any(node.port == address.port for node in view.nodes)]
+        if len(owners) == 1:
+            return _target_of(owners[0], given)
+    return Target(address, given)
 
 
 def find_detached_node(selector: ClusterSelector, given: Credentials) -> Target:

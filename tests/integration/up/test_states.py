@@ -106,6 +106,12 @@ def test_commands_tell_the_present_state(project, shape, state):
     assert not any(map(listens, ports_of(started)))
 
 
+def test_status_finds_a_deployment_and_its_password_by_the_port_of_any_node(project):
+    started = project.json(f"up -d --port {project.port} --name shop {SHAPES['sentinels']}")
+    for port in (started["nodes"][1]["port"], started["sentinels"][0]["port"]):
+        assert ports_of(project.json(f"status {port}")) == ports_of(started)
+
+
 def test_a_second_checkout_neither_gets_nor_stops_the_server_of_the_first(project, tmp_path):
     up = f"up -d --standalone --port {project.port} --name server --dir data"
     project.run(up)

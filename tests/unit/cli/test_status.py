@@ -13,7 +13,7 @@ import threading
 import pytest
 from rich.console import Console
 
-from pyredis_cluster import Cluster
+from pyredis_cluster import Cluster, Server
 from pyredis_cluster.cli import keys, status
 from pyredis_cluster.cli.commands import run_subcommand
 from pyredis_cluster.cli.main import main
@@ -179,12 +179,18 @@ def test_cluster_call_prints_a_wrongtype_error_without_an_extra_prefix(
         assert f"{host}:{port}: WRONGTYPE Operation against" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("word", ["127.0.0.1", "localhost", "7000", "no/name"])
+@pytest.mark.parametrize("word", ["127.0.0.1", "localhost", "0", "70000", "no/name"])
 def test_status_exits_with_2_for_an_argument_that_is_not_a_host_and_port(
     capsys: pytest.CaptureFixture[str], word: str
 ) -> None:
     assert run_subcommand(["status", word]) == 2
-    assert "you need to pass either a valid address" in capsys.readouterr().err
+    assert "you need to pass either a valid address (ie. 127.0.0.1:7000)" in capsys.readouterr().err
+
+
+def test_status_accepts_a_bare_port(capsys: pytest.CaptureFixture[str]) -> None:
+    with Server() as server:
+        assert run_subcommand(["status", str(server.port), "--json"]) == 0
+        assert json.loads(capsys.readouterr().out)["asked"] == f"127.0.0.1:{server.port}"
 
 
 @pytest.mark.skipif(os.name != "posix", reason="needs a pseudo-terminal")
