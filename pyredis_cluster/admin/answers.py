@@ -95,6 +95,11 @@ class Answers:
         return Address(self.text("master_host"), self.number("master_port"), 0) if is_replica else None
 
     @property
+    def has_link(self) -> bool:
+        """Whether the server is a replica whose link to its primary is up."""
+        return self.text("master_link_status") == "up"
+
+    @property
     def replica_addresses(self) -> list[Address]:
         """The addresses of the replicas that are connected to the server."""
         return [Address(each["ip"], int(each["port"]), 0) for each in self.records("slave").values()]

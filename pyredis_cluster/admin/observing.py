@@ -16,6 +16,7 @@ from pyredis_cluster.admin.roster import Roster
 from pyredis_cluster.admin.sentinel_status import SentinelStatus, ask_groups
 from pyredis_cluster.admin.status import Member, Status
 from pyredis_cluster.admin.status_report import find_problems
+from pyredis_cluster.admin.strangers import StrangerError, is_other_node, is_other_primary, is_other_replica
 from pyredis_cluster.admin.surveying import belief_of
 from pyredis_cluster.admin.topology import Node
 from pyredis_cluster.diagnosis.letters import number_nodes
@@ -91,24 +92,43 @@ class Observer:
     def _look_from(self, address: Address) -> Status:
         answers = self._query(address)
         is_cluster = bool(answers.nodes)
-        nodes = list(answers.nodes)
-        if not is_cluster:
-            address, nodes = self._group_around(address, answers)
-        members = self._ask_all([Member(_reached(node, address) if is_cluster else node) for node in nodes])
+        if is_cluster:
+            members = self._ask_cluster(address, answers.nodes)
+        else:
+            address, members = self._ask_group(address, answers)
         seen_from = _best_view(members)
         if is_cluster and seen_from is not None and not seen_from.node.is_myself:
             # The node that was asked is cut off from the others, so show the state that most nodes agree on.
             address = seen_from.node.address
             assert seen_from.answers is not None
-            members = self._ask_all(
-                [Member(_reached(replace(node), address)) for node in seen_from.answers.nodes]
-            )
-        self._known = [member.node.address for member in members]
+            members = self._ask_cluster(address, seen_from.answers.nodes)
+        self._known = [each.node.address for each in members if not isinstance(each.error, StrangerError)]
         status = Status(address, members, is_cluster)
         number_nodes(self._letters, [(each.node.node_id, belief_of(each.node)) for each in members])
         status.letters = dict(self._letters)
         status.problems = find_problems(status)
         return status
+
+    def _ask_cluster(self, address: Address, nodes: Iterable[Node]) -> list[Member]:
+        """Ask the `nodes` that the cluster node at `address` has listed."""
+        members = self._ask_all([Member(_reached(replace(node), address)) for node in nodes])
+        for member in members:
+            if member.answers is not None and is_other_node(member.node, member.answers):
+                member.fail(StrangerError())
+        return members
+
+    def _ask_group(self, address: Address, answers: Answers) -> tuple[Address, list[Member]]:
+        """Ask the primary and replicas of the non-cluster server at `address`; see `_group_around`."""
+        viewer, members = self._group_around(address, answers)
+        self._ask_all([member for member in members if member.error is None])
+        answers_by_id = {member.node.node_id: member.answers for member in members}
+        for member in members:
+            primary = answers_by_id.get(member.node.primary_id or "")
+            if primary is None or member.answers is None:
+                continue
+            if member.node.address in primary.replica_addresses and is_other_replica(primary, member.answers):
+                member.fail(StrangerError())
+        return viewer, members
 
     def _look_at_group(self, roster: Roster) -> Status:
         """Ask each server and sentinel of a deployment, and the other replicas that these servers list."""
@@ -142,7 +162,7 @@ class Observer:
         try:
             member.answers = self.ask(address)
         except AdminError as error:
-            member.answers, member.failure, member.error = None, error.cause, error
+            member.fail(error)
 
     def ask(self, address: Address) -> Answers:
         """Query one node. Threads may ask different nodes at once.
@@ -164,7 +184,7 @@ class Observer:
             self._links.pop(address).close()
             raise
 
-    def _group_around(self, address: Address, answers: Answers) -> tuple[Address, list[Node]]:
+    def _group_around(self, address: Address, answers: Answers) -> tuple[Address, list[Member]]:
         """Find the primary and replicas of the non-cluster server at `address`, using INFO.
 
         Returns the primary's address, or `address` if the primary cannot be asked, and a list of the primary
@@ -176,13 +196,15 @@ class Observer:
         visited = {top}
         replicas = _replicas(top, answers.replica_addresses)
         while (primary := answers.primary_address) is not None and primary not in visited:
-            is_linked = answers.text("master_link_status") == "up"
+            is_linked = answers.has_link
             try:
-                answers = self._query(primary)
-            except (UnreachableError, ReplyError):
+                answers = self._query_primary(primary, answers)
+            except (UnreachableError, ReplyError, StrangerError) as error:
+                unasked = Member(_server(primary, None))
+                unasked.fail(error)
                 listed = {str(each) for each in (primary, *replicas)}
                 others = [each for each in dict.fromkeys([top, *self._known]) if str(each) not in listed]
-                return address, [_server(primary, None), *_replicas(primary, others), *replicas]
+                return address, [unasked, *map(Member, _replicas(primary, others) + replicas)]
             siblings = answers.replica_addresses
             # A primary does not list a replica that cannot connect. Others may announce another address.
             if not is_linked and top.port not in [each.port for each in siblings]:
@@ -190,7 +212,15 @@ class Observer:
             replicas += _replicas(primary, siblings)
             top = primary
             visited.add(top)
-        return top, [_server(top, None), *[each for each in replicas if each.address != top]]
+        nodes = [_server(top, None), *[each for each in replicas if each.address != top]]
+        return top, [Member(node) for node in nodes]
+
+    def _query_primary(self, address: Address, replica: Answers) -> Answers:
+        """Query the primary of `replica`. Raises UnreachableError, ReplyError, StrangerError, AdminError."""
+        answers = self._query(address)
+        if is_other_primary(replica, answers):
+            raise StrangerError
+        return answers
 
 
 def _replicas(primary: Address, addresses: Iterable[Address]) -> list[Node]:
@@ -206,8 +236,7 @@ def _find_lagging(members: Iterable[Member]) -> list[Member]:
     return [
         member
         for member, answers in answered
-        if answers.text("master_link_status") == "up"
-        and answers.number("slave_repl_offset") < newest[answers.text("master_replid")]
+        if answers.has_link and answers.number("slave_repl_offset") < newest[answers.text("master_replid")]
     ]
 
 

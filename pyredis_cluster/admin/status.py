@@ -16,7 +16,7 @@ from pyredis_cluster.diagnosis.lag import Lag as Lag
 from pyredis_cluster.diagnosis.outlook import Outlook
 from pyredis_cluster.diagnosis.problems import state_word
 from pyredis_cluster.diagnosis.reason import Reason
-from pyredis_cluster.diagnosis.reasons import reasons
+from pyredis_cluster.diagnosis.reasons import not_asked, reasons
 from pyredis_cluster.diagnosis.survey import Facts, Survey, lag_between
 from pyredis_cluster.diagnosis.wording import shown_bytes as shown_bytes
 from pyredis_cluster.diagnosis.wording import some_ranges
@@ -32,6 +32,10 @@ class Member:
     answers: Answers | None = None
     failure: str = ""
     error: AdminError | None = None
+
+    def fail(self, error: AdminError) -> None:
+        """Record why the node could not be queried."""
+        self.answers, self.failure, self.error = None, error.cause, error
 
     @property
     def slots(self) -> list[tuple[int, int]]:
@@ -88,13 +92,19 @@ class Status:
     @cached_property
     def reason(self) -> Reason:
         """The most important reason for the state."""
-        if not self.is_cluster and not any(node.is_up or node.is_listening for node in self.survey.nodes):
-            return Reason("no-answer", "bad", "No server answers.")
-        if not self.sentinels:
-            return reasons(self.survey)[0]
-        if all(sentinel.answers is None for sentinel in self.sentinels):
-            return Reason("no-sentinel", "bad", "No sentinel answers, so nothing can replace the primary.")
-        return reasons(Survey([member.facts for member in self.members + self.sentinels]))[0]
+        reason = self._find_reason_with_sentinels() if self.sentinels else reasons(self.survey)[0]
+        has_server = any(node.is_up or node.is_listening for node in self.survey.nodes)
+        if self.is_cluster or has_server or reason.code == "not-asked":
+            return reason
+        return Reason("no-answer", "bad", "No server answers.")
+
+    def _find_reason_with_sentinels(self) -> Reason:
+        sentinels = [sentinel.facts for sentinel in self.sentinels]
+        if any(sentinel.is_up for sentinel in sentinels):
+            return reasons(Survey(self.survey.nodes + sentinels))[0]
+        if running := next((sentinel for sentinel in sentinels if sentinel.is_listening), None):
+            return not_asked(running)
+        return Reason("no-sentinel", "bad", "No sentinel answers, so nothing can replace the primary.")
 
     def state_of(self, member: Member) -> str:
         """What is wrong with a node, such as `out of memory` or `failed`; empty if nothing is."""

@@ -43,6 +43,7 @@ def belief_of(node: Node, now_ms: int = 0) -> Belief:
         max(now_ms - node.ping_sent_ms, 1) if node.ping_sent_ms else int(not node.is_linked),
         "nofailover" not in node.flags,
         node.address.bus_port,
+        is_linked=node.is_linked,
     )
 
 
@@ -88,7 +89,7 @@ def _title(answers: Answers) -> str:
 
 
 def _link(answers: Answers) -> Link:
-    is_up = answers.text("master_link_status") == "up"
+    is_up = answers.has_link
     silent = answers.text("master_last_io_seconds_ago" if is_up else "master_link_down_since_seconds")
     silent_s = int(silent) if silent.isdecimal() else 0 if is_up else None
     return Link(is_up, silent_s, answers.text("master_sync_in_progress") == "1")
@@ -155,4 +156,5 @@ def _watched(entry: Mapping[str, str], primary: Mapping[str, str]) -> Belief:
         doubt=doubt_in(flags),
         silent_ms=int(entry["last-ping-sent"]),
         may_take_over=entry.get("slave-priority") != "0",
+        is_linked="disconnected" not in flags,
     )

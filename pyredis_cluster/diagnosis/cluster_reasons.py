@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyredis_cluster.diagnosis.outlook import ALL_SLOTS, Outlook
+from pyredis_cluster.diagnosis.precautions import guard_remedy
 from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.survey import Belief, Facts
 from pyredis_cluster.diagnosis.wording import agreeing, counted, listed, seconds, slots_text
@@ -48,10 +49,18 @@ def _missing_owners(outlook: Outlook) -> Iterator[Reason]:
             )
             yield Reason("returning", "bad", text)
         elif obstacle := _no_candidate(outlook, primary):
+            obstacle = _guarded(outlook, [primary], obstacle)
             # A minority says nothing about replicas that may be taking over on the other side.
             yield from [obstacle] if outlook.has_majority or obstacle.code != "replica-missing" else []
         elif outlook.has_majority:
             yield _progress(outlook, primary)
+
+
+def _guarded(outlook: Outlook, primaries: list[Belief], reason: Reason) -> Reason:
+    """`reason`, with a remedy that does no harm if these primaries are still running."""
+    if reason.code == "replica-missing":  # It is always safe to bring a node back.
+        return reason
+    return reason._replace(remedy=guard_remedy(outlook.survey, primaries, reason.remedy))
 
 
 def _lost_identity(outlook: Outlook, primary: Belief) -> Reason:
@@ -85,7 +94,8 @@ def _no_majority(outlook: Outlook) -> Reason:
         text = f"{outlook.viewer.address} is cut off: it reaches {able}, and {needed} to serve clients."
         return Reason("minority", "bad", text)
     remedy = "Bring a primary back, or send CLUSTER FAILOVER TAKEOVER to a replica of one that is missing."
-    return Reason("no-majority", "bad", f"No failover: {able} can vote, and {needed}.", remedy)
+    reason = Reason("no-majority", "bad", f"No failover: {able} can vote, and {needed}.", remedy)
+    return _guarded(outlook, [each for each in outlook.voters if outlook.is_missing(each)], reason)
 
 
 def _beyond_reach(outlook: Outlook) -> list[Facts]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyredis_cluster.diagnosis.outlook import Outlook
+from pyredis_cluster.diagnosis.precautions import guard_remedy
 from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.survey import Belief, Facts
 from pyredis_cluster.diagnosis.wording import agreeing, counted, seconds
@@ -37,15 +38,13 @@ def group_reasons(outlook: Outlook) -> Iterator[Reason]:
         yield _managed_failover(outlook, primary)
     elif outlook.is_missing(primary):
         lead = f"No failover: {name} {outlook.absence(primary)}, and"
-        obstacle = _no_vote(outlook, lead) or _no_candidate(outlook, primary, lead)
+        obstacle = _no_vote(outlook, primary, lead) or _no_candidate(outlook, primary, lead)
         yield obstacle or _progress(outlook, primary, is_led=leader is not None)
     elif leader is not None:
         yield Reason("election", "warn", f"The sentinel {leader.address} is carrying out a failover.")
     elif _is_replica_by_mistake(outlook, facts):
         text = f"{name} should be the primary, but is a replica, and refuses writes with READONLY."
-        yield Reason(
-            "read-only", "bad", text, "Unless another server has taken over, send it REPLICAOF NO ONE."
-        )
+        yield Reason("read-only", "bad", text, _read_only_remedy(outlook, facts))
     else:
         for node in outlook.survey.running:
             if node.role == "primary" and node.node_id != primary.node_id:
@@ -59,8 +58,30 @@ def _is_replica_by_mistake(outlook: Outlook, primary: Facts) -> bool:
     """Whether the supposed primary is a replica, unless it only passes on the data of a server outside."""
     if primary.link is None or primary.itself is None:
         return False
-    is_in_circle = outlook.survey.at(primary.itself.primary_id) is not None
-    return bool(outlook.voters) or is_in_circle or not primary.link.is_up
+    return bool(outlook.voters) or _is_in_circle(outlook, primary) or not primary.link.is_up
+
+
+def _is_in_circle(outlook: Outlook, replica: Facts) -> bool:
+    """Whether the chain of replicas above a server has no primary at its top."""
+    visited = set()
+    node: Facts | None = replica
+    while node is not None and node.itself is not None:
+        if node.address in visited:
+            return True
+        visited.add(node.address)
+        node = outlook.survey.at(node.itself.primary_id)
+    return False
+
+
+def _read_only_remedy(outlook: Outlook, replica: Facts) -> str:
+    assert replica.itself is not None
+    remedy = "Unless another server has taken over, send it REPLICAOF NO ONE."
+    if _is_in_circle(outlook, replica):
+        return remedy
+    followed = replica.beliefs[replica.itself.primary_id]
+    if replica.is_connected_to(followed.node_id):
+        return f"It replicates {followed.address}. Check whether that server has taken over."
+    return guard_remedy(outlook.survey, [followed], remedy)
 
 
 def _managed_failover(outlook: Outlook, primary: Belief) -> Reason:
@@ -70,9 +91,20 @@ def _managed_failover(outlook: Outlook, primary: Belief) -> Reason:
     return Reason("failover-off", "bad", f"No failover: {absence}, and its replicas have replica-priority 0.")
 
 
-def _no_vote(outlook: Outlook, lead: str) -> Reason | None:
+def _promotion_remedy(outlook: Outlook, primary: Belief) -> str:
+    """What to do about a missing primary that has no known sentinel."""
+    running = outlook.survey.running
+    if successor := next((node for node in running if node.role == "primary"), None):
+        return f"{successor.address} is a primary, too. If it has taken over, let the replicas follow it."
+    remedy = "Unless sentinels or a provider manage it, REPLICAOF NO ONE promotes a replica."
+    if all(node.link is None or node.link.silent_s is None for node in running):
+        remedy = "No replica has been in sync since its own start, so promoting one may lose data."
+    return guard_remedy(outlook.survey, [primary], remedy)
+
+
+def _no_vote(outlook: Outlook, primary: Belief, lead: str) -> Reason | None:
     if not outlook.voters:
-        remedy = "REPLICAOF NO ONE promotes a replica."
+        remedy = _promotion_remedy(outlook, primary)
         return Reason("no-sentinel", "bad", f"{lead} without sentinels nothing replaces it.", remedy)
     quorum = outlook.viewer.rules.quorum
     needed = max(quorum, outlook.needed)
@@ -83,7 +115,8 @@ def _no_vote(outlook: Outlook, lead: str) -> Reason | None:
         f"No failover: {len(outlook.able_voters)} of {counted(len(outlook.voters), 'sentinel')} can vote, and"
         f" {needed} {agreeing(needed, 'is', 'are')} needed ({rule})."
     )
-    return Reason("no-majority", "bad", text, "Bring a sentinel back, or send SENTINEL FAILOVER to one.")
+    remedy = "Bring a sentinel back, or send SENTINEL FAILOVER to one."
+    return Reason("no-majority", "bad", text, guard_remedy(outlook.survey, [primary], remedy))
 
 
 def _no_candidate(outlook: Outlook, primary: Belief, lead: str) -> Reason | None:

@@ -59,9 +59,14 @@ class Outlook:
             return True
         if node is None or node.is_up:
             return False
-        if node.state != "unreachable" or belief.silent_ms:
+        if node.state != "unreachable":
             return True
-        return not self.voters and not node.is_listening
+        if self.survey.witness_of(belief) is not None:
+            return False
+        if node.is_listening:
+            return bool(belief.silent_ms)
+        # A ping that is still on its way says nothing. Without voters, nobody sends pings.
+        return not belief.is_linked or not self.voters
 
     def absence(self, belief: Belief) -> str:
         """What is the matter with a missing node, such as `is down`."""

@@ -64,7 +64,7 @@ def _of_any_node(outlook: Outlook, told: Collection[str]) -> Iterator[Reason]:
         plural = absence.replace("is ", "are ").replace("does ", "do ")
         text = f"{listed(sorted(names))} {agreeing(len(names), absence, plural)}."
         yield Reason("node-missing", "warn", text)
-    yield from map(_not_asked, unasked)
+    yield from map(not_asked, unasked)
 
 
 def _behind(outlook: Outlook, replica: Belief, primary: Belief, lag: Lag) -> Reason:
@@ -81,7 +81,8 @@ def _behind(outlook: Outlook, replica: Belief, primary: Belief, lag: Lag) -> Rea
     return Reason("replica-behind", "warn", f"{name} is not in sync with its primary {primary_name}: {lag}.")
 
 
-def _not_asked(node: Facts) -> Reason:
+def not_asked(node: Facts) -> Reason:
+    """The sentence about a node that could not be queried, but is not missing."""
     failure = node.failure.rstrip(".")
     if node.is_listening:
         text = f"{node.address} is running, but refuses to report its state: {failure}."

@@ -27,7 +27,8 @@ class Belief(NamedTuple):
     Outside a cluster, `node_id` is the address. `primary_id` is empty unless the node is a replica. Bit n of
     `slots` is slot n. `silent_ms` is how long a ping has been waiting for its reply; 0 if none is.
     `may_take_over` is False with `cluster-replica-no-failover yes`, or with `replica-priority 0`. `has_info`
-    is False until a sentinel has had a reply to INFO.
+    is False until a sentinel has had a reply to INFO. `is_linked` is False if a polled node reports that it
+    has no connection to this one.
     """
 
     node_id: str
@@ -41,6 +42,7 @@ class Belief(NamedTuple):
     may_take_over: bool = True
     bus_port: int = 0
     has_info: bool = True
+    is_linked: bool = True
 
     @property
     def has_address(self) -> bool:
@@ -153,6 +155,18 @@ class Facts:
             other.doubt not in ("", "joining") or other.silent_ms > limit_ms or other.address in self.cut_from
         )
 
+    def is_connected_to(self, node_id: str) -> bool:
+        """Whether this node reports a working connection to another one, for replication or for pings."""
+        is_replicating = self.link is not None and (self.link.is_up or self.link.is_syncing)
+        if is_replicating and self.itself is not None and self.itself.primary_id == node_id:
+            return True
+        other = self.beliefs.get(node_id)
+        if other is None:
+            return False
+        if self.is_cluster or self.role == "sentinel":
+            return other.is_linked and not other.silent_ms and not self.misses(other)
+        return other.primary_id == self.node_id  # A server lists only the replicas that are connected.
+
 
 class Survey:
     """The facts of all nodes. `viewer` is the node whose view counts; by default the best informed one.
@@ -220,6 +234,10 @@ class Survey:
         if node is None and (node := self.at(belief.address)) is not None and node.is_up and node.node_id:
             return None
         return node
+
+    def witness_of(self, belief: Belief) -> Facts | None:
+        """A node that answers, and has a working connection to this one; None if there is none."""
+        return next((node for node in self.running if node.is_connected_to(belief.node_id)), None)
 
     def name(self, belief: Belief) -> str:
         """The address of a node, or the beginning of its id if it has no address any more."""

@@ -113,8 +113,9 @@ cluster ok · 2 primaries, 2 replicas
 7900 of 16384 slots served · 0 keys · epoch 6
 seen from 127.0.0.1:7000
 No failover: 1 of 2 primaries can vote, and 2 are needed.
-Bring a primary back, or send CLUSTER FAILOVER TAKEOVER to a
-replica of one that is missing.
+First make sure that 127.0.0.1:7001 is down, and not just out of
+reach. Bring a primary back, or send CLUSTER FAILOVER TAKEOVER
+to a replica of one that is missing.
 
 ·AAAAAAAAAAAAAAAAAAAAAAAAAAAAAA!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!
 100                            8000                        16383
@@ -234,7 +235,7 @@ def test_nodes_that_go_away_are_seen_from_others() -> None:
 def test_a_node_that_does_not_answer_is_missing_if_the_others_have_lost_it(link: str, code: str) -> None:
     replies = node_replies(("master", "myself,slave"))
     replies["CLUSTER NODES"] = (LINES % ("master", "myself,slave")).replace("connected", link, 1).encode()
-    replies["INFO"] = b"role:slave\r\nmaster_link_status:up\r\n"
+    replies["INFO"] = b"role:slave\r\nmaster_link_status:%s\r\n" % (b"up" if link == "connected" else b"down")
     assert Observer(Nodes(at_7001=replies).dial, address(7001)).look().reason.code == code
 
 
