@@ -11,13 +11,22 @@ from pyredis_cluster.admin.errors import ReplyError
 from pyredis_cluster.admin.link import Link, Reply, Word
 from pyredis_cluster.admin.live import info_field, keys_by_database, text_of
 from pyredis_cluster.admin.topology import Node, parse_nodes, signature
+from pyredis_cluster.diagnosis.refusals import refusal_in
 
 RULES = ("cluster-node-timeout", "cluster-replica-validity-factor", "repl-ping-replica-period")
 """The directives that decide about failovers in a cluster."""
 MIN_REPLICAS = "min-replicas-to-write"
 _SLOTS_COUNTED = 8
-_WAITING_WRITES = frozenset({"flushall", "flushdb", "migrate"})
-"""Commands whose clients may be blocked although they lack the category `blocking`."""
+_MAY_BLOCK = frozenset({
+    "blmove", "blmpop", "blpop", "brpop", "brpoplpush", "bzmpop", "bzpopmax", "bzpopmin",
+    "xread", "xreadgroup", "wait", "waitaof", "flushall", "flushdb", "migrate", "shutdown",
+})  # fmt: skip
+"""Commands whose clients may be blocked without a pause. Some of them lack the category `blocking`."""
+_MAY_WRITE = frozenset({"eval", "evalsha", "fcall", "script", "exec", "publish", "spublish", "pfcount"})
+"""Commands that never block, and that a pause of writes holds back although they lack the category `write`.
+
+Only Redis 6.2 shows `script` without its subcommand, and holds it back.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,10 +49,15 @@ class Answers:
     """For some of the node's open slots, the number of its keys in them."""
     watched: tuple[Mapping[str, str], ...] = ()
     """A sentinel's entries for its first primary, and then for that primary's replicas and sentinels."""
-    ping_error: str = ""
-    """The error that PING gets, if INFO suggests that there may be one."""
-    has_postponed_writes: bool = False
-    """Whether a client waits in a command that writes and never blocks. Only a pause causes that."""
+    disk_error: str | None = ""
+    """The error that clients get after a failure to save, if any. None if the server refuses the probe."""
+    stale_error: str | None = ""
+    """The error that clients get from a replica without a link, if any. None if it refuses the probe."""
+    has_postponed_writes: bool | None = False
+    """Whether a client waits in a command that may write and never blocks. Only a pause causes that.
+
+    None if clients are blocked, but the server refuses to say in which kind of command.
+    """
 
     def text(self, name: str) -> str:
         """The value of a field of INFO; empty if there is none."""
@@ -81,6 +95,11 @@ class Answers:
     def keys(self) -> int:
         """The number of keys that the node has in all databases."""
         return sum(keys_by_database(self.info).values())
+
+    @property
+    def is_cluster_ok(self) -> bool:
+        """Whether `cluster_state` is ok. Also True if the node has refused CLUSTER INFO."""
+        return not self.cluster_info or info_field(self.cluster_info, "cluster_state") == "ok"
 
     @property
     def is_sentinel(self) -> bool:
@@ -130,7 +149,8 @@ def ask(link: Link, refused: set[str]) -> Answers:
     return replace(
         answers,
         directives=_ask_directives(link, refused, answers),
-        ping_error=_ask_ping_error(link, refused, answers),
+        disk_error=_ask_disk_error(link, refused, answers),
+        stale_error=_ask_stale_error(link, refused, answers),
         has_postponed_writes=_has_postponed_writes(link, refused, answers),
     )
 
@@ -168,24 +188,45 @@ def _ask_directives(link: Link, refused: set[str], answers: Answers) -> dict[str
     return directives
 
 
-def _ask_ping_error(link: Link, refused: set[str], answers: Answers) -> str:
-    """Whether a disk error or a lost link makes a server refuse clients depends on directives. PING tells."""
-    has_disk_error = "err" in (answers.text("rdb_last_bgsave_status"), answers.text("aof_last_write_status"))
-    if not has_disk_error and answers.text("master_link_status") != "down":
+def _probe(link: Link, refused: set[str], command: str) -> str | None:
+    """The error by which `command` reveals a server's state; empty if it succeeds, None if it is refused."""
+    reply = _call_if_allowed(link, refused, command, ())
+    if isinstance(reply, ReplyError):
+        return reply.text if refusal_in(reply.text) else None
+    return None if reply is None else ""
+
+
+def _ask_disk_error(link: Link, refused: set[str], answers: Answers) -> str | None:
+    """Whether a disk error makes a server refuse writes depends on directives. PING tells."""
+    if "err" not in (answers.text("rdb_last_bgsave_status"), answers.text("aof_last_write_status")):
         return ""
-    reply = _call_if_allowed(link, refused, "PING", ())
-    return reply.text if isinstance(reply, ReplyError) else ""
+    return _probe(link, refused, "PING")
 
 
-def _has_postponed_writes(link: Link, refused: set[str], answers: Answers) -> bool:
+def _ask_stale_error(link: Link, refused: set[str], answers: Answers) -> str | None:
+    """Whether a lost link makes a replica refuse reads depends on a directive. DBSIZE tells."""
+    if answers.text("master_link_status") != "down":
+        return ""
+    error = _probe(link, refused, "DBSIZE")
+    if error is None and not answers.text("redis_version").startswith("6."):
+        return _probe(link, refused, "PING")  # Since Redis 7, a stale replica refuses this, too.
+    return error
+
+
+def _has_postponed_writes(link: Link, refused: set[str], answers: Answers) -> bool | None:
     if not answers.number("blocked_clients") or answers.text("paused_reason"):
         return False
     listing = _call_if_allowed(link, refused, "CLIENT", ("LIST", "TYPE", "normal"))
-    lines = text_of(listing).splitlines() if isinstance(listing, bytes) else []
-    clients = [_parse_parts(line, " ") for line in lines]
-    names = {client.get("cmd", "") for client in clients if "b" in client.get("flags", "")} - _WAITING_WRITES
-    commands = _call_if_allowed(link, refused, "COMMAND", ("INFO", *names)) if names else None
-    return isinstance(commands, list) and any(map(_is_plain_write, commands))
+    if not isinstance(listing, bytes):
+        return None
+    clients = [_parse_parts(line, " ") for line in text_of(listing).splitlines()]
+    names = {client.get("cmd", "") for client in clients if "b" in client.get("flags", "")} - _MAY_BLOCK
+    if not names:
+        return False
+    if names & _MAY_WRITE:
+        return True
+    commands = _call_if_allowed(link, refused, "COMMAND", ("INFO", *names))
+    return any(map(_is_plain_write, commands)) if isinstance(commands, list) else None
 
 
 def _is_plain_write(command: Reply) -> bool:
@@ -203,11 +244,13 @@ def _key_counts(link: Link, node: Node) -> dict[int, int]:
 
 
 def _watched(link: Link) -> tuple[dict[str, str], ...]:
-    primaries = entries_of(link.call_all([("SENTINEL", "MASTERS")])[0])
+    """Raises ReplyError, since a refusal must not look like a sentinel that knows no servers."""
+    primaries = entries_of(link.call("SENTINEL", "MASTERS"))
     if not primaries:
         return ()
     name = primaries[0]["name"]
-    replicas, sentinels = link.call_all([("SENTINEL", "REPLICAS", name), ("SENTINEL", "SENTINELS", name)])
+    replicas = link.call("SENTINEL", "REPLICAS", name)
+    sentinels = link.call("SENTINEL", "SENTINELS", name)
     return (primaries[0], *entries_of(replicas), *entries_of(sentinels))
 
 

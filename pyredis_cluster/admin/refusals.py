@@ -24,12 +24,12 @@ def find_refusals(answers: Answers) -> tuple[Refusal, ...]:
     """The refusals of a server that has answered INFO, in the order in which it checks requests."""
     if answers.number("loading"):
         return (Refusal("loading"),)
-    found = [refusal_in(answers.ping_error)]
+    found = [refusal_in(error) for error in (answers.disk_error, answers.stale_error) if error]
     if answers.free_connections < 0:
         found.insert(0, Refusal("max-clients"))
     if answers.text("role") == "master":
         found += [_read_memory(answers).refusal, _check_replicas(answers), _find_pause(answers)]
-    return tuple(filter(None, found))
+    return tuple(dict.fromkeys(filter(None, found)))  # Both probes may get the same error.
 
 
 def _read_memory(answers: Answers) -> Memory:

@@ -108,7 +108,10 @@ class Status:
 
     def state_of(self, member: Member) -> str:
         """What is wrong with a node, such as `out of memory` or `failed`; empty if nothing is."""
-        return self._refusal_labels.get(str(member.node)) or member.state
+        if state := self._refusal_labels.get(str(member.node)) or member.state:
+            return state
+        facts = self.survey.at(str(member.node))
+        return "unverified" if facts is not None and facts.open_questions else ""
 
     @cached_property
     def _refusal_labels(self) -> dict[str, str]:
@@ -152,17 +155,17 @@ class Status:
 
         If that node no longer answers, the reply of another member; empty if there is none.
         """
-        answered = [member for member in self.members if member.answers is not None]
-        mine = [member for member in answered if member.node.is_myself]
-        for member in (*mine, *answered):
-            assert member.answers is not None
-            return member.answers.cluster_info
-        return ""
+        return self._best_answers.cluster_info if self._best_answers is not None else ""
+
+    @property
+    def _best_answers(self) -> Answers | None:
+        members = sorted(self.members, key=lambda member: not member.node.is_myself)
+        return next((member.answers for member in members if member.answers is not None), None)
 
     @property
     def is_ok(self) -> bool:
-        """Whether `cluster_state` in CLUSTER INFO is ok. Always True without Redis Cluster."""
-        return not self.is_cluster or info_field(self.cluster_info, "cluster_state") == "ok"
+        """Whether `cluster_state` is ok. Also True without Redis Cluster, or if CLUSTER INFO is refused."""
+        return not self.is_cluster or (self._best_answers is not None and self._best_answers.is_cluster_ok)
 
     @property
     def epoch(self) -> str:

@@ -135,7 +135,9 @@ def _dead_slots(status: Status) -> int:
 
 def _headline(status: Status, width: int) -> list[Line]:
     facts = []
-    if status.is_cluster:
+    if status.is_cluster and status.is_ok and not status.cluster_info:
+        facts.append(Span("cluster", "head"))
+    elif status.is_cluster:
         facts.append(Span("cluster ok", "good") if status.is_ok else Span("cluster down", "bad"))
     elif status.sentinels:
         facts.append(Span("sentinel group", "head"))
@@ -266,7 +268,7 @@ def _name(member: Member) -> str:
 def _work(status: Status, member: Member, primary: Member | None) -> Span:
     """The slots of a primary, or the lag of a replica. If the node has a problem, only that is shown."""
     if state := status.state_of(member):
-        return Span(state, "warn" if state in ("failing", "joining") else "bad")
+        return Span(state, "warn" if state in ("failing", "joining", "unverified") else "bad")
     if member.node.is_replica:
         lag = lag_of(member, primary)
         return Span(str(lag or ""), "good" if lag is not None and lag.is_small else "warn")

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pyredis_cluster.admin.answers import RULES, Answers
 from pyredis_cluster.admin.errors import AdminError, RejectedError, ReplyError, SilenceError
 from pyredis_cluster.admin.live import info_field
+from pyredis_cluster.admin.open_questions import find_open_questions
 from pyredis_cluster.admin.refusals import find_refusals, refusal_behind, shows_refused_logins
 from pyredis_cluster.admin.topology import Node
 from pyredis_cluster.diagnosis.survey import Belief, Doubt, Facts, Link, OpenSlot, Role, Rules
@@ -62,6 +63,7 @@ def facts_from(address: str, answers: Answers) -> Facts:
         offset=offset,
         link=link,
         refusals=find_refusals(answers),
+        open_questions=find_open_questions(answers),
         has_refused_logins=shows_refused_logins(answers),
         replica_ports=frozenset(each.port for each in answers.replica_addresses),
         title=_title(answers),
@@ -107,7 +109,7 @@ def _of_node(facts: Facts, answers: Answers) -> Facts:
         facts,
         node_id=me.node_id if me is not None else "",
         beliefs={node.node_id: belief_of(node, now_ms) for node in answers.nodes},
-        is_ok=info_field(answers.cluster_info, "cluster_state") == "ok",
+        is_ok=answers.is_cluster_ok,
         epoch=number("cluster_current_epoch"),
         votes=number("cluster_stats_messages_auth-ack_sent"),
         open_slots=tuple(

@@ -39,6 +39,8 @@ def problems(survey: Survey) -> Iterator[str]:
         yield f"{replica.address}: {lag}"
     for node in survey.running:
         yield from _open_slots(survey, node)
+        for question in node.open_questions:
+            yield f"{node.address}: unverified, because it refuses {question.command}"
     if others := [node.address for node in outlook.dissenters()]:
         who = f"{', '.join(others)} {agreeing(len(others), 'has', 'have')}"
         yield f"nodes disagree about the owners of slots: {who} another view than the rest"

@@ -27,8 +27,9 @@ def reasons(survey: Survey) -> list[Reason]:
     found = [refusal.reason(name, level) for name, refusal, level in outlook.refusals()]
     found += cluster_reasons(outlook) if survey.is_cluster else group_reasons(outlook)
     found += _of_any_node(outlook, told=set(_NAME.findall(" ".join([reason.text for reason in found]))))
+    found += _unverified(survey)
     found.sort(key=lambda reason: reason.level != "bad")
-    if found and found[0].code == "node-missing":
+    if found and found[0].code == "node-missing" and found[-1].code != "unverified":
         well = "All slots are served" if survey.is_cluster else "The primary serves clients"
         found[0] = found[0]._replace(text=f"{well}, but {found[0].text}")
     return found or [(cluster_well if survey.is_cluster else group_well)(outlook)]
@@ -89,6 +90,13 @@ def not_asked(node: Facts) -> Reason:
     else:
         text = f"{node.address} cannot be reached from here ({failure}), but the other nodes still reach it."
     return Reason("not-asked", "warn", text)
+
+
+def _unverified(survey: Survey) -> Iterator[Reason]:
+    for node in survey.running:
+        for doubt, command in node.open_questions:
+            text = f"{node.address} {doubt}. That cannot be checked, because it refuses {command}."
+            yield Reason("unverified", "warn", text, "Ask again as a user with more permissions.")
 
 
 def hindrance(node: Facts) -> str:

@@ -75,6 +75,13 @@ class OpenSlot(NamedTuple):
     keys: int | None = None
 
 
+class OpenQuestion(NamedTuple):
+    """A trouble that cannot be ruled out, since a server refuses `command`. `doubt` follows its name."""
+
+    doubt: str
+    command: str
+
+
 class Rules(NamedTuple):
     """The directives that decide about failovers. `timeout_ms` is 0 if the node does not reveal them.
 
@@ -116,6 +123,7 @@ class Facts:
     cut_from: frozenset[str] = frozenset()
     refusals: tuple[Refusal, ...] = ()
     """Why it refuses or delays clients. An unreachable node may have one, too: it has refused the query."""
+    open_questions: tuple[OpenQuestion, ...] = ()
     is_listening: bool = False
     """Whether an unreachable node has accepted the connection, and so is still running."""
     has_refused_logins: bool = False

@@ -212,3 +212,11 @@ def test_a_sentinel_that_refuses_the_login_is_not_called_down():
     refusing = {"INFO": ReplyError("127.0.0.1:7002", "NOAUTH Authentication required.")}
     roster = replace(GROUP, servers=[address(7000)])
     assert look(7000, roster, at_7000=server(), at_7002=refusing).reason.code == "not-asked"
+
+
+@pytest.mark.parametrize("request_", ["SENTINEL MASTERS", "SENTINEL REPLICAS", "SENTINEL SENTINELS"])
+def test_a_sentinel_that_hides_its_tables_is_not_taken_for_one_with_empty_tables(request_):
+    replies = sentinel((7000, "master", 0), (7001, "slave", 0), (7003, "sentinel", 0))
+    replies[request_] = ReplyError("127.0.0.1:7002", "NOPERM no permissions")
+    roster = replace(GROUP, servers=[address(7000)], sentinels=[address(7002)])
+    assert look(7000, roster, at_7000=server(), at_7002=replies).reason.code == "not-asked"
