@@ -31,6 +31,7 @@ from pyredis_cluster.deployment.saved_data.replication_roles import find_newest_
 from pyredis_cluster.deployment.saved_data.server import SavedServer
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
 from pyredis_cluster.sentinel.initial_config import known_lines
+from pyredis_cluster.server.net.network import is_same_host
 from pyredis_cluster.server.storage.files import exists
 
 _FAILOVER_TIMEOUT_MS = 60_000
@@ -65,6 +66,7 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     for node in sentinels:
         if not exists(node.conf_file):
             _create_sentinel_file(options, node, host, primary_port, ids)
+        _forget_foreign_replicas(options, node.conf_file)
         if not _is_ip_address(host):
             _set_line(node.conf_file, ("sentinel", "resolve-hostnames"), "yes")
         _apply_options(options, node.conf_file, login.for_node())
@@ -105,6 +107,20 @@ def _create_sentinel_file(
         *mark_as_rewritten(shared_config(options).version),
     ]
     write_privately(node.conf_file, "".join([f"{line}\n" for line in lines]))
+
+
+def _forget_foreign_replicas(options: UpOptions, path: str) -> None:
+    """Remove the replicas at other addresses than our servers' from the sentinel.conf at `path`.
+
+    Any server may have such an address by now, and the sentinel would erase it by making it a replica. A
+    replica that is still there reports to the primary, and so is found again.
+    """
+    known_replica = ("sentinel", "known-replica", options.monitoring.master_name)
+    for words in map(_split_line, _read_lines(path)):
+        if tuple(words[:-2]) == known_replica:
+            host, port = words[-2:]
+            if port not in map(str, options.shape.server_ports) or not is_same_host(host, options.host):
+                _set_line(path, tuple(words), "")
 
 
 def _apply_options(options: UpOptions, path: str, login: Login) -> None:
