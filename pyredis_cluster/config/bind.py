@@ -24,3 +24,8 @@ def are_loopback(addresses: Sequence[str]) -> bool:
     """Whether only clients on this host reach a server that listens on `addresses`."""
     hosts = [address.removeprefix("-") for address in addresses]
     return all(host == "::1" or host.startswith(("127.", "localhost")) for host in hosts)
+
+
+def is_loopback_alias(host: str) -> bool:
+    """Whether `host` is one like 127.0.0.2. A server that listens there still connects from 127.0.0.1."""
+    return host.startswith("127.") and host != "127.0.0.1"

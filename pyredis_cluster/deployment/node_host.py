@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
@@ -11,7 +11,9 @@ from pyredis_cluster.deployment.node import Member
 
 if TYPE_CHECKING:
     from random import Random
+    from socket import socket
 
+    from pyredis_cluster.config.config import Config
     from pyredis_cluster.deployment.events.timeline import Timeline
     from pyredis_cluster.deployment.safety_copy import UserFolder
     from pyredis_cluster.deployment.time.clock import Clock
@@ -41,6 +43,8 @@ class NodeHost(ABC, Generic[MemberT]):
     """
     start_limit_s = 60.0
     """How long nodes may take to get ready when they have loaded their data."""
+    open_socket: Callable[[str, int, int], socket] | None = None
+    """Opens a listening socket as a node does. None in virtual time, where nodes reach no other program."""
 
     @abstractmethod
     def new_node(self) -> MemberT:
@@ -49,6 +53,14 @@ class NodeHost(ABC, Generic[MemberT]):
     @abstractmethod
     def reserve_port(self) -> int:
         """Return a free port to which a node can move."""
+
+    @abstractmethod
+    def build_config(self, node: MemberT, overrides: Overrides, changed: Collection[str]) -> Config:
+        """Return the configuration of a node's next start, as `NodeConfiguration.build` does."""
+
+    @abstractmethod
+    def format_directives(self, directives: Mapping[str, str | int]) -> str:
+        """Return the argument or the options with which the user sets these directives, for messages."""
 
     @abstractmethod
     def check_changes(self, node: MemberT, changes: NodeChanges, overrides: Overrides) -> None:

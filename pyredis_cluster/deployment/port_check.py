@@ -56,10 +56,15 @@ def ports_of(config: Config) -> list[int]:
     """Return the TCP ports on which a server with this configuration listens, including its bus port."""
     ports = [config.integer("port"), config.integer("tls-port")]
     if config.flag("cluster-enabled"):
-        client_port = config.integer("tls-port" if config.flag("tls-cluster") else "port")
-        chosen_port = config.integer("cluster-port") if config.has("cluster-port") else 0
-        ports.append(chosen_port or client_port + BUS_PORT_OFFSET)
+        ports.append(bus_port_of(config))
     return [port for port in ports if port]
+
+
+def bus_port_of(config: Config) -> int:
+    """Return the port of the cluster bus of a node with this configuration."""
+    client_port = config.integer("tls-port" if config.flag("tls-cluster") else "port")
+    chosen_port = config.integer("cluster-port") if config.has("cluster-port") else 0
+    return chosen_port or client_port + BUS_PORT_OFFSET
 
 
 def list_new_ports(old: Config, new: Config) -> list[int]:

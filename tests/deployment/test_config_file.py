@@ -166,7 +166,6 @@ def test_generated_certificates_replace_those_of_the_file(write_conf):
     [
         ("maxmemry 1", "Did you mean maxmemory"),
         ("user a what", "Error in user declaration"),
-        ("cluster-announce-ip 127.0.0.9", "they listen on 127.0.0.1"),
         ("primaryauth secret", "Valkey 8.0 accepts the file: pass valkey_version='8.0'"),
         ("sentinel monitor mymaster localhost 6379 2", "as `sentinel_config`"),
     ],
@@ -198,8 +197,11 @@ def test_a_wrong_line_is_reported_with_its_file_and_number(write_conf, line, rea
 def test_a_line_that_would_stop_the_start_is_refused_with_an_argument_that_helps(write_conf, shape, lines):
     kind, options, _ = SHAPES[shape]
     path = write_conf(*lines)
-    with pytest.raises(ValueError, match=f"line 1: {re.escape(lines[0])}") as raised:
-        kind(config_file=path, **options)
+    with (
+        pytest.raises(ValueError, match=f"line 1: {re.escape(lines[0])}") as raised,
+        kind(config_file=path, **options),
+    ):
+        pass
     config = ast.literal_eval(str(raised.value).rpartition("config=")[2])
     with kind(config_file=path, config=config, **options) as servers:
         assert servers.client().set("key", "value")

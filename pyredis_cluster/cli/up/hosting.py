@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.redis_server import run_loop
 from pyredis_cluster.cli.up.config.directives import has_secrets
-from pyredis_cluster.cli.up.config.layers import foreign_address_notes, node_config
+from pyredis_cluster.cli.up.config.layers import node_config
 from pyredis_cluster.cli.up.config.sentinels import rename_master, write_group_files
 from pyredis_cluster.cli.up.directory.changed_version import advising_versions, forget_version
 from pyredis_cluster.cli.up.directory.initial_data import finish_load
@@ -31,7 +31,7 @@ from pyredis_cluster.deployment.file_backup import describe_os_error
 from pyredis_cluster.deployment.saved_data.files import mark_old_aof
 from pyredis_cluster.deployment.shared_ports import SharedPorts
 from pyredis_cluster.printable import printable
-from pyredis_cluster.server.errors import InitialDataError, StartError
+from pyredis_cluster.server.errors import InitialDataError, StartError, UnsupportedError
 from pyredis_cluster.server.storage.installation import follow_installation
 
 if TYPE_CHECKING:
@@ -307,7 +307,7 @@ async def _start_fleet(fleet: Fleet) -> str:
         return ""
     if isinstance(error, InitialDataError):
         raise error
-    if isinstance(error, (UpError, StartError, RuntimeError)):
+    if isinstance(error, (UpError, StartError, UnsupportedError, RuntimeError)):
         return str(error) or "The nodes cannot be started."
     if isinstance(error, OSError):
         return describe_os_error(error)
@@ -330,8 +330,6 @@ def _add_disk_error(failure: str, directory: str) -> str:
 
 def _explain_failed_start(failure: str, options: UpOptions, directory: str) -> str:
     """Return the message `failure`, followed by hints such as where the logs are."""
-    if "not ready" in failure or "become ready" in failure:
-        failure = "\n".join([failure, *foreign_address_notes(options)])
     if options.directory is not None and not options.load:
         failure += f"\nThe logs are in {directory}/<port>/."
     return failure

@@ -121,7 +121,7 @@ class Deployment(ABC, Generic[MemberT]):
         return await asyncio.gather(*[node.call(function, *arguments) for node in nodes])
 
     async def start(self) -> None:
-        """Start all nodes, and wait until they serve clients. Raises StartError."""
+        """Start all nodes, and wait until they serve clients. Raises StartError and ValueError."""
         await self._start_all(self._launch, forget=False)
         await self._load_initial_data()
         await self._remember_initial_state()
@@ -148,6 +148,7 @@ class Deployment(ABC, Generic[MemberT]):
                 self._settler.removed.clear()
                 await self._call_each(self.nodes, LocalNode.forget)
             self.node_host.write_files()
+            await self._changer.check_addresses(self.nodes, are_new=True)
             for node in self.nodes:
                 await node.call(begin_common_start, self._changer.get_overrides(node))
             await launch()
@@ -170,6 +171,7 @@ class Deployment(ABC, Generic[MemberT]):
         if node.is_up and stop_first is None:
             raise StateError(f"the server on {node.host}:{node.port} is already running")
         changes = self._check_changes(node, changes)
+        await self._changer.check_addresses([node], changes, are_new=False)
         if changes.directives:
             await self.safety_copy.keep_before(node, changes)
         if node.is_up and stop_first is not None:
@@ -473,7 +475,9 @@ class Deployment(ABC, Generic[MemberT]):
         self._changer.has_changes = True
         self._settler.removed.discard(node.port)
         try:
-            await self._changer.start(node, self._check_changes(node, changes))
+            changes = self._check_changes(node, changes)
+            await self._changer.check_addresses([node], changes, are_new=True)
+            await self._changer.start(node, changes)
         except (StartError, ValueError):
             await node.call(LocalNode.kill)
             self.nodes.remove(node)

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import permutations
 from typing import Generic
 
+from pyredis_cluster.deployment.announcements.guard import AddressGuard
 from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges, Overrides
 from pyredis_cluster.deployment.configuration.directives import DirectiveValue
+from pyredis_cluster.deployment.configuration.errors import ConfigurationError
 from pyredis_cluster.deployment.node import check_rdb_versions, start_node
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.node_state import NodeState, collect_states
@@ -29,6 +32,7 @@ class NodeChanger(Generic[MemberT]):
         self._old_ports: dict[MemberT, list[int]] = {}
         """The former ports of each node that has moved, starting with its original one."""
         self._checks_rdb_version = False
+        self._guard = AddressGuard(node_host)
 
     def get_overrides(self, node: MemberT) -> Overrides:
         """Return the lasting changes of a node."""
@@ -50,6 +54,18 @@ class NodeChanger(Generic[MemberT]):
                 raise StateError("a node cannot take the port of another during a partition: heal it first")
         self._node_host.check_changes(node, changes, self.get_overrides(node).after(changes))
         return changes
+
+    async def check_addresses(
+        self, starting: Sequence[MemberT], changes: NodeChanges = NO_CHANGES, *, are_new: bool
+    ) -> None:
+        """Raise ValueError if the `starting` nodes, with the result of `check`, would harm another server."""
+        configs = {}
+        for node in self._list_nodes():
+            own_changes = changes if node in starting else NO_CHANGES
+            overrides = self.get_overrides(node).after(own_changes)
+            with contextlib.suppress(ConfigurationError):  # The node's start reports that.
+                configs[node] = self._node_host.build_config(node, overrides, own_changes.directives)
+        await self._guard.check(configs, starting, are_new=are_new)
 
     async def start(self, node: MemberT, changes: NodeChanges) -> None:
         """Start a node with the result of `check`. After a StartError, it has its old settings and files."""

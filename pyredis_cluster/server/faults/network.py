@@ -7,7 +7,8 @@ while no fault applies to the connection.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -203,6 +204,9 @@ class FaultyNetwork(Network, OutputDelays):
         self, listener: socket.socket, factory: ProtocolFactory, failed: Callable[[OSError], None]
     ) -> Accepting:
         return self._shared.accept(listener, self._tapped(factory, None), failed)
+
+    def holding(self, port: int) -> AbstractContextManager[Iterable[socket.socket]]:  # type: ignore[override]
+        return self._shared.holding(port)
 
     def listen(
         self,

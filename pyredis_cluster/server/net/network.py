@@ -8,11 +8,11 @@ import functools
 import selectors
 import socket
 from asyncio.trsock import TransportSocket
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable, Iterator
 from typing import Any, Final, Protocol
 
 from pyredis_cluster.server.net.accepting import Accepting as Accepting
-from pyredis_cluster.server.net.accepting import accept_with
+from pyredis_cluster.server.net.accepting import Serve, accept_with
 from pyredis_cluster.server.net.inheritance import not_inherited
 from pyredis_cluster.server.net.local_links import LocalAccepting, LocalLinks
 from pyredis_cluster.server.net.proactor import adapted
@@ -67,6 +67,8 @@ class Network:
         """Returns a listening socket for an address, a port and a backlog."""
         self.refusals = Refusals(monotonic)
         self._links = LocalLinks(loop)
+        self._held: dict[int, dict[socket.socket, Serve]] = {}
+        """The connections of each port in `holding`, with the functions that will serve them."""
 
     def on(self, wire: str) -> Network:
         """The network to use for connections of one kind, such as `CLIENT` or `BUS`.
@@ -84,7 +86,30 @@ class Network:
         """
         self.refusals.forget()
         not_inherited(listener).setblocking(False)
-        return accept_with(self.loop, listener, functools.partial(self._serve, adapted(factory)), failed)
+        factory = adapted(factory)
+        name = listener.getsockname()
+        port = name[1] if isinstance(name, tuple) else 0
+
+        def serve(connection: socket.socket) -> None:
+            if port in self._held:
+                self._held[port][connection] = serve
+            elif listener.fileno() >= 0:
+                self._serve(factory, connection)
+            else:  # The server has ended while the connection was held.
+                connection.close()
+
+        return accept_with(self.loop, listener, serve, failed)
+
+    @contextlib.contextmanager
+    def holding(self, port: int) -> Iterator[Iterable[socket.socket]]:
+        """Keep new connections to a port from its server during the block, which may close some."""
+        held = self._held[port] = {}
+        try:
+            yield held.keys()
+        finally:
+            self._held.pop(port, None)
+            for connection, serve in held.items():
+                serve(connection)
 
     def _serve(self, factory: ProtocolFactory, connection: socket.socket) -> None:
         """Give an accepted connection a protocol, which gets the waiting data at the start of the next turn.

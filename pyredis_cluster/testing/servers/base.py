@@ -9,7 +9,7 @@ import shutil
 import tempfile
 import weakref
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Generic, TypeVar
 
@@ -40,6 +40,7 @@ from pyredis_cluster.testing.servers.node import (
     WARNING_MARK,
     Node,
     SharedResources,
+    build_changed_config,
     build_start_config,
     check_changes,
     get_command_random,
@@ -48,6 +49,7 @@ from pyredis_cluster.testing.servers.node_files import UserFiles
 from pyredis_cluster.testing.settings import refuse_file_as_seed
 
 if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
     from pyredis_cluster.deployment.profiles.profile import Profile
     from pyredis_cluster.deployment.safety_copy import UserFolder
     from pyredis_cluster.deployment.shapes.base import Deployment
@@ -75,6 +77,8 @@ class _TestProcessHost(NodeHost[_NodeT]):
     ) -> None:
         self.timeline, self.random = surroundings.timeline, surroundings.random
         self.clock, self.movable = surroundings.time, surroundings.movable
+        if not is_program_loop(surroundings.loop):
+            self.open_socket = surroundings.network.open_socket
         self._log = surroundings.log
         self._seeds = surroundings.seeds
         self._new_node = new_node
@@ -86,6 +90,12 @@ class _TestProcessHost(NodeHost[_NodeT]):
 
     def reserve_port(self) -> int:
         return self._reserve_port()
+
+    def build_config(self, node: _NodeT, overrides: Overrides, changed: Collection[str]) -> Config:
+        return build_changed_config(node, overrides, changed)
+
+    def format_directives(self, directives: Mapping[str, str | int]) -> str:
+        return f"config={directives!r}"
 
     def check_changes(self, node: _NodeT, changes: NodeChanges, overrides: Overrides) -> None:
         check_changes(node, changes, overrides)

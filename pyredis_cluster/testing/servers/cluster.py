@@ -5,11 +5,13 @@ from __future__ import annotations
 import inspect
 import os
 from collections.abc import Hashable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from functools import cache
 from typing import TYPE_CHECKING, Any, SupportsIndex, cast
 
+from pyredis_cluster.config.bind import client_host, is_loopback_alias
 from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owner
-from pyredis_cluster.deployment.configuration.directives import DirectiveValue, with_version
+from pyredis_cluster.deployment.configuration.directives import DirectiveValue, directive_text, with_version
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
@@ -22,6 +24,7 @@ from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, expand_slots, slot_of
+from pyredis_cluster.testing.servers.shared_resources import HOST
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 from pyredis_cluster.testing.settings import parse_changes, require_mapping
 
@@ -159,12 +162,17 @@ class Cluster(ServerGroup[ClusterNode]):
         defaults = {"databases": 1, "repl-diskless-sync-delay": 0}
         self._configure(defaults, config_file, {**directives, "cluster-enabled": True})
         if self._config_file is not None:
-            self._config_file.require_own_address("cluster-announce-ip")
             # Each other node has two links of the cluster bus.
             self._config_file.require_connections(2 * (count - 1) + replicas_per_primary)
-            if count > 1:
-                self._config_file.require_own_address("bind-source-addr")
+        self._announce_loopback_alias()
         self._add_replica_login(has_replicas=replicas_per_primary > 0)
+
+    def _announce_loopback_alias(self) -> None:
+        """Make nodes that listen only on, say, 127.0.0.2 announce it. They connect from 127.0.0.1."""
+        host = client_host(directive_text(self._directives.get("bind", HOST)).split())
+        if is_loopback_alias(host):
+            defaults = {**self._sources.defaults, "cluster-announce-ip": host}
+            self._sources = replace(self._sources, defaults=defaults)
 
     def _deploy(
         self, node_host: NodeHost[ClusterNode], ports: Sequence[int]

@@ -92,19 +92,9 @@ class SharedFile:
         if is_protected and not read_accounts(config).default.needs_password:
             self._refuse("bind", f"protected mode would refuse all connections to {host}", HOST)
 
-    def require_own_address(self, name: str) -> None:
-        """Raise ValueError if a directive such as `cluster-announce-ip` leads away from the nodes."""
-        host = client_host(self._config.words("bind"))
-        if self._config.text(name) not in ("", "localhost", "0.0.0.0", host):
-            self._refuse(name, f"the nodes would use this address, but they listen on {host}", "")
-
     def require_connections(self, count: int) -> None:
         """Raise ValueError if the nodes could not open the `count` connections that a server needs."""
-        config = self._config
-        source = config.text("bind-source-addr")
-        if count and source and not select_own_addresses([source]):
-            self._refuse("bind-source-addr", "this machine does not have that address", "")
-        if config.integer("maxclients") < count:
+        if self._config.integer("maxclients") < count:
             self._refuse("maxclients", f"the other nodes alone need {count} connections", [])
 
     def require_working_replication(self) -> None:
@@ -130,7 +120,6 @@ class SharedFile:
 
     def require_monitoring(self, login: Login) -> None:
         """Raise ValueError if sentinels with this `login` could not learn the servers' roles."""
-        self.require_own_address("replica-announce-ip")
         self._require_commands("sentinels", "INFO")
         accounts = read_accounts(self._config)
         if accounts.are_loaded and not accounts.allows(login, ["INFO"]):

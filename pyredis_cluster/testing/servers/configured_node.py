@@ -9,7 +9,6 @@ from pyredis_cluster.deployment.configuration.directives import DirectiveValue
 from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
 from pyredis_cluster.deployment.configuration.own_file import mark_as_rewritten
 from pyredis_cluster.sentinel.state import SentinelState
-from pyredis_cluster.server.server import Server
 from pyredis_cluster.testing.servers.node import Node, SharedResources
 
 _REAL_PACE_FROM_MS = 1000
@@ -61,11 +60,10 @@ class SentinelNode(ConfiguredNode):
             is_sentinel=True,
         )
 
-    def _new_server(self, configuration: NodeConfiguration) -> Server:
+    def _create_own_file(self) -> None:
         if not self._files.read_own():
-            lines = [*self._lines, *mark_as_rewritten(configuration.build().version)]
+            lines = [*self._lines, *mark_as_rewritten(self._configure().build().version)]
             self._files.write_own("".join(f"{line}\n" for line in lines).encode())
-        return super()._new_server(configuration)
 
     def _on_started(self) -> None:
         """After each start, shorten the intervals of the sentinel's periodic messages (see `__init__`)."""

@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.cli.up.config.directives import reporting_config_errors
 from pyredis_cluster.cli.up.directive_paths import included_files
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
-from pyredis_cluster.config.bind import ALL_ADDRESSES
-from pyredis_cluster.deployment.configuration.errors import describe_line
+from pyredis_cluster.config.bind import ALL_ADDRESSES, is_loopback_alias
 from pyredis_cluster.deployment.configuration.files import FileStore
 from pyredis_cluster.deployment.configuration.node_configuration import FileReport, NodeConfiguration
 from pyredis_cluster.deployment.configuration.node_logins import add_replica_login
@@ -108,6 +107,8 @@ def _list_defaults(options: UpOptions) -> dict[str, DirectiveValue]:
         defaults["cluster-announce-to-clients"] = announce_rules(options).strip('"')
     if options.shape.is_cluster:
         defaults["databases"] = 1
+        if is_loopback_alias(options.host):
+            defaults["cluster-announce-ip"] = options.host
     elif options.own_host:
         defaults["replica-announce-ip"] = options.own_host
     if options.tls:
@@ -135,18 +136,3 @@ def announce_rules(options: UpOptions) -> str:
         return f"127.0.0.1 same ::1 same * {announced}"
     has_single_address = len(options.bind) <= 1 and options.addresses[0] not in ALL_ADDRESSES
     return '""' if has_single_address else "* same"
-
-
-def foreign_address_notes(options: UpOptions) -> list[str]:
-    """Return a hint for each directive that makes the nodes contact each other at a wrong address.
-
-    An example is a `cluster-announce-ip` on which the nodes do not listen. Raises UpError.
-    """
-    config = shared_config(options)
-    names = ("cluster-announce-ip" if options.shape.is_cluster else "replica-announce-ip", "bind-source-addr")
-    return [
-        f"{describe_line(config.origins[name])}: all nodes use this address to connect to each other, but"
-        f' they listen on {options.host}. Remove it, or give --{name} "".'
-        for name in names
-        if name in config.origins and config.text(name) not in ("", options.host)
-    ]

@@ -10,7 +10,7 @@ import random
 import shutil
 import time
 from abc import abstractmethod
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -28,6 +28,7 @@ from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import NodeReport, complain, saving_message
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
 from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides, require_readable_files
+from pyredis_cluster.deployment.configuration.errors import ConfigurationError
 from pyredis_cluster.deployment.configuration.files import current_directory
 from pyredis_cluster.deployment.control.operations import FaultOperations, failures_as_replies
 from pyredis_cluster.deployment.control.requests import may_end_server
@@ -46,6 +47,7 @@ from pyredis_cluster.server.errors import StartError, StateError, UnsupportedErr
 from pyredis_cluster.server.storage.moving_directory import MovingDirectory, locate_in
 
 if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
     from pyredis_cluster.deployment.control.server import ControlServer
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
     from pyredis_cluster.deployment.safety_copy import UserFolder
@@ -67,6 +69,7 @@ class Fleet(NodeHost[Any]):
     ) -> None:
         self.options = options
         self.shared_ports = shared_ports
+        self.open_socket = shared_ports.open_socket
         self._plans = plans
         self._directory = MovingDirectory(os.path.dirname(plans[0].directory))
         self.project = MovingDirectory(current_directory())
@@ -167,6 +170,16 @@ class Fleet(NodeHost[Any]):
     def _release_ports(self, ports: set[int]) -> None:
         for port in ports:
             self._reservations.pop(port).close()
+
+    def build_config(self, node: Any, overrides: Overrides, changed: Collection[str]) -> Config:
+        options, plan = relocate_paths(self.options, self.node_plans[node], self.locate)
+        try:
+            return configure_node(options, plan).build(overrides, changed)
+        except UpError as error:
+            raise ConfigurationError(str(error)) from None
+
+    def format_directives(self, directives: Mapping[str, str | int]) -> str:
+        return " ".join(f'--{name} "{value}"' for name, value in directives.items())
 
     def check_changes(self, node: Any, changes: NodeChanges, overrides: Overrides) -> None:
         options, plan = relocate_paths(self.options, self.node_plans[node], self.locate)

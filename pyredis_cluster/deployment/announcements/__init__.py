@@ -1,0 +1,1 @@
+"""Keeps nodes from announcing an address that leads to another server."""

@@ -1,0 +1,160 @@
+"""Refuses to start a node whose addresses would lead other nodes or clients to the wrong server.
+
+Sentinels make any server a replica that they find at an announced address, which erases its data.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Generic
+
+from pyredis_cluster.deployment.announcements.listing import (
+    Announcement,
+    Setting,
+    list_announcements,
+    list_own_addresses,
+    list_translations,
+    read_setting,
+)
+from pyredis_cluster.deployment.configuration.errors import ConfigurationError
+from pyredis_cluster.deployment.node_host import MemberT, NodeHost
+from pyredis_cluster.deployment.own_addresses import select_own_addresses
+from pyredis_cluster.deployment.port_check import ports_of
+
+if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
+    from pyredis_cluster.deployment.announcements.probe import Destination
+    from pyredis_cluster.deployment.node import LocalNode
+
+
+class AddressGuard(Generic[MemberT]):
+    """Checks the final configuration of the nodes of `node_host`, whatever its source."""
+
+    def __init__(self, node_host: NodeHost[MemberT]) -> None:
+        self._node_host = node_host
+        self._forwarded: set[tuple[str, int]] = set()
+        """The addresses that have led to a node's port. A test may break their forwarders on purpose."""
+
+    async def check(
+        self, configs: Mapping[MemberT, Config], starting: Iterable[MemberT], *, are_new: bool
+    ) -> None:
+        """Raise ConfigurationError if one of the `starting` nodes must not start. `configs` has all nodes.
+
+        An address at which nothing listens is harmless, and its forwarder may come later. But nodes that
+        `are_new` would never finish their start if the others could not reach their cluster bus.
+        """
+        all_configs = list(configs.values())
+        announcements = {node: _list_diverted(config, all_configs) for node, config in configs.items()}
+        starting = [node for node in starting if node in configs]
+        self._refuse_shared(configs, announcements, starting)
+        if self._node_host.open_socket is None:
+            return
+        for node in starting:
+            if len(configs) > 1:
+                self._require_source_address(configs[node])
+            await self._require_free_unix_socket(configs[node], configs)
+        probes = [
+            self._refuse_foreign(node, configs[node], announcements[node], is_new=are_new)
+            for node in starting
+            if announcements[node]
+        ]
+        if not probes:  # Then the check never suspends.
+            return
+        for result in await asyncio.gather(*probes, return_exceptions=True):
+            if result is not None:
+                raise result
+
+    def _refuse_shared(
+        self,
+        configs: Mapping[MemberT, Config],
+        announcements: Mapping[MemberT, list[Announcement]],
+        starting: list[MemberT],
+    ) -> None:
+        # A node that is down may have given its port to another one, so own addresses alone do not conflict.
+        users = {own.address: (node, own) for node in configs for own in list_own_addresses(configs[node])}
+        for node in configs:
+            for announcement in announcements[node]:
+                other, earlier = users.setdefault(announcement.address, (node, announcement))
+                if other is not node and (node in starting or other in starting):
+                    first, second = sorted(configs[each].client_port for each in (node, other))
+                    raise self._make_error(
+                        announcement.causes,
+                        f"the nodes on the ports {first} and {second} would share the address"
+                        f" {earlier.address}, but each needs its own",
+                    )
+
+    def _require_source_address(self, config: Config) -> None:
+        source = read_setting(config, "bind-source-addr")
+        if source is not None and not select_own_addresses([str(source.value)]):
+            raise self._make_error([source], "this machine does not have that address")
+
+    async def _require_free_unix_socket(self, config: Config, nodes: Iterable[MemberT]) -> None:
+        """A node replaces the file of its socket, and so would take the clients of another server."""
+        if (setting := read_setting(config, "unixsocket")) is None:
+            return
+        from pyredis_cluster.deployment.announcements.probe import is_served
+
+        path = config.path("unixsocket")
+        if path not in [await node.query(_get_unix_path) for node in nodes] and is_served(path):
+            raise self._make_error([setting], "another program listens on that socket")
+
+    async def _refuse_foreign(
+        self, node: MemberT, config: Config, announcements: list[Announcement], *, is_new: bool
+    ) -> None:
+        from pyredis_cluster.deployment.announcements.probe import Destination
+
+        for announcement in announcements:
+            route = (announcement.address, announcement.own_port)
+            if route in self._forwarded:
+                continue
+            destination = await self._probe(node, config, announcement)
+            intention = f"the node on port {config.client_port} would announce {announcement.address}"
+            if destination is Destination.NODE:
+                self._forwarded.add(route)
+            elif destination is Destination.ELSEWHERE:
+                raise self._make_error(
+                    announcement.causes,
+                    f"{intention}. Another program listens there, and does not forward to port"
+                    f" {announcement.own_port}. If it is a server, it could lose its data",
+                )
+            elif announcement.is_bus and is_new:
+                raise self._make_error(
+                    announcement.causes,
+                    f"{intention} for its cluster bus, but it listens on {node.host}:{announcement.own_port},"
+                    " and nothing forwards to it",
+                )
+
+    async def _probe(self, node: MemberT, config: Config, announcement: Announcement) -> Destination:
+        from pyredis_cluster.deployment.announcements.probe import probe_running_node, probe_stopped_node
+
+        if announcement.own_port in (await node.query(_list_open_ports) or ()):
+            return await node.call(probe_running_node, announcement)
+        assert self._node_host.open_socket is not None
+        return await probe_stopped_node(self._node_host.open_socket, config.words("bind"), announcement)
+
+    def _make_error(self, causes: Sequence[Setting], reason: str) -> ConfigurationError:
+        message = f"{' and '.join(cause.line for cause in causes)}: {reason}."
+        # An empty `bind` would not help: the node needs an address to announce.
+        if in_files := [cause for cause in causes if cause.is_in_file and cause.name != "bind"]:
+            unset = {cause.name: 0 if isinstance(cause.value, int) else "" for cause in in_files}
+            message += f" To override it, pass {self._node_host.format_directives(unset)}"
+        return ConfigurationError(message)
+
+
+def _list_diverted(config: Config, all_configs: Sequence[Config]) -> list[Announcement]:
+    """Return the addresses that a node would announce in place of its own ones."""
+    announcements = list_announcements(config, has_peers=len(all_configs) > 1)
+    # Any node may tell clients about this one.
+    translators = {other.announce_rules: other for other in reversed(all_configs)}
+    for translator in translators.values():
+        announcements += list_translations(config, translator)
+    return [announcement for announcement in dict.fromkeys(announcements) if announcement.causes]
+
+
+def _get_unix_path(node: LocalNode) -> str:
+    return node.server.listeners.unix_path
+
+
+def _list_open_ports(node: LocalNode) -> list[int]:
+    return ports_of(node.server.config)
