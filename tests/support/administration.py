@@ -57,6 +57,7 @@ def ours_as_json(*words: object) -> dict[str, Any]:
 def theirs(*words: object, stdin: str = "") -> Printed:
     """Run `redis-cli --cluster` with these words. Each line of `stdin` answers one of its questions."""
     code, out, err = answer([_REDIS_CLI, "--cluster", *map(str, words)], stdin.splitlines(), limit_s=_LIMIT_S)
+    err = err.replace("(ie. 120.0.0.1", "(ie. 127.0.0.1")  # We do not copy this typo.
     return Printed(code, _COLOR.sub("", out), _COLOR.sub("", err))
 
 
