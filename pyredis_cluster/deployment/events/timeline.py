@@ -153,11 +153,10 @@ class Timeline:
 
     def _append(self, node: str, kind: str, fields: Fields, *, is_error: bool = False) -> Event:
         """Create an event with truncated texts, store it, and pass it to the listeners."""
-        fields = {
-            name: value[:_MOST_CHARACTERS] if isinstance(value, str) else value
-            for name, value in fields.items()
-        }
-        what = text_of(kind, fields)[:_MOST_CHARACTERS]
+        # The path and the command of a safety copy are useless unless they are whole.
+        limit = None if kind == "safety_copy" else _MOST_CHARACTERS
+        fields = {name: value[:limit] if isinstance(value, str) else value for name, value in fields.items()}
+        what = text_of(kind, fields)[:limit]
         event = Event(self._now_s() - self._begun_s, node, what, is_error=is_error)
         event.kind = cast(EventKind, kind)  # `text_of` has checked it
         event.fields = fields

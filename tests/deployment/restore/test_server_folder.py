@@ -45,7 +45,9 @@ def test_restore_brings_the_old_keys_back_and_can_be_undone(folder):
     assert read_keys(folder) == {"new"}
 
 
-def test_event_names_the_command(folder):
+def test_event_names_the_whole_command_even_for_a_long_path(folder):
+    folder /= "x" * 50
+    folder.mkdir()
     with serve(folder) as server:
         server.restart(redis_version="7.4")
         (copy,) = list_copies(folder)
