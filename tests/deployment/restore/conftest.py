@@ -1,6 +1,7 @@
 import pytest
 
 from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE
+from tests.clients.driver.processes import place
 from tests.support.detached import DetachedUp
 
 
@@ -13,8 +14,15 @@ def folder(tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def nodes(folder):
+def port():
+    """The first of four ports, which stay reserved while the nodes are down."""
+    with place(4) as (first, _):
+        yield first
+
+
+@pytest.fixture
+def nodes(folder, port):
     """The detached deployment in `folder`, which the test starts."""
-    deployment = DetachedUp(folder.parent)
+    deployment = DetachedUp(folder.parent, "--port", str(port))
     yield deployment
     deployment.attempt("down")

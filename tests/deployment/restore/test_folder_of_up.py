@@ -38,7 +38,7 @@ def change_and_stop(nodes):
 
 @pytest.mark.parametrize("shape", [pytest.param(SHAPES[0], marks=pytest.mark.level(2)), *SHAPES[1:]])
 def test_start_with_another_version_can_be_undone(nodes, folder, shape):
-    nodes.up("--port", "auto", *shape.split())
+    nodes.up(*shape.split())
     ports = nodes.ports[:-1] if "--sentinels" in shape else nodes.ports
     save_keys(ports)
     nodes.run("down")
@@ -57,14 +57,14 @@ def test_start_with_another_version_can_be_undone(nodes, folder, shape):
 
 
 def test_same_version_makes_no_copy(nodes, folder):
-    nodes.up("--port", "auto", "--standalone")
+    nodes.up("--standalone")
     nodes.run("down")
     nodes.up("--redis-version", "7.2", "--hz", "20")
     assert not list_copies(folder)
 
 
 def test_version_is_found_in_the_options_of_an_older_release(nodes, folder):
-    nodes.up("--port", "auto", "--standalone", "--redis-version", "7.4")
+    nodes.up("--standalone", "--redis-version", "7.4")
     nodes.run("down")
     stored = json.loads((folder / "cluster.json").read_text())
     del stored["version"]
@@ -73,14 +73,14 @@ def test_version_is_found_in_the_options_of_an_older_release(nodes, folder):
 
 
 def test_failed_start_with_the_old_version_points_to_the_list_of_copies(nodes, folder):
-    nodes.up("--port", "auto", "--standalone", "--redis-version", "8.10")
+    nodes.up("--standalone", "--redis-version", "8.10")
     nodes.run("down")
     text = nodes.run("up", "-d", "--dir", "data", "--redis-version", "7.2", code=1)
     assert f"run `pyredis-cluster restore --dir {folder}`" in text
 
 
 def test_version_does_not_change_without_a_copy(nodes, folder):
-    nodes.up("--port", "auto", "--standalone")
+    nodes.up("--standalone")
     nodes.run("down")
     (folder / "safety-copies").touch()
     before = read_files(folder)
@@ -89,7 +89,7 @@ def test_version_does_not_change_without_a_copy(nodes, folder):
 
 
 def test_acl_file_and_rewritten_configuration_of_a_node_are_restored(nodes, folder):
-    nodes.up("--port", "auto", "--standalone")
+    nodes.up("--standalone")
     nodes.run("down")
     (port,) = nodes.ports
     (folder / str(port) / "users.acl").touch()
@@ -105,7 +105,7 @@ def test_acl_file_and_rewritten_configuration_of_a_node_are_restored(nodes, fold
 
 
 def test_roles_from_before_a_failover_come_back(nodes, folder):
-    nodes.up("--port", "auto", "--primaries", "1", "--replicas", "1")
+    nodes.up("--primaries", "1", "--replicas", "1")
     primary, replica = nodes.ports
     save_keys([primary])
     nodes.run("node", "restart", replica, "--redis-version", "8.6")
@@ -119,7 +119,7 @@ def test_roles_from_before_a_failover_come_back(nodes, folder):
 
 
 def test_deleted_node_and_damaged_options_are_restored(nodes, folder):
-    nodes.up("--port", "auto", "--primaries", "2", "--replicas", "0")
+    nodes.up("--primaries", "2", "--replicas", "0")
     save_keys(nodes.ports)
     name = change_and_stop(nodes)
     shutil.rmtree(folder / str(nodes.ports[1]))
@@ -130,7 +130,7 @@ def test_deleted_node_and_damaged_options_are_restored(nodes, folder):
 
 
 def test_node_that_was_added_after_the_copy_is_removed(nodes, folder):
-    nodes.up("--port", "auto", "--primaries", "1", "--replicas", "0")
+    nodes.up("--primaries", "1", "--replicas", "0")
     name = change_and_stop(nodes)
     port = free_port()
     added = folder / str(port)
@@ -144,14 +144,14 @@ def test_node_that_was_added_after_the_copy_is_removed(nodes, folder):
 
 
 def test_server_in_the_folder_of_a_node_keeps_restore_out(nodes, folder):
-    nodes.up("--port", "auto", "--standalone")
+    nodes.up("--standalone")
     name = change_and_stop(nodes)
     with serve(folder / str(nodes.ports[0])):
         assert "is in use" in restore(folder, name, code=1)
 
 
 def test_no_node_starts_on_an_unfinished_restore(nodes, folder):
-    nodes.up("--port", "auto", "--standalone")
+    nodes.up("--standalone")
     change_and_stop(nodes)
     add_files(folder, "restore-is-unfinished")
     (folder / "cluster.json").unlink()
