@@ -416,7 +416,7 @@ def test_run_starts_sentinels_that_are_bound_to_a_host_name(tmp_path):
 
 
 def data_files(laptop):
-    files = (laptop.directory / "kept").rglob("*")
+    files = [path for path in (laptop.directory / "kept").rglob("*") if "safety-copies" not in path.parts]
     return {path: path.read_bytes() for path in files if path.suffix in (".rdb", ".aof", ".json")}
 
 
