@@ -6,6 +6,7 @@ import re
 
 from pyredis_cluster import Server
 from pyredis_cluster.cli.commands import run_subcommand
+from tests.support.program import wait_until
 
 
 def restore(folder, *words, code=0):
@@ -29,6 +30,7 @@ def rehearse(folder, **directives):
         server.run("FLUSHALL")
         server.run("SET", "new", 1)
         server.run("BGREWRITEAOF")
+        wait_until(lambda: not list(folder.glob("*/*.1.base.rdb")))  # The rewrite has ended.
         server.stop()
     (copy,) = list_copies(folder)
     return copy.name

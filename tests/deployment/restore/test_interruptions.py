@@ -69,7 +69,7 @@ def before_each_operation(hook):
         return watched
 
     def open_file(file, mode="r", *arguments, real_open=open, **options):
-        if "w" in mode:
+        if "w" in mode and not isinstance(file, int):
             hook("open")
         return real_open(file, mode, *arguments, **options)
 
