@@ -18,10 +18,14 @@ def describe_os_error(error: OSError) -> str:
     return error.strerror or str(error)
 
 
+def temporary_path(target: Path) -> Path:
+    """Return the path that `copy_file` writes first, and that a kill leaves. No user chooses such a name."""
+    return target.with_name(f"temp-pyredis-{target.name}")
+
+
 def copy_file(source: Path, target: Path) -> None:
     """Create or replace `target` atomically, so that it survives a power failure. Raises OSError."""
-    # No user gives a file this name. It is always the same, so the next copy replaces one that a kill left.
-    temporary = target.with_name(f"temp-pyredis-{target.name}")
+    temporary = temporary_path(target)
     try:
         with source.open("rb") as original, temporary.open("wb") as copy:
             shutil.copymode(source, temporary)

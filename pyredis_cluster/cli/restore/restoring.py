@@ -24,6 +24,7 @@ from pyredis_cluster.cli.restore.locking import excluding_nodes, refuse_running_
 from pyredis_cluster.cli.restore.own_files import OwnFiles, find_own_files, read_last_start_if_intact
 from pyredis_cluster.cli.up.directory.changed_version import list_last_versions
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.deployment.file_backup import temporary_path
 from pyredis_cluster.deployment.saved_data.copy_folder import finish_copy, list_copied_files, unfinished_copy
 from pyredis_cluster.deployment.saved_data.copy_record import CopyRecord
 from pyredis_cluster.deployment.saved_data.node_copy import copy_with_time, make_folder
@@ -54,6 +55,7 @@ def restore_copy(directory: Path, copy: Path) -> Outcome:
             raise UpError(f"{copy} has no files of a node.")
         locks.enter_context(excluding_nodes(own.list_node_folders(directory)))
 
+        _delete_half_written_files(directory, {name for each in copies for name in own.list_in(each)})
         present = own.list_in(directory)
         kept = list(earlier.kept)
         # After an interruption, all files are in some copy, unless another program has written since.
@@ -68,13 +70,18 @@ def restore_copy(directory: Path, copy: Path) -> Outcome:
     return Outcome([name for name in dict.fromkeys(kept) if (copy.parent / name).is_dir()], skipped)
 
 
+def _delete_half_written_files(directory: Path, names: Collection[Path]) -> None:
+    """Delete the temporary files that a killed restore has left, of the mark or of files with these names."""
+    paths = [temporary_path(directory / name) for name in names]
+    for path in filter(Path.is_file, [*paths, *directory.glob(f"{RESTORE_MARK}.tmp-*")]):
+        retry_on_windows(path.unlink)
+
+
 @contextlib.contextmanager
 def _marking(directory: Path, content: UnfinishedRestore) -> Iterator[None]:
     """Write the mark, and delete it only if the block succeeds."""
     replace_file(str(directory / RESTORE_MARK), json.dumps(content._asdict()).encode())
     yield
-    for half_written in directory.glob(f"{RESTORE_MARK}.tmp-*"):  # A kill has left it.
-        retry_on_windows(half_written.unlink)
     retry_on_windows((directory / RESTORE_MARK).unlink)
     _sync_folders([directory])
 
