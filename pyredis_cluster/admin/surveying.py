@@ -125,7 +125,7 @@ def _of_server(facts: Facts, answers: Answers) -> Facts:
     me, primary = facts.address, str(answers.primary_address or "")
     may_take_over = answers.text("slave_priority") != "0"
     beliefs = [Belief(me, me, "replica" if primary else "primary", primary, may_take_over=may_take_over)]
-    beliefs += [Belief(primary, primary, "primary")] if primary else []
+    beliefs += [Belief(primary, primary, "primary")] if primary not in ("", me) else []
     beliefs += [Belief(str(each), str(each), "replica", me) for each in answers.replica_addresses]
     return replace(facts, is_cluster=False, beliefs={each.node_id: each for each in beliefs})
 

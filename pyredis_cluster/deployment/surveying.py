@@ -102,7 +102,7 @@ def collect_node_facts(node: LocalNode) -> Facts:
     beliefs = [
         Belief(address, address, "replica" if primary else "primary", primary, may_take_over=may_take_over)
     ]
-    if primary:
+    if primary not in ("", address):  # A server can be told to replicate itself.
         beliefs.append(Belief(primary, primary, "primary"))
     return replace(facts, beliefs={belief.node_id: belief for belief in beliefs})
 

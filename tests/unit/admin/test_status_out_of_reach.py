@@ -201,6 +201,13 @@ def test_a_forced_failover_is_not_advised_while_the_primary_feeds_its_replica():
     assert "SENTINEL FAILOVER" not in reason.remedy
 
 
+def test_a_primary_that_follows_itself_is_told_to_stop():
+    replies = sentinel((7000, "master", 0), (7001, "slave", 0), (7003, "sentinel", 0))
+    reason = look(7000, GROUP, at_7000=server(**following(7000, "down")), at_7002=replies).reason
+    assert reason.code == "read-only"
+    assert "REPLICAOF NO ONE" in reason.remedy
+
+
 def test_a_primary_that_follows_its_successor_is_not_told_to_leave_it():
     replies = sentinel((7000, "master", 0), (7001, "slave", 0), (7003, "sentinel", 0))
     reason = look(7000, GROUP, at_7000=server(**following(7001, "up")), at_7002=replies).reason
