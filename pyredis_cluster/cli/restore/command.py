@@ -11,6 +11,7 @@ from pyredis_cluster.cli.restore.restoring import Outcome, restore_copy
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.file_backup import describe_os_error
 from pyredis_cluster.deployment.saved_data.copy_folder import is_unchanged_copy
+from pyredis_cluster.deployment.saved_data.copy_record import read_copy_record
 from pyredis_cluster.printable import printable
 from pyredis_cluster.server.storage.restore_guard import describe_unfinished_restore, format_restore_command
 
@@ -29,15 +30,21 @@ def go_back(directory: Path, copy_name: str) -> None:
     """Go back to the copy with this name or path, and print how to undo that. Raises UpError."""
     try:
         copy = choose_copy(directory, copy_name)
-        lines = [f"Restored {directory} from the copy of {format_copy_time(copy)}."]
-        if not is_unchanged_copy(copy):
-            lines.append("Files of that copy were changed, deleted or given new times since it was made.")
+        lines = [f"Restored {directory} from the copy of {format_copy_time(copy)}.", *_describe_damage(copy)]
         outcome = restore_copy(directory, copy)
     except OSError as error:
         state = describe_unfinished_restore(directory) or "No data was changed."
         raise UpError(f"Cannot restore {directory}: {describe_os_error(error)}\n{state}") from None
     for line in [*lines, *_describe_outcome(directory, outcome)]:
         print(printable(line))
+
+
+def _describe_damage(copy: Path) -> Iterator[str]:
+    record = read_copy_record(copy)
+    if missing := [name for name in (record.files if record else ()) if not (copy / name).exists()]:
+        yield f"Warning: these files were deleted from that copy, and are now missing: {', '.join(missing)}."
+    elif not is_unchanged_copy(copy):
+        yield "Files of that copy were changed, deleted or given new times since it was made."
 
 
 def _describe_outcome(directory: Path, outcome: Outcome) -> Iterator[str]:

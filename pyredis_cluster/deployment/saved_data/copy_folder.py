@@ -10,6 +10,7 @@ import shutil
 import tempfile
 import time
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -54,7 +55,8 @@ def finish_copy(path: Path, digests: Mapping[str, str], record: CopyRecord) -> s
     for earlier in sorted(copies.iterdir()):
         if is_copy(earlier) and _is_intact_copy(earlier, data_digest):
             return earlier.name
-    replace_file(str(path / RECORD_FILE), record.encode())
+    files = [file.relative_to(path).as_posix() for file in list_copied_files(path)]
+    replace_file(str(path / RECORD_FILE), replace(record, files=files).encode())
     replace_file(str(path / _SEAL_FILE), f"{data_digest} {_digest_listing(path)}\n".encode())
     if not (copies / ".gitignore").exists():  # The user's folder may be a project, and files have passwords.
         replace_file(str(copies / ".gitignore"), b"*\n")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -23,10 +23,14 @@ class CopyRecord:
     """The names that the nodes used for their files, including files that did not exist."""
     versions: Sequence[str] = ()
     """Titles such as `Redis 7.2`. Empty if they were not known."""
+    files: Sequence[str] = ()
+    """The relative paths of the copied files."""
 
     def encode(self) -> bytes:
         """Return the content of the record's file."""
-        record = CopyRecord(self.is_of_up, drop_repeated_names(self.file_names), sorted(set(self.versions)))
+        record = replace(
+            self, file_names=drop_repeated_names(self.file_names), versions=sorted(set(self.versions))
+        )
         return json.dumps(asdict(record)).encode() + b"\n"
 
 
@@ -40,6 +44,7 @@ def read_copy_record(copy: Path) -> CopyRecord | None:
     try:
         stored = json.loads((copy / RECORD_FILE).read_bytes())
         file_names = [{each: str(names[each]) for each in DEFAULT_NAMES} for names in stored["file_names"]]
-        return CopyRecord(bool(stored["is_of_up"]), file_names, list(map(str, stored["versions"])))
+        versions, files = [list(map(str, stored[key])) for key in ("versions", "files")]
+        return CopyRecord(bool(stored["is_of_up"]), file_names, versions, files)
     except (FileNotFoundError, ValueError, KeyError, TypeError):
         return None

@@ -1,5 +1,6 @@
 """`restore` in the `dir` of a `Server`."""
 
+import os
 import re
 import shutil
 import stat
@@ -138,8 +139,14 @@ def test_emptied_copy_is_refused(folder):
 
 def test_changed_copy_is_restored_with_a_note(folder):
     name = rehearse(folder)
-    (folder / "safety-copies" / name / "dump.rdb").unlink()
+    os.utime(folder / "safety-copies" / name / "dump.rdb", (0, 0))
     assert "were changed, deleted or given new times" in restore(folder, name)
+
+
+def test_a_file_that_was_deleted_from_the_copy_is_named(folder):
+    name = rehearse(folder)
+    (folder / "safety-copies" / name / "dump.rdb").unlink()
+    assert "are now missing: dump.rdb." in restore(folder, name)
 
 
 @pytest.mark.parametrize("end", ["stop", "kill"])
