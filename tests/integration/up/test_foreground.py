@@ -74,7 +74,7 @@ class TestUp:
     @pytest.mark.level(1)
     def test_cluster_serves_all_slots_once_up_reports_ready(self, tmp_path: Path, port: int) -> None:
         with started(OURS, "up", "--replicas", "0", "--port", str(port), directory=tmp_path) as process:
-            process.wait_for("Ctrl-C ends it.")
+            process.wait_for("Ctrl-C ends it.\n")
             client = "redis-cli" if shutil.which("redis-cli") else "pyredis-cli"
             assert process.text() == TABLE.format(*range(port, port + NODES), client=client)
             for number in range(port, port + NODES):
