@@ -60,7 +60,7 @@ class NodeHost(ABC, Generic[MemberT]):
 
     @abstractmethod
     def format_directives(self, directives: Mapping[str, str | int]) -> str:
-        """Return the argument or the options with which the user sets these directives, for messages."""
+        """Return the argument or the options that set these directives, as the end of a message."""
 
     @abstractmethod
     def check_changes(self, node: MemberT, changes: NodeChanges, overrides: Overrides) -> None:

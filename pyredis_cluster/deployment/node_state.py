@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
+from pyredis_cluster.deployment.announced_names import get_announced_host
 from pyredis_cluster.deployment.fault_effects import (
     Delay,
     find_blocked_peers,
@@ -63,6 +64,8 @@ class NodeState:
     is_link_up: bool
     priority: int
     """The value of `replica-priority`. A lower one is preferred in a failover, but 0 forbids a promotion."""
+    announced_host: str
+    """The host under which this node's primary lists it, or empty if that is `host`."""
     announced_port: int
     """The port under which this node's primary lists it."""
     replica_ports: set[int]
@@ -145,6 +148,7 @@ def read_state(node: LocalNode) -> NodeState:
         replication_id=server.state.replication.replid,
         is_link_up=server.replication_roles.is_link_up,
         priority=server.config.integer("replica-priority"),
+        announced_host=get_announced_host(server.config),
         announced_port=server.config.integer("replica-announce-port") or server.config.replication_port,
         replica_ports={replica.listening_port for replica in server.replicas},
         online_replica_ports={

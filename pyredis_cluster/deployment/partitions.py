@@ -6,6 +6,7 @@ from collections.abc import Collection
 from dataclasses import replace
 from typing import Final
 
+from pyredis_cluster.deployment.announcements.listing import list_announcements
 from pyredis_cluster.deployment.node import LocalNode, Member, set_cuts
 from pyredis_cluster.execution.faults.wire import WireTrouble
 from pyredis_cluster.protocol.errors import CommandError
@@ -38,9 +39,32 @@ def _allows_faults(node: LocalNode) -> bool:
 
 async def _block_traffic(node: Member, peer: Member, *, blocks_in: bool, blocks_out: bool) -> None:
     """Block incoming or outgoing data on the connections that `node` opens to `peer`."""
-    address = peer.host, peer.port
-    trouble = WireTrouble(wires=_BETWEEN_SERVERS, peer=address, blocks_in=blocks_in, blocks_out=blocks_out)
+    trouble = WireTrouble(
+        wires=_BETWEEN_SERVERS,
+        peer=(peer.host, peer.port),
+        peer_aliases=await peer.query(_list_aliases) or (),
+        blocks_in=blocks_in,
+        blocks_out=blocks_out,
+    )
     await _update_cuts(node, [*node.cuts.troubles, trouble])
+
+
+def _list_aliases(node: LocalNode) -> tuple[tuple[str, int], ...]:
+    announcements = list_announcements(node.server.config, has_peers=True)
+    return tuple(dict.fromkeys((each.host, each.port) for each in announcements if each.causes))
+
+
+async def follow_aliases(started: Member, nodes: Collection[Member]) -> None:
+    """Keep a node on its side of all partitions after a start, at which it may announce other addresses."""
+    if not started.cuts.troubles:
+        return
+    address, aliases = (started.host, started.port), await started.query(_list_aliases) or ()
+    for node in nodes:
+        troubles = [
+            replace(trouble, peer_aliases=aliases) if trouble.peer == address else trouble
+            for trouble in node.cuts.troubles
+        ]
+        await _update_cuts(node, troubles)
 
 
 async def join_side(new: Member, neighbor: Member, nodes: Collection[Member]) -> None:

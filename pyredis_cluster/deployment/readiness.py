@@ -127,7 +127,9 @@ def _check_primary(states: Sequence[NodeState]) -> Iterator[Obstacle]:
 def _accepts_as_primary(state: NodeState, primary: NodeState) -> bool:
     if state.watched:
         return any(watched.port == primary.port for watched in state.watched)
-    return state.primary is None or _is_address_of(state.primary, primary)
+    if state.primary is None or state.primary == (primary.announced_host, primary.port):
+        return True
+    return _is_address_of(state.primary, primary)
 
 
 def _is_address_of(address: tuple[str, int], node: NodeState | Member) -> bool:

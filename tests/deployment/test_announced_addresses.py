@@ -22,6 +22,7 @@ from tests.support.program import run, wait_until
 from tests.support.proxy import proxied
 from tests.support.servers import our_program
 from tests.support.up import up_with_control
+from tests.support.wire import RawClient
 
 OTHER_HOST = "127.0.0.9"
 VALKEY = "9.0"
@@ -391,9 +392,81 @@ def test_a_forwarder_to_another_server_is_refused():
             group.nodes[1].restart(config=config)
 
 
-def test_a_forwarder_may_start_after_the_nodes():
+def test_without_sentinels_a_forwarder_may_start_after_the_nodes():
     with SentinelGroup(replicas=1, sentinels=0, config={"replica-announce-ip": OTHER_HOST}) as group:
         assert f"ip={OTHER_HOST}".encode() in group.primary.run("INFO", "replication")
+
+
+def test_sentinels_may_not_watch_a_free_address_of_this_machine():
+    group = SentinelGroup(config={"replica-announce-ip": OTHER_HOST})
+    refuse_start(group, "replica-announce-ip .* would erase any server that starts there")
+
+
+@pytest.fixture
+def forwarders(ports):
+    """A forwarder on another host for each of the `ports`."""
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(proxied(port, address=(OTHER_HOST, port))) for port in ports]
+
+
+def list_watched_hosts(sentinel_port):
+    with RawClient(sentinel_port) as client:
+        return re.findall(rb"\$2\r\nip\r\n\$\d+\r\n(\S+)", client.call("SENTINEL", "REPLICAS", "mymaster"))
+
+
+def test_sentinels_watch_each_server_only_through_its_forwarder(ports, forwarders):
+    config = {"replica-announce-ip": OTHER_HOST}
+    with SentinelGroup(replicas=1, ports=ports, config=config, down_after_ms=300) as group:
+        first, second = group.servers
+        group.fail_over()
+        assert group.primary is second
+        group.partition([second], [node for node in group.nodes if node is not second])
+        wait_until(lambda: not first.is_replica)
+        group.heal()
+        group.wait_ready()
+        assert group.primary is first
+        assert list_watched_hosts(ports[4]) == [OTHER_HOST.encode()]
+
+
+def test_a_replica_is_added_to_servers_that_announce_their_second_address():
+    config = {"bind": f"127.0.0.1 {OTHER_HOST}", "replica-announce-ip": OTHER_HOST}
+    with SentinelGroup(replicas=1, sentinels=1, config=config) as group:
+        assert group.add_node().run("ROLE")[1] == OTHER_HOST.encode()
+        group.wait_ready()
+        assert list_watched_hosts(group.sentinels[0].port) == [OTHER_HOST.encode()] * 2
+
+
+@pytest.mark.level(3)
+def test_up_fails_over_and_restarts_behind_forwarders(ports, forwarders, tmp_path):
+    options = map(str, list_up_options(Case("", "sentinel"), ports))
+    deployment = DetachedUp(
+        tmp_path, *options, "--replica-announce-ip", OTHER_HOST, "--enable-fault-command", "yes"
+    )
+    for primary_port in (ports[1], ports[0]):
+        deployment.up()
+        try:
+            ask(ports[0], "FAULT", "FAILOVER")
+            assert ask(primary_port, "SET", "key", "value") == b"OK"
+            assert list_watched_hosts(ports[4]) == [OTHER_HOST.encode()]
+        finally:
+            deployment.run("down")
+
+
+@pytest.mark.parametrize("restarts", [False, True], ids=["announced before", "announced at a restart"])
+def test_a_partition_also_blocks_the_way_through_a_forwarder(restarts):
+    with SentinelGroup(replicas=1, sentinels=0) as group, proxied(group.nodes[0].port) as forwarder:
+        primary, replica = group.nodes
+        if not restarts:
+            primary.run("CONFIG", "SET", "replica-announce-port", forwarder.port)
+        group.partition([primary], [replica])
+        if restarts:
+            primary.restart(config={"replica-announce-port": forwarder.port})
+        accepted = forwarder.accepted
+        replica.run("REPLICAOF", "127.0.0.1", forwarder.port)
+        group.clock.advance(seconds=5)
+        assert forwarder.accepted == accepted
+        group.heal()
+        wait_until(lambda: b"master_link_status:up" in replica.run("INFO", "replication"))
 
 
 def test_a_server_may_replicate_one_outside_its_deployment():

@@ -24,9 +24,10 @@ _LIMIT_S = 10.0
 class Proxy:
     """Listens on `port` and forwards data to `target_port` and back."""
 
-    def __init__(self, target_port: int) -> None:
+    def __init__(self, target_port: int, address: tuple[str, int] | None = None) -> None:
         self.target_port = target_port
-        self.port = free_port()
+        self._is_port_reserved = address is None
+        self._host, self.port = address or ("127.0.0.1", free_port())
         self.accepted = 0
         self.passed_bytes = 0
         self._open = asyncio.Event()
@@ -39,7 +40,7 @@ class Proxy:
         self._server: asyncio.Server | None = None
 
     async def __aenter__(self) -> Proxy:
-        self._server = await asyncio.start_server(self._accept, "127.0.0.1", self.port)
+        self._server = await asyncio.start_server(self._accept, self._host, self.port)
         return self
 
     async def __aexit__(
@@ -50,7 +51,8 @@ class Proxy:
         self.restore()
         self.cut()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        release_port(self.port)
+        if self._is_port_reserved:
+            release_port(self.port)
 
     def cut(self) -> None:
         """Close all connections, and close each new one as soon as it is accepted."""
@@ -176,12 +178,12 @@ class ThreadedProxy:
 
 
 @contextlib.contextmanager
-def proxied(target_port: int) -> Iterator[ThreadedProxy]:
-    """Run a proxy for `target_port` during the with-block."""
+def proxied(target_port: int, address: tuple[str, int] | None = None) -> Iterator[ThreadedProxy]:
+    """Run a proxy for `target_port` during the with-block, on `address` or else on a free port."""
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever, daemon=True)
     thread.start()
-    proxy = Proxy(target_port)
+    proxy = Proxy(target_port, address)
     asyncio.run_coroutine_threadsafe(proxy.__aenter__(), loop).result(_LIMIT_S)
     try:
         yield ThreadedProxy(proxy, loop)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.saved_data.copy_folder import is_copy, read_copy_time
+from pyredis_cluster.server.shell_words import join_for_shell
 from pyredis_cluster.server.storage.files import exists
 from pyredis_cluster.server.storage.restore_guard import COPIES_FOLDER
 
@@ -44,7 +45,7 @@ def no_copies_message(directory: Path) -> str:
     message = f"{directory} has no safety copies."
     for outer in Path(os.path.abspath(directory)).parents[:2]:
         if (outer / COPIES_FOLDER).is_dir():
-            return f"{message} Did you mean --dir {outer}?"
+            return f"{message} Did you mean --dir {join_for_shell([str(outer)])}?"
     return message
 
 

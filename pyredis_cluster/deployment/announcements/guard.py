@@ -41,8 +41,7 @@ class AddressGuard(Generic[MemberT]):
     ) -> None:
         """Raise ConfigurationError if one of the `starting` nodes must not start. `configs` has all nodes.
 
-        An address at which nothing listens is harmless, and its forwarder may come later. But nodes that
-        `are_new` would never finish their start if the others could not reach their cluster bus.
+        Nodes that `are_new` would never finish their start if the others could not reach their cluster bus.
         """
         all_configs = list(configs.values())
         announcements = {node: _list_diverted(config, all_configs) for node, config in configs.items()}
@@ -54,8 +53,9 @@ class AddressGuard(Generic[MemberT]):
             if len(configs) > 1:
                 self._require_source_address(configs[node])
             await self._require_free_unix_socket(configs[node], configs)
+        is_watched = any(config.is_sentinel for config in all_configs)
         probes = [
-            self._refuse_foreign(node, configs[node], announcements[node], is_new=are_new)
+            self._follow(node, configs[node], announcements[node], is_new=are_new, is_watched=is_watched)
             for node in starting
             if announcements[node]
         ]
@@ -99,9 +99,16 @@ class AddressGuard(Generic[MemberT]):
         if path not in [await node.query(_get_unix_path) for node in nodes] and is_served(path):
             raise self._make_error([setting], "another program listens on that socket")
 
-    async def _refuse_foreign(
-        self, node: MemberT, config: Config, announcements: list[Announcement], *, is_new: bool
+    async def _follow(
+        self,
+        node: MemberT,
+        config: Config,
+        announcements: list[Announcement],
+        *,
+        is_new: bool,
+        is_watched: bool,
     ) -> None:
+        """Raise ConfigurationError unless each address leads to the node, or harmlessly nowhere."""
         from pyredis_cluster.deployment.announcements.probe import Destination
 
         for announcement in announcements:
@@ -109,21 +116,22 @@ class AddressGuard(Generic[MemberT]):
             if route in self._forwarded:
                 continue
             destination = await self._probe(node, config, announcement)
-            intention = f"the node on port {config.client_port} would announce {announcement.address}"
             if destination is Destination.NODE:
                 self._forwarded.add(route)
-            elif destination is Destination.ELSEWHERE:
-                raise self._make_error(
-                    announcement.causes,
-                    f"{intention}. Another program listens there, and does not forward to port"
-                    f" {announcement.own_port}. If it is a server, it could lose its data",
-                )
+                continue
+            if destination is Destination.ELSEWHERE:
+                danger = "Another program listens there. If it is a server, it could lose its data"
             elif announcement.is_bus and is_new:
-                raise self._make_error(
-                    announcement.causes,
-                    f"{intention} for its cluster bus, but it listens on {node.host}:{announcement.own_port},"
-                    " and nothing forwards to it",
-                )
+                danger = "The other nodes could not reach its cluster bus"
+            elif announcement.is_of_replica and is_watched and select_own_addresses([announcement.host]):
+                danger = "The sentinels would erase any server that starts there"
+            else:
+                continue
+            raise self._make_error(
+                announcement.causes,
+                f"the node on port {config.client_port} would announce {announcement.address}, which does not"
+                f" forward to {node.host}:{announcement.own_port}. {danger}",
+            )
 
     async def _probe(self, node: MemberT, config: Config, announcement: Announcement) -> Destination:
         from pyredis_cluster.deployment.announcements.probe import probe_running_node, probe_stopped_node
@@ -134,12 +142,14 @@ class AddressGuard(Generic[MemberT]):
         return await probe_stopped_node(self._node_host.open_socket, config.words("bind"), announcement)
 
     def _make_error(self, causes: Sequence[Setting], reason: str) -> ConfigurationError:
-        message = f"{' and '.join(cause.line for cause in causes)}: {reason}."
-        # An empty `bind` would not help: the node needs an address to announce.
-        if in_files := [cause for cause in causes if cause.is_in_file and cause.name != "bind"]:
-            unset = {cause.name: 0 if isinstance(cause.value, int) else "" for cause in in_files}
-            message += f" To override it, pass {self._node_host.format_directives(unset)}"
-        return ConfigurationError(message)
+        unset = {cause.name: 0 if isinstance(cause.value, int) else "" for cause in causes}
+        if "bind" in unset:
+            advice = "Let the node announce the address on which it listens."
+        elif all(cause.is_in_file for cause in causes):
+            advice = f"Remove it, or override it: pass {self._node_host.format_directives(unset)}"
+        else:
+            advice = "Remove that setting."
+        return ConfigurationError(f"{' and '.join(cause.line for cause in causes)}: {reason}. {advice}")
 
 
 def _list_diverted(config: Config, all_configs: Sequence[Config]) -> list[Announcement]:

@@ -41,6 +41,8 @@ class Announcement(NamedTuple):
     own_port: int
     causes: tuple[Setting, ...]
     is_bus: bool = False
+    is_of_replica: bool = False
+    """Whether the primary lists the node at this address, where sentinels then find it."""
 
     @property
     def address(self) -> str:
@@ -76,7 +78,7 @@ def list_announcements(config: Config, *, has_peers: bool) -> list[Announcement]
         port = read_setting(config, "cluster-announce-bus-port")
         announcements.append(_announce(config, host, port, bus_port_of(config))._replace(is_bus=True))
     if has_peers or config.replica_of is not None:  # Any of several servers may become a replica.
-        announcements.append(_announce_replica(config))
+        announcements.append(_announce_replica(config)._replace(is_of_replica=True))
     return announcements
 
 

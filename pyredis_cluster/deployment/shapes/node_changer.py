@@ -15,7 +15,7 @@ from pyredis_cluster.deployment.configuration.errors import ConfigurationError
 from pyredis_cluster.deployment.node import check_rdb_versions, start_node
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.node_state import NodeState, collect_states
-from pyredis_cluster.deployment.partitions import move_cuts
+from pyredis_cluster.deployment.partitions import follow_aliases, move_cuts
 from pyredis_cluster.deployment.readiness import Kind, Obstacle
 from pyredis_cluster.server.errors import StartError, StateError
 
@@ -83,6 +83,7 @@ class NodeChanger(Generic[MemberT]):
         except Exception:
             await self._move(node, old_port)
             raise
+        await follow_aliases(node, self._list_nodes())
         if changes.directives:
             self._directives[node] = overrides.directives
         if node.port != old_port:

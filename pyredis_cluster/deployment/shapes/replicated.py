@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator, Sequence
 
-from pyredis_cluster.deployment.announced_names import is_name_of
+from pyredis_cluster.deployment.announced_names import choose_watched_address, is_name_of
 from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
 from pyredis_cluster.deployment.fault_effects import Delay
 from pyredis_cluster.deployment.node import LocalNode, is_replica, run_internal
@@ -126,7 +126,10 @@ class ReplicatedDeployment(Deployment[MemberT]):
                 f"a new server can only follow the primary, which is on port {current_primary.port}"
             )
         node = await self._start_new_node(current_primary, changes)
-        await node.call(set_replicaof, current_primary.host, current_primary.port)
+        host = current_primary.host
+        if self.sentinels and self.node_host.open_socket is not None:
+            host = await current_primary.call(_choose_watched_address)
+        await node.call(set_replicaof, host, current_primary.port)
         if current_primary in await self._settler.find_reachable():
             await self._settler.wait_for_agreement()
         return node
@@ -231,6 +234,10 @@ def _ignoring_incompatible_replicas(condition: Condition) -> Condition:
 def _rank_for_promotion(replica: NodeState) -> tuple[bool, Delay, int]:
     """Return a sort key that puts the best replica for a planned failover first."""
     return not replica.is_link_up, replica.receive_delay, replica.priority
+
+
+def _choose_watched_address(node: LocalNode) -> str:
+    return choose_watched_address(node.server.config, node.host)
 
 
 def _get_listed_host(node: LocalNode) -> str:

@@ -24,6 +24,7 @@ class WireTrouble:
 
     `peer` is the address at which clients reach another server. With `peer`, the fault only applies to
     connections that this server opens to that one, to its bus port as well, and not to accepted connections.
+    `peer_aliases` are the other addresses that it announces, such as those of forwarders.
 
     All data is delayed by `latency_ms` and a random time of up to `jitter_ms`. `bytes_per_s` limits the speed
     in each direction. The last `held_bytes` are only passed on when more data follows. These faults apply to
@@ -48,6 +49,7 @@ class WireTrouble:
     drop_probability: float = 0.0
     drops_packets: bool = False
     client_id: int = 0
+    peer_aliases: tuple[Address, ...] = ()
 
     def describe(self) -> dict[bytes, bytes | int | float]:
         """The fields of FAULT LIST for this fault."""

@@ -75,7 +75,10 @@ class WireFault(Fault):
             return True
         host, port = trouble.peer
         bus_port = self.network.bus_port_of(host, port) or port + BUS_PORT_OFFSET
-        return peer is not None and peer[1] in (port, bus_port) and is_same_host(peer[0], host)
+        addresses = ((host, port), (host, bus_port), *trouble.peer_aliases)
+        return peer is not None and any(
+            peer[1] == address[1] and is_same_host(peer[0], address[0]) for address in addresses
+        )
 
 
 def faulty_connection_of(client: Connection | None) -> FaultyConnection | None:

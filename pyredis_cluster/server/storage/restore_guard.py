@@ -9,11 +9,11 @@ from __future__ import annotations
 import contextlib
 import json
 import os
-import sys
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.server.shell_words import join_for_shell
 from pyredis_cluster.server.storage.directory_lock import DirectoryLock
 
 COPIES_FOLDER: Final = "safety-copies"
@@ -46,13 +46,7 @@ def format_restore_command(directory: Path, copy_name: str = "") -> str:
     words = ["pyredis-cluster", "restore", "--dir", str(directory)]
     if copy_name:
         words.append(copy_name)
-    if sys.platform == "win32":
-        from subprocess import list2cmdline
-
-        return list2cmdline(words)
-    from shlex import join
-
-    return join(words)
+    return join_for_shell(words)
 
 
 def describe_unfinished_restore(folder: Path) -> str:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, SupportsFloat, cast
 
 from pyredis_cluster.config.bind import are_loopback, client_host
-from pyredis_cluster.deployment.announced_names import is_name_of
+from pyredis_cluster.deployment.announced_names import choose_watched_address, is_name_of
 from pyredis_cluster.deployment.configuration.directives import DirectiveValue, directive_text, with_version
 from pyredis_cluster.deployment.configuration.login import Login
 from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
@@ -22,6 +22,7 @@ from pyredis_cluster.sentinel.initial_config import known_lines
 from pyredis_cluster.testing.clients.login_node import choose_login_node
 from pyredis_cluster.testing.handles.blocking import BlockingSentinelGroup
 from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.loops import is_program_loop
 from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.configured_node import ConfiguredNode, SentinelNode
@@ -206,13 +207,14 @@ class SentinelGroup(ServerGroup[Node]):
         server_ports, sentinel_ports = ports[:server_count], ports[server_count:]
         primary_port = server_ports[0]
         servers = [self._new_node(primary_port)]
+        address = self._choose_address(servers[0])
         for port in server_ports[1:]:
-            directives = {**self._directives, "replicaof": f"{servers[0].host} {primary_port}"}
+            directives = {**self._directives, "replicaof": f"{address} {primary_port}"}
             servers.append(ConfiguredNode(surroundings, port, directives))
         ids = [f"{surroundings.random.randrange(_POSSIBLE_IDS):040x}" for _ in sentinel_ports]
         ids_and_ports = list(zip(ids, sentinel_ports, strict=True))
         sentinels = []
-        watched_host = self._choose_watched_host(servers[0])
+        watched_host = self._choose_watched_host(servers[0], address)
         for my_id, port in ids_and_ports:
             other_sentinels = [pair for pair in ids_and_ports if pair != (my_id, port)]
             sentinel = SentinelNode(surroundings, port, self._sentinel_directives, (), pace_ms=self._pace_ms)
@@ -230,16 +232,22 @@ class SentinelGroup(ServerGroup[Node]):
             sentinels.append(sentinel)
         return ReplicatedDeployment(node_host, servers, sentinels)
 
-    def _choose_watched_host(self, server: Node) -> str:
+    def _choose_address(self, server: Node) -> str:
+        """Return the address at which replicas and sentinels connect to the servers."""
+        if not self._sentinel_count or is_program_loop(self.surroundings.loop):
+            return server.host
+        return choose_watched_address(build_start_config(server), server.host)
+
+    def _choose_watched_host(self, server: Node, address: str) -> str:
         """Return the host under which sentinels know the servers, and let them resolve it if it is a name.
 
         If it differed from the name that the servers announce, sentinels would know each server twice.
         """
-        host, announced = server.host, build_start_config(server).text("replica-announce-ip")
-        if not is_name_of(announced, host):
-            return host
+        announced = build_start_config(server).text("replica-announce-ip")
+        if not is_name_of(announced, address):
+            return address
         resolves_names = self._sentinel_options.setdefault("resolve-hostnames", True)
-        return announced if directive_text(resolves_names).lower() == "yes" else host
+        return announced if directive_text(resolves_names).lower() == "yes" else address
 
     def _new_node(self, port: int) -> ConfiguredNode:
         return ConfiguredNode(self.surroundings, port, self._directives)

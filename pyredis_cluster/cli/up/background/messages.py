@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_detached_clusters
 from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE, StateDirectory
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.server.shell_words import join_for_shell
 
 
 @contextlib.contextmanager
@@ -49,7 +50,7 @@ def not_running_message(selector: ClusterSelector) -> str:
 def down_command(name: str, directory: str = "") -> str:
     """Return the command line that stops the deployment with this name or --dir."""
     if directory:
-        return f"pyredis-cluster down --dir {directory}"
+        return join_for_shell(["pyredis-cluster", "down", "--dir", directory])
     return f"pyredis-cluster down {name}".rstrip()
 
 

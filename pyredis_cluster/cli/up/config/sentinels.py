@@ -18,7 +18,7 @@ from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
 from pyredis_cluster.config.plain_text import as_utf8
-from pyredis_cluster.deployment.announced_names import is_name_of
+from pyredis_cluster.deployment.announced_names import choose_watched_address, is_name_of
 from pyredis_cluster.deployment.configuration.login import (
     SENTINELS,
     Login,
@@ -62,11 +62,11 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
         login = choose_login_after_rewrite(read_accounts(config), inherited, SENTINELS, "sentinels")
     ids = {node.port: f"{random.randrange(_ID_COUNT):040x}" for node in sentinels}
     announced = config.text("replica-announce-ip")
-    host = announced if is_name_of(announced, options.host) else options.host
+    host = announced if is_name_of(announced, options.host) else _choose_address(options)
     for node in sentinels:
         if not exists(node.conf_file):
             _create_sentinel_file(options, node, host, primary_port, ids)
-        _forget_foreign_replicas(options, node.conf_file)
+        _forget_foreign_replicas(options, node.conf_file, host)
         if not _is_ip_address(host):
             _set_line(node.conf_file, ("sentinel", "resolve-hostnames"), "yes")
         _apply_options(options, node.conf_file, login.for_node())
@@ -74,10 +74,18 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
 
 def write_roles(options: UpOptions, servers: Sequence[NodePlan], primary_port: int) -> None:
     """Name the primary in the configuration files of these servers. Raises OSError and UpError."""
+    host = _choose_address(options)
     # The primary comes first, so that a kill in between cannot leave only replicas.
     for node in sorted(servers, key=lambda node: node.port != primary_port):
         is_primary = node.port == primary_port
-        _set_line(node.conf_file, ("replicaof",), "" if is_primary else f"{options.host} {primary_port}")
+        _set_line(node.conf_file, ("replicaof",), "" if is_primary else f"{host} {primary_port}")
+
+
+def _choose_address(options: UpOptions) -> str:
+    """Return the address at which replicas and sentinels connect to the servers. Raises UpError."""
+    if not options.shape.sentinel_ports:
+        return options.host
+    return choose_watched_address(shared_config(options), options.host)
 
 
 def _create_sentinel_file(
@@ -109,8 +117,8 @@ def _create_sentinel_file(
     write_privately(node.conf_file, "".join([f"{line}\n" for line in lines]))
 
 
-def _forget_foreign_replicas(options: UpOptions, path: str) -> None:
-    """Remove the replicas at other addresses than our servers' from the sentinel.conf at `path`.
+def _forget_foreign_replicas(options: UpOptions, path: str, own_host: str) -> None:
+    """Remove the replicas other than our servers on `own_host` from the sentinel.conf at `path`.
 
     Any server may have such an address by now, and the sentinel would erase it by making it a replica. A
     replica that is still there reports to the primary, and so is found again.
@@ -119,7 +127,7 @@ def _forget_foreign_replicas(options: UpOptions, path: str) -> None:
     for words in map(_split_line, _read_lines(path)):
         if tuple(words[:-2]) == known_replica:
             host, port = words[-2:]
-            if port not in map(str, options.shape.server_ports) or not is_same_host(host, options.host):
+            if port not in map(str, options.shape.server_ports) or not is_same_host(host, own_host):
                 _set_line(path, tuple(words), "")
 
 

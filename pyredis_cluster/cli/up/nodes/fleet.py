@@ -179,7 +179,8 @@ class Fleet(NodeHost[Any]):
             raise ConfigurationError(str(error)) from None
 
     def format_directives(self, directives: Mapping[str, str | int]) -> str:
-        return " ".join(f'--{name} "{value}"' for name, value in directives.items())
+        options = " ".join(f'--{name} "{value}"' for name, value in directives.items())
+        return f"{options} to `up` or `run`."
 
     def check_changes(self, node: Any, changes: NodeChanges, overrides: Overrides) -> None:
         options, plan = relocate_paths(self.options, self.node_plans[node], self.locate)
