@@ -193,7 +193,7 @@ def test_a_fixture_fails_with_the_name_of_the_directive(case, source, ports, pyt
         pytester.makepyfile(
             f"import pytest\n@pytest.mark.{fixture}(**{options})\ndef test_it({fixture}): ..."
         )
-        result = pytester.runpytest_inprocess("-p", "no:asyncio", "-p", "no:django")
+        result = pytester.runpytest_subprocess("-p", "no:asyncio", "-p", "no:django")
     result.assert_outcomes(errors=1)
     result.stdout.fnmatch_lines([f"*{case.name} '*': *"])
 
