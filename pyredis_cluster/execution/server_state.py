@@ -549,8 +549,9 @@ class ServerState:
             return
         entry.elapsed_ns += elapsed_ns
         entry.latency_counts[elapsed_ns // 1000] += 1
-        # If the client is blocked now, its call has not ended yet, so its time is not known.
-        if elapsed_ns >= self.slow_ns and blocked is None:
+        if blocked is not None:  # The call has not ended yet.
+            blocked.elapsed_ns = elapsed_ns
+        elif elapsed_ns >= self.slow_ns:
             self.note_slow(session, argv, elapsed_ns)
 
     def account_time(self, session: Session, entry: Entry, argv: list[bytes], elapsed_ns: int) -> None:

@@ -287,6 +287,8 @@ class Session(Client):
         blocked.entry.calls += 1
         if blocked.places:
             self.server.account_time(self, blocked.entry, blocked.argv, blocked.elapsed_ns)
+        elif blocked.is_logged_at_end and blocked.elapsed_ns >= self.server.slow_ns:
+            self.server.note_slow(self, blocked.argv, blocked.elapsed_ns)
         if isinstance(reply, CommandError):
             self.server.count_unblocking(blocked.entry, reply)
         self._end_wait(reply)

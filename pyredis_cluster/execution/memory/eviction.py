@@ -165,6 +165,7 @@ class Eviction:
             self._caught_up()
             return True
         if server.is_importing:
+            self._note_excess(server.monotonic_ns())
             return False
         # Evict nothing while clients are paused, because the data must not change then. A replica with
         # `replica-ignore-maxmemory` evicts nothing either: it gets the DEL commands of its primary.
@@ -182,7 +183,7 @@ class Eviction:
         evicted = 0
         while self.used_bytes() > limit:
             if not self._evict_one():
-                self._caught_up()
+                self._note_excess(started_ns)
                 return False
             evicted += 1
             if evicted % _KEYS_PER_LOOK == 0 and monotonic_ns() - started_ns > self.time_limit_ns:
@@ -213,9 +214,12 @@ class Eviction:
             self._exceeded_ns += self.currently_exceeded_ns
             self._exceeded_since_ns = None
 
-    def _go_on_later(self, started_ns: int) -> None:
+    def _note_excess(self, since_ns: int) -> None:
         if self._exceeded_since_ns is None:
-            self._exceeded_since_ns = started_ns
+            self._exceeded_since_ns = since_ns
+
+    def _go_on_later(self, started_ns: int) -> None:
+        self._note_excess(started_ns)
         if not self._is_continuing:
             self._is_continuing = True
             self._server.host.call_later(0, self._go_on)

@@ -63,6 +63,7 @@ class Waits:
         reply = server.blocking.block(session, session.call.db, [], timeout_ms, timeout_reply)
         if reply is NO_REPLY and session.blocked is not None:
             self._waiting[session] = (wish, session.blocked)
+            session.blocked.is_logged_at_end = server.version >= (7, 2)
             if server.replicas is not None:
                 server.replicas.request_acknowledgements()
         return reply

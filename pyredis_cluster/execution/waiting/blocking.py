@@ -58,6 +58,7 @@ class Blocked:
         "argv",
         "elapsed_ns",
         "entry",
+        "is_logged_at_end",
         "kind",
         "needs_keys",
         "places",
@@ -88,6 +89,8 @@ class Blocked:
 
         The statistics of the command get this time when the wait is over.
         """
+        self.is_logged_at_end = False
+        """Whether a request that waits for no keys, such as WAIT, may enter the slow log when that ends."""
 
 
 class Blocking:
