@@ -35,6 +35,7 @@ from pyredis_cluster.server.process import (
     raise_open_files,
 )
 from pyredis_cluster.server.system_clock import SystemClock
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
@@ -195,7 +196,9 @@ def _prepare_process(config: Config, log: Log) -> _Process:
         f"{config.product} version={config.release}, bits={bits}, commit=00000000, modified=0, "
         f"pid={os.getpid()}, just started"
     )
-    pid_file = PidFile(config.path("pidfile"), log) if in_background or config.text("pidfile") else None
+    if in_background and not config.text("pidfile"):
+        config.put("pidfile", f"/var/run/{config.product.lower()}.pid")
+    pid_file = PidFile(config.path("pidfile"), log) if config.text("pidfile") else None
     return _Process(pid_file, supervisor, release_parent)
 
 
@@ -215,9 +218,13 @@ async def _run_server(
     loop.set_exception_handler(lambda loop, context: _log_failure(log, context))
     log.notice(f"monotonic clock: {monotonic_clock()}")
     limit_clients(config, log)
-    if pid_file is not None:
+    # Before 7.2, a server whose port is taken leaves the pid file of the other one alone.
+    listens_first = not has(config.version, "7.2.0")
+    if pid_file is not None and not listens_first:
         pid_file.write()
     server = Server(config, loop, log=log)
+    if pid_file is not None and listens_first:
+        server.listeners.on_open.append(pid_file.write)
     # Exclude all objects that exist now from garbage collection: they live as long as the process.
     if CAN_FREEZE:
         gc.freeze()

@@ -17,7 +17,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.log import Log
 
 _RESERVED_FILES = 32
-_DEFAULT_PID_FILE = "/var/run/redis.pid"
 
 
 def exit_by_signal(number: int, *, may_dump_core: bool = True) -> None:
@@ -35,7 +34,7 @@ class PidFile:
     """The file with the process id. Errors do not stop the server, as in Redis."""
 
     def __init__(self, path: str, log: Log) -> None:
-        self.path = path or _DEFAULT_PID_FILE
+        self.path = path
         self._log = log
 
     def write(self) -> None:

@@ -7,8 +7,13 @@ import socket
 
 import pytest
 
+from pyredis_cluster.cli import redis_server
+from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
+from pyredis_cluster.server.log import Log, write_nowhere
+from pyredis_cluster.server.system_clock import SystemClock
+from pyredis_cluster.version import directive_for
 from tests.support.ports import free_port, release_port
-from tests.support.program import run
+from tests.support.program import run, started
 from tests.support.servers import our_program, real_program
 from tests.support.wire import RawClient
 
@@ -99,3 +104,24 @@ def test_a_failed_start_has_the_exit_code_of_redis(start, tmp_path, version, lin
     (tmp_path / "damaged.rdb").write_text("This is not a dump.")
     assert start(*line.split(), program=real_program(version), stays=False) == code
     assert start(*line.split(), "--redis-version", version, stays=False) == code
+
+
+@pytest.mark.real_server
+@pytest.mark.parametrize("version", ["6.2", "7.0", "7.2"])
+def test_a_second_start_treats_the_pid_file_as_the_real_server_does(version, port, tmp_path):
+    def keeps_pid(program):
+        words = ("--port", str(port), "--bind", "127.0.0.1", "--pidfile", "pid")
+        with started(program, *words, directory=tmp_path) as first:
+            first.wait_for("Ready to accept connections")
+            assert run(program, *words, directory=tmp_path)[0] == 1
+            return int((tmp_path / "pid").read_text()) == first.process.pid
+
+    assert keeps_pid(our_program(version)) == keeps_pid(real_program(version))
+
+
+@pytest.mark.parametrize(("version", "name"), [("7.2", "redis.pid"), ("valkey-9.1", "valkey.pid")])
+def test_the_default_pid_file_is_named_after_the_product(version, name, monkeypatch):
+    monkeypatch.setattr(redis_server, "daemonize", lambda: lambda: None)
+    config = NodeConfiguration(directives=dict([("daemonize", True), directive_for(version)])).build()
+    process = redis_server._prepare_process(config, Log(SystemClock(), write_nowhere))
+    assert process.pid_file.path == config.text("pidfile") == f"/var/run/{name}"

@@ -57,6 +57,8 @@ class Listeners:
         self._factories = {"tcp": factory, "unix": factory, "tls": secured(factory)}
         self._open: dict[str, list[Accepting]] = {kind: [] for kind in self._factories}
         self._endpoint: list[Accepting] = []
+        self.on_open: list[Callable[[], None]] = []
+        """Called when `open` has succeeded."""
         self.endpoint_port = 0
         """A further port for clients, which `open` opens too; 0 for none."""
         self.unix_path = ""
@@ -77,6 +79,8 @@ class Listeners:
             self._log.warning("Configured to not listen anywhere, exiting.")
             raise ListenError
         self.set_endpoint(self.endpoint_port)
+        for callback in self.on_open:
+            callback()
 
     def open_any_port(self, address: str) -> int:
         """Listen on a port that the system chooses, instead of `open`. Return it. Raises OSError."""

@@ -55,9 +55,6 @@ class TestPidFile:
             "Removing the pid file.",
         ]
 
-    def test_default_place(self, lines: Lines) -> None:
-        assert PidFile("", lines.log).path == "/var/run/redis.pid"
-
 
 @pytest.mark.skipif(os.name != "posix", reason="needs Unix sockets and signals")
 class TestSupervisor:
