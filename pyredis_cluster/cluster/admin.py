@@ -60,12 +60,13 @@ def known_node(state: ClusterState, node_id: str) -> KnownNode:
 def forget(state: ClusterState, node_id: str) -> None:
     """Remove a node, and prevent gossip from adding it again for a minute (CLUSTER FORGET).
 
-    This node then asks all other nodes in its pings to do the same.
+    From Redis 7.2 on, this node then asks all other nodes in its pings to do the same.
 
     Raises CommandError if the node is unknown, this node or its primary.
     """
     # Another node may already have told this one to forget the node. CLUSTER FORGET then succeeds, too.
-    if state.lookup(node_id) is None and state.blacklist.holds(node_id, state.now_ms):
+    is_banned = state.lookup(node_id) is None and state.blacklist.holds(node_id, state.now_ms)
+    if is_banned and state.settings.spreads_bans:
         return
     node = known_node(state, node_id)
     if node is state.myself:

@@ -290,7 +290,7 @@ def _hear_of_new_node(state: ClusterState, entry: GossipEntry) -> None:
 
 
 def _handle_extensions(state: ClusterState, sender: KnownNode, extensions: Extensions) -> None:
-    for forgotten in extensions.forgotten:
+    for forgotten in extensions.forgotten if state.settings.spreads_bans else ():
         _forget(state, forgotten.node_id, forgotten.ttl_s)
     if extensions.newer or extensions.unknown:
         unused = dict(extensions.newer) if state.version_rules is None else ()

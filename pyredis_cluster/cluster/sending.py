@@ -105,7 +105,7 @@ def send_ping(state: ClusterState, link: Link, type_: MessageType) -> None:
 def _gossip(state: ClusterState, receiver: KnownNode | None) -> Gossip:
     entries = tuple([_gossip_entry(state, node) for node in choose_gossip(state)])
     extensions = _extensions(state) if state.settings.sends_extensions else Extensions()
-    if receiver is None and not state.settings.names_forgotten_to_all:
+    if not state.settings.spreads_bans or (receiver is None and not state.settings.names_forgotten_to_all):
         extensions = extensions._replace(forgotten=())
     if state.version_rules is not None:
         extensions = extensions._replace(newer=state.version_rules.extensions_for(receiver))

@@ -102,6 +102,8 @@ class ClusterSettings:
     """Whether a primary refuses to vote during `writable_delay_ms`."""
     follows_slots: bool = True
     """Whether a replica of a replica, or a node that SETSLOT leaves without slots, follows their owner."""
+    spreads_bans: bool = True
+    """Whether nodes tell each other whom CLUSTER FORGET has banned."""
     has_shard_ids: bool = True
     """Whether shards have ids. Without them, a shard is a primary and its current replicas."""
     propagates_lost_keys: bool = True

@@ -132,13 +132,15 @@ class Bus:
             link.abort()
 
     def drop_overfull(self, limit_bytes: int) -> None:
-        """Close each link with more than `limit_bytes` of unsent data; 0 means no limit."""
-        if limit_bytes:
-            for link_id, link in list(self._links.items()):
-                used_bytes = link.unsent_bytes()
-                if used_bytes > limit_bytes:
-                    self.update_time()
-                    self.core.link_over_limit(link_id, used_bytes)
+        """Close each link with more than `limit_bytes` unsent, even before it connects; 0 means no limit."""
+        if not limit_bytes:
+            return
+        unsent = {link_id: link.unsent_bytes() for link_id, link in self._links.items()}
+        unsent |= {link_id: sum(map(len, waiting)) for link_id, waiting in self._early.items()}
+        for link_id, used_bytes in unsent.items():
+            if used_bytes > limit_bytes:
+                self.update_time()
+                self.core.link_over_limit(link_id, used_bytes)
 
     def buffer_of(self, link_id: int) -> tuple[str, int]:
         """A link's `events` field (`r`, `rw` or empty) and the size of its send buffer, for CLUSTER LINKS."""

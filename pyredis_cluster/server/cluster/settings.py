@@ -55,6 +55,7 @@ _SINCE = {
     "sends_extensions": "7.0.0",
     "follows_slots": "7.0.0",
     "has_shard_ids": "7.2.0",
+    "spreads_bans": "7.2.0",
     "propagates_lost_keys": "7.2.0",
     "routes_queued_channels": "7.2.0",
     "unsubscribes_like_keys": "7.2.11",
