@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.host import Timer
@@ -14,6 +14,16 @@ Task = Callable[[int], object]
 Schedule = Callable[[float, Callable[[], None]], "Timer"]
 
 _FIRST_RUN_MS = 1
+
+
+class DueWork(NamedTuple):
+    """When a periodic task next has an effect, so that a test's clock does not jump over that."""
+
+    name: str
+    delay_ms: float
+    """Infinite for never, and negative for overdue work."""
+    can_wait: bool = False
+    """Whether this server would not notice if work of this name were done late, here or on another server."""
 
 
 class Cron:
@@ -27,6 +37,7 @@ class Cron:
         self._now_ms = now_ms
         self._monotonic_ns = monotonic_ns
         self._tasks: list[tuple[int, Task]] = []
+        self._due_work: list[Callable[[], DueWork]] = []
         self._timer: Timer | None = None
         self._interval_ms = 100
         self.is_paused = False
@@ -36,12 +47,19 @@ class Cron:
         self.elapsed_ns = 0
         """The total duration of all cron runs, in nanoseconds."""
 
-    def every(self, interval_ms: int, task: Task) -> None:
+    def every(self, interval_ms: int, task: Task, *, due: Callable[[], DueWork] | None = None) -> None:
         """Run `task` about every `interval_ms` milliseconds; 0 means `hz` times a second.
 
         As in Redis, the interval is counted in ticks, so a pause of the server makes no task due.
+        A task that waits for a deadline of its own needs `due`, which tells that deadline.
         """
         self._tasks.append((interval_ms, task))
+        if due is not None:
+            self._due_work.append(due)
+
+    def list_due_work(self) -> list[DueWork]:
+        """Return the next deadline of each task that has deadlines."""
+        return [due() for due in self._due_work]
 
     def set_hz(self, hz: int) -> None:
         """Set how many times a second to check which tasks are due."""

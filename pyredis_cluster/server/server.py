@@ -16,6 +16,7 @@ from pyredis_cluster.execution.clients.gate_bits import GATE_FROZEN
 from pyredis_cluster.execution.monitoring.metrics import SAMPLE_INTERVAL_MS
 from pyredis_cluster.execution.server_state import ServerState
 from pyredis_cluster.execution.table import RenameError
+from pyredis_cluster.server.active_expiry import ActiveExpiry
 from pyredis_cluster.server.aof.append_only import AppendOnlyFile
 from pyredis_cluster.server.clients.clients import Clients, describe
 from pyredis_cluster.server.clients.eviction import ClientEviction
@@ -182,9 +183,9 @@ class Server:
         self.cron.every(SAMPLE_INTERVAL_MS, self.loop_load.update)
         self.cron.every(SAMPLE_INTERVAL_MS, self.state.metrics.sample)
         self.cron.every(1000, self.state.table.limit_histograms)
-        self.cron.every(0, self.state.run_expiry_cycle)
+        self.active_expiry = ActiveExpiry(self.state, self.cron)
         self.idle_timeout = IdleTimeout(self.state, self.log)
-        self.cron.every(0, self.idle_timeout.check_next)
+        self.cron.every(0, self.idle_timeout.check_next, due=self.idle_timeout.describe_next_closing)
         self.cron.every(0, self.clients.output_limits.check_all)
         self.cron.every(0, self.state.buffer_cron.run)
         self.cron.every(0, self.client_eviction.check_all)
@@ -520,7 +521,7 @@ class Server:
     def clock_moved(self, skipped_ms: int | None = None) -> None:
         """Extend the timeouts of other servers by `skipped_ms`, in which none of them could answer.
 
-        That is the time of a stall of the event loop. None restarts the timeouts, after a jump of the clock.
+        That is the time of a stall of the event loop. None restarts the timeouts.
         """
         if self.is_frozen or self.stopped.is_set():
             return
@@ -536,6 +537,14 @@ class Server:
             self.slot_migrations.clock_moved(now_ms, skipped_ms)
         if self.sentinel is not None:
             self.sentinel.core.clock_moved(skipped_ms)
+
+    def clock_jumped(self) -> None:
+        """Make up for the heartbeats that a jump of the clock has left out.
+
+        Unlike a stall, the time has passed for all else, such as the age of a replica's lost link.
+        """
+        self._stalls.excuse()
+        self.clock_moved()
 
     def _hold_broadcast(self, on: bool) -> None:
         self.state.holds_broadcast = on

@@ -33,6 +33,10 @@ class Stalls:
         """Note that a timer has expired, or was cancelled."""
         self._due_times.pop(timer, None)
 
+    def excuse(self) -> None:
+        """Take the time until now for no stall, although timers are late for it."""
+        self._reported_until_s = self._loop.time()
+
     def check_pending(self) -> None:
         """Report a stall if a timer is late, although the loop has not come to it yet. O(timers)."""
         self.check(min(self._due_times.values(), default=math.inf))

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.deployment.time.due_work import find_expiry_delay_ms
 from pyredis_cluster.replication.failover import FailoverState
 
 if TYPE_CHECKING:
@@ -91,7 +90,7 @@ def _has_work(server: Server) -> bool:
         or server.clients.output_limits.is_any_exceeded
         or (migrations is not None and bool(migrations.migrations.jobs))
         or bool(server.state.local_expiry)
-        or find_expiry_delay_ms(server) < -_LONGEST_EXPIRY_LAG_MS
+        or server.active_expiry.delay_ms < -_LONGEST_EXPIRY_LAG_MS
     )
 
 

@@ -18,11 +18,6 @@ from pyredis_cluster.deployment.time.activity import (
     is_held_up,
     pings_too_rarely,
 )
-from pyredis_cluster.deployment.time.due_work import (
-    find_expiry_delay_ms,
-    find_other_delays_ms,
-    notices_expiry,
-)
 from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
@@ -105,20 +100,19 @@ class Advance:
         if target_s > time.time():
             time.jump(target_s)
             for server in self._list_servers():
-                server.clock_moved()
+                server.clock_jumped()
 
     def _find_next_deadline_s(self) -> float:
-        """Return when the time must next stop for a key's expiry, a save point or an idle client.
+        """Return when the time must next stop for periodic work, such as a key's expiry or a save point.
 
-        Keys whose expiry nobody notices wait until shortly before the end. After many stops, all work does.
+        Work that no server would notice waits until shortly before the end. After many stops, all work does.
         """
-        servers = self._list_current_servers()
+        all_work = [work for server in self._list_current_servers() for work in server.cron.list_due_work()]
+        noticed = {work.name for work in all_work if not work.can_wait}
         finish_s = self._end_s - _LONG_FINISH_S
-        expiry_s = self._find_earliest_s([find_expiry_delay_ms(server) for server in servers])
-        if not any(map(notices_expiry, servers)):
-            expiry_s = max(expiry_s, finish_s)
-        other_s = self._find_earliest_s([ms for server in servers for ms in find_other_delays_ms(server)])
-        deadline_s = min(expiry_s, other_s)
+        noticed_s = self._find_earliest_s([work.delay_ms for work in all_work if work.name in noticed])
+        other_s = self._find_earliest_s([work.delay_ms for work in all_work if work.name not in noticed])
+        deadline_s = min(noticed_s, max(other_s, finish_s))
         return deadline_s if self._deadline_stops < _MOST_DEADLINE_STOPS else max(deadline_s, finish_s)
 
     def _find_earliest_s(self, delays_ms: list[float]) -> float:

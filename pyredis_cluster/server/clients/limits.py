@@ -20,6 +20,7 @@ from pyredis_cluster.execution.clients.gate_bits import (
 from pyredis_cluster.execution.clients.rotation import Rotation
 from pyredis_cluster.execution.messages.pubsub import is_subscribed
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.server.cron import DueWork
 from pyredis_cluster.system import after_skip
 from pyredis_cluster.version import has
 
@@ -200,13 +201,13 @@ class IdleTimeout:
                 self._log.verbose("Closing idle client")
                 session.close(after_flush=False)
 
-    def next_closing_ms(self) -> float:
-        """When the next client will have been idle for too long, or infinity. O(clients)."""
+    def describe_next_closing(self) -> DueWork:
+        """When the next client will have been idle for too long. O(clients)."""
         timeout_s = self._state.config.integer("timeout")
         sessions = self._state.sessions.values() if timeout_s else ()
         idle = [session for session in sessions if not _is_exempt(session) and not session.is_sentinel]
         last_s = min((session.last_interaction_ms // 1000 for session in idle), default=math.inf)
-        return 1000 * (last_s + timeout_s + 1)
+        return DueWork("idle client", 1000 * (last_s + timeout_s + 1) - self._state.now_ms)
 
     def clock_moved(self, now_ms: int, skipped_ms: int) -> None:
         """Do not count a time in which no server ran against sentinels, which would have sent PINGs."""

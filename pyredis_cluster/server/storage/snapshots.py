@@ -15,6 +15,7 @@ from pyredis_cluster.execution.interfaces import snapshots as interface
 from pyredis_cluster.execution.memory.report import used_bytes
 from pyredis_cluster.persistence.rdb.errors import RdbError
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.server.cron import DueWork
 from pyredis_cluster.server.storage.background import Done, JobKilledError
 from pyredis_cluster.server.storage.rdb_file import RdbFile
 from pyredis_cluster.version import is_valkey
@@ -66,7 +67,7 @@ class Snapshots(interface.Snapshots):
         """The file that `save` is writing now."""
         self._is_scheduled = False
         state.persistence = self
-        server.cron.every(0, self._save_if_due)
+        server.cron.every(0, self._save_if_due, due=self._describe_next_save)
         for name in ("save", "stop-writes-on-bgsave-error"):
             server.config.on_change(name, self._judge_writes)
 
@@ -373,11 +374,12 @@ class Snapshots(interface.Snapshots):
         )
         self._server.state.write_stops.set_snapshot_error(_MISCONFIGURED if stops else None)
 
-    def next_save_point_ms(self) -> float:
-        """When the changes so far will reach a save point, or infinity."""
+    def _describe_next_save(self) -> DueWork:
+        """When the changes so far will reach a save point."""
         points = self._server.config.save_points
         delays_s = [point.seconds for point in points if self.changes_since_save >= point.changes]
-        return 1000 * (self.last_save_s + min(delays_s, default=math.inf) + 1)
+        due_ms = 1000 * (self.last_save_s + min(delays_s, default=math.inf) + 1)
+        return DueWork("save point", due_ms - self._server.state.now_ms)
 
     def _save_if_due(self, now_ms: int) -> None:
         server = self._server
