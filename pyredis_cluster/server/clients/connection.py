@@ -96,6 +96,9 @@ class ClientConnection(PacedProtocol):
         super().__init__(server.freezer.turns)
         self._server = server
         self._state = server.state
+        self._stream = server.replicas.stream
+        self._awaits_stream = False
+        """Whether the replies wait until the replicas have been sent the changes of this turn."""
         self._parser = RequestParser(joins_quotes=server.state.refusals.joins_quotes)
         self._parse: Callable[[bytes], list[Request]] = self._parser.parse
         self._is_writable = True
@@ -165,6 +168,8 @@ class ClientConnection(PacedProtocol):
             state.buffer_cron.grew(session, len(data))
             if self._unanswered_bytes > self._server.clients.query_limit_bytes:
                 self._check_query_limit(session, data)
+        elif self._stream.is_sending_due:
+            self._reply_after_stream()
         elif self._is_writable and (state.delays_output is None or not state.delays_output(session)):
             wire = b"".join(out)
             out.clear()
@@ -188,6 +193,23 @@ class ClientConnection(PacedProtocol):
             self.update_reading()
         if state.outboxes:
             state.flush_outboxes()
+
+    def _reply_after_stream(self) -> None:
+        if not self._awaits_stream:
+            self._awaits_stream = True
+            self._stream.reply_afterwards(self._stream_sent)
+
+    def _stream_sent(self) -> None:
+        self._awaits_stream = False
+        session = self.session
+        if session is None:
+            return
+        if self._transport is None or self._transport.is_closing():
+            session.close(after_flush=True)  # As in Redis, the rest of a pipeline is dropped.
+            return
+        self.flush()
+        if not self._is_writable:
+            self._limit_unread(session)
 
     def _execute_recorded(self, session: Session, data: bytes) -> None:
         """Parse and run requests while changes are recorded for replicas or the AOF.
@@ -295,7 +317,7 @@ class ClientConnection(PacedProtocol):
         session = self.session
         if session is None or self._transport is None:
             return
-        if session.gate & GATE_FROZEN:
+        if session.gate & GATE_FROZEN or self._awaits_stream:
             return
         delays = self._state.delays_output
         if delays is not None and delays(session):
@@ -401,6 +423,7 @@ class ClientConnection(PacedProtocol):
         """End the session, as the server is about to end, but keep the connection open for `join_server`."""
         session = self.session
         assert session is not None
+        self._stream.send_now()
         self.flush()
         self.session = None
         session.leave()
@@ -410,6 +433,7 @@ class ClientConnection(PacedProtocol):
     def join_server(self, server: Server) -> None:
         """After `leave_server`, become a new client of `server`. Call `resume` to read requests again."""
         self._server, self._state, self._turns = server, server.state, server.freezer.turns
+        self._stream = server.replicas.stream
         if self._transport is not None and not self._transport.is_closing():
             self.connection_made(self._transport)
 

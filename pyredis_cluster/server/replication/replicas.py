@@ -53,11 +53,11 @@ class Replicas(interface.Replicas):
         self._wants_acknowledgements = False
         self.on_acknowledged: list[Callable[[], None]] = [state.waits.check]
         """Functions to call when a replica has acknowledged an offset."""
-        self._stream = ReplicationStream(server, self._outputs)
-        self.full_sync = FullSync(server, self._outputs, self._came_online, self._stream.forget_selected)
-        self._watch = ReplicaWatch(server, self._outputs, self._stream, self.full_sync)
+        self.stream = ReplicationStream(server, self._outputs)
+        self.full_sync = FullSync(server, self._outputs, self._came_online, self.stream.forget_selected)
+        self._watch = ReplicaWatch(server, self._outputs, self.stream, self.full_sync)
         state.replicas = self
-        server.persistence.stream_database = lambda: self._stream.database
+        server.persistence.stream_database = lambda: self.stream.database
         server.freezer.on_thaw.append(self._thaw)
         server.cron.every(0, self._request_acknowledgements)
         server.cron.every(0, self.full_sync.tick)
@@ -86,13 +86,13 @@ class Replicas(interface.Replicas):
     # Adding to the replication stream
 
     def feed(self, data: bytes) -> None:
-        self._stream.feed(data)
+        self.stream.feed(data)
 
     def replicate(self, request: list[bytes]) -> None:
-        self._stream.feed_own(*request)
+        self.stream.feed_own(*request)
 
     def keep_backlog(self) -> None:
-        self._stream.keep()
+        self.stream.keep()
 
     def history_changed(self) -> None:
         self.disconnect_all()
@@ -100,8 +100,8 @@ class Replicas(interface.Replicas):
         self.role_changed()
 
     def role_changed(self) -> None:
-        self._stream.forget_selected()
-        self._stream.attach_or_detach()
+        self.stream.forget_selected()
+        self.stream.attach_or_detach()
         self._watch.count_good()
 
     # Starting full and partial syncs
@@ -182,7 +182,7 @@ class Replicas(interface.Replicas):
             f"Partial resynchronization request from {replica.name} accepted. Sending "
             f"{replication.offset - offset + 1} bytes of backlog starting from offset {offset}."
         )
-        self._stream.send_to(output)
+        self.stream.send_to(output)
         self._watch.count_good()
         return True
 
@@ -219,7 +219,7 @@ class Replicas(interface.Replicas):
         replication = self._state.replication
         if not is_replica(self._state):
             replication.change_id(self._state.background_random)
-        self._stream.keep()
+        self.stream.keep()
         self._log.notice(
             f"Replication backlog created, my new replication IDs are '{replication.replid}' and "
             f"'{replication.second_replid}'"
@@ -246,8 +246,8 @@ class Replicas(interface.Replicas):
     def _start_stream(self, output: ReplicaOutput) -> None:
         # CLUSTER SLOTS omits a replica at offset 0. Other versions leave it there until the regular PING.
         if has(self._state.version, "valkey-9.1.0") and not self._state.replication.offset:
-            self._stream.feed_own(b"PING")
-        self._stream.send_to(output)
+            self.stream.feed_own(b"PING")
+        self.stream.send_to(output)
 
     # Acknowledgements of replicas
 
@@ -265,6 +265,9 @@ class Replicas(interface.Replicas):
         for callback in self.on_acknowledged:
             callback()
 
+    def send_stream_now(self) -> None:
+        self.stream.send_now()
+
     def request_acknowledgements(self) -> None:
         if not self._wants_acknowledgements:
             self._wants_acknowledgements = True
@@ -281,7 +284,7 @@ class Replicas(interface.Replicas):
 
         As in Redis, this advances the offset even if no replica is connected.
         """
-        self._stream.feed_own(b"REPLCONF", b"GETACK", b"*")
+        self.stream.feed_own(b"REPLCONF", b"GETACK", b"*")
 
     def clock_moved(self, now_ms: int, skipped_ms: int) -> None:
         """Extend the timeout of each replica by a time in which no server ran."""
@@ -314,7 +317,7 @@ class Replicas(interface.Replicas):
         self.full_sync.left(output)
         if not self._outputs:
             self._watch.alone_now()
-        self._stream.replica_left()
+        self.stream.replica_left()
         self._watch.count_good()
 
     def disconnect_all(self) -> None:
@@ -326,7 +329,7 @@ class Replicas(interface.Replicas):
     def _drained(self, output: ReplicaOutput) -> None:
         """Continue to send to a replica whose connection has space again."""
         if output.replica.takes_stream:
-            self._stream.send_to(output)
+            self.stream.send_to(output)
         else:
             self.full_sync.drained(output)
 

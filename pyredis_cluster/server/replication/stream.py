@@ -8,7 +8,7 @@ Source: replicationFeedSlaves and replicationFeedStreamFromMasterStream of Redis
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.execution.interfaces.replicas import is_replica
@@ -40,7 +40,9 @@ class ReplicationStream:
         self._is_attached = False
         self._unsent: list[bytes] = []
         """Data that was added to the stream in this iteration of the event loop, and is sent at its end."""
-        self._is_sending_due = False
+        self.is_sending_due = False
+        """Whether the replicas are about to get `_unsent`. Until then, replies must wait."""
+        self._waiting_replies: list[Callable[[], None]] = []
         self._config.on_change("repl-backlog-size", self._resize)
         self._config.on_change("appendonly", self.attach_or_detach)
         server.stopping.on_stop.append(self.send_now)
@@ -133,8 +135,8 @@ class ReplicationStream:
         replication.append(data)
         if self._outputs:
             self._unsent.append(data)
-            if not self._is_sending_due:
-                self._is_sending_due = True
+            if not self.is_sending_due:
+                self.is_sending_due = True
                 self._server.loop.call_soon(self._send)
 
     # Creating, resizing and removing the backlog
@@ -182,9 +184,22 @@ class ReplicationStream:
 
     # Sending the stream to replicas
 
+    def reply_afterwards(self, send_replies: Callable[[], None]) -> None:
+        """Call `send_replies` when the replicas have been sent this turn's changes; see `is_sending_due`.
+
+        Redis writes in this order, too. So a client that reads from a replica mostly finds its own write.
+        """
+        self._waiting_replies.append(send_replies)
+
     def _send(self) -> None:
+        self.is_sending_due = False
+        self._send_unsent()
+        waiting, self._waiting_replies = self._waiting_replies, []
+        for send_replies in waiting:
+            send_replies()
+
+    def _send_unsent(self) -> None:
         """Send each replica, in one write, all data that was added to the stream since the last call."""
-        self._is_sending_due = False
         data = b"".join(self._unsent)
         self._unsent.clear()
         offset = self._state.replication.offset
@@ -216,10 +231,7 @@ class ReplicationStream:
         self.keep_what_is_unsent()
 
     def send_now(self) -> None:
-        """Send every change made so far, without waiting for the end of this turn of the event loop.
-
-        Clients already have the replies to these changes, so no replica may miss them.
-        """
+        """Send all changes so far, and the replies that wait for them, before this turn of the loop ends."""
         self._state.deliver_effects()
         self._send()
 
