@@ -6,14 +6,17 @@ candidates so far stay in a pool. Random policies take the databases in turn.
 
 from __future__ import annotations
 
-from bisect import insort
+from bisect import insort_left
 from collections.abc import Callable
 from itertools import islice
+from operator import itemgetter
 
 from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.keyspace import Keyspace
 
 _POOL_SIZE = 16
+_MOST_ROUNDS_OF_PICKS = 16
+_get_score = itemgetter(0)
 
 
 class Evictor:
@@ -26,7 +29,10 @@ class Evictor:
         self._keyspace = keyspace
         self._random = keyspace.random
         self._pool: list[tuple[int, int, bytes]] = []
-        """Candidates as (score, database, key), the one with the highest score last."""
+        """Candidates as (score, database, key), the one with the highest score last.
+
+        Of equal ones, the earliest comes last. The order of their names must not count.
+        """
         self._turn = 0
         self._policy = "noeviction"
         self._score: Callable[[Database, bytes], int] | None = None
@@ -96,10 +102,10 @@ class Evictor:
         for key in keys:
             candidate = (score(db, key), db.index, key)
             if len(pool) >= _POOL_SIZE:
-                if candidate <= pool[0]:
+                if candidate[0] <= pool[0][0]:
                     continue
                 del pool[0]
-            insort(pool, candidate)
+            insort_left(pool, candidate, key=_get_score)
 
     def _sample(self, db: Database, count: int) -> list[bytes]:
         """Up to `count` random keys that may be evicted; the same key may occur more than once."""
@@ -116,12 +122,12 @@ class Evictor:
             return list(islice(expires, count))
         # Use `random()`: `randrange` would take twice as long, and evictions spend most of their time here.
         random = self._random.random
-        picks = [deadlines[int(random() * size)] for _ in range(2 * count)]
-        # `deadlines` also has outdated entries. If all picks are outdated, take any keys with an expiry time:
-        # there are probably only a few.
-        return [key for when_ms, key in picks if expires.get(key) == when_ms][:count] or list(
-            islice(expires, count)
-        )
+        for _ in range(_MOST_ROUNDS_OF_PICKS):
+            picks = [deadlines[int(random() * size)] for _ in range(2 * count)]
+            # `deadlines` also has outdated entries.
+            if keys := [key for when_ms, key in picks if expires.get(key) == when_ms]:
+                return keys[:count]
+        return list(islice(expires, count))  # Nearly all entries are outdated, so few keys are left.
 
     def _idleness(self, db: Database, key: bytes) -> int:
         return self._keyspace.idle_s(db.values[key])

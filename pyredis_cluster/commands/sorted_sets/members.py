@@ -410,7 +410,8 @@ def _pick_many(call: Call, value: SortedSet, count: int) -> list[Entry]:
     random = call.server.random
     if count < 0:
         return value.at([random.randrange(size) for _ in range(repeated_count(call, count))])
-    return value.at(sorted(random.sample(range(size), count)))
+    ranks = random.sample(range(size), count)
+    return value.at(sorted(ranks) if value.encoding() == b"listpack" else ranks)
 
 
 sorted_sets.before(

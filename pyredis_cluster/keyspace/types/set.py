@@ -213,6 +213,8 @@ class Set(Container[bytes]):
             return popped
         kept = dict.fromkeys(self.sample_members(random, remaining))
         popped = [member for member in self.ordered() if member not in kept]
+        if self.kind is HASHTABLE:
+            popped = random.sample(popped, count)
         rest = Set.of(kept, limits, INTSET if self.kind is INTSET else LISTPACK)
         self.kind, self.members, self._is_sorted, self._index = rest.kind, rest.members, rest._is_sorted, None
         self.tally = None
@@ -240,6 +242,8 @@ class Set(Container[bytes]):
         if self.kind is HASHTABLE:
             return random.sample(self.index().order, count)
         order = list(self.members)
+        if self.kind is INTSET:
+            return random.sample(order, count)
         return [order[place] for place in sorted(random.sample(range(len(order)), count))]
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
