@@ -44,6 +44,8 @@ class Library:
     parallel: str = ""
     control: str = ""
     redis_version: str = "7.2"
+    plain_replicas: int = 0
+    """The number of replicas of each primary in the cluster of `plain`."""
     sees: dict[str, Sight] = field(default_factory=dict)
 
 
@@ -162,22 +164,24 @@ _LIBVALKEY = _sees(
 )
 
 
+_JAVA = "java -XX:TieredStopAtLevel=1 -cp target/classes:{classpath}"
+
+
 def _node(name: str) -> tuple[str, str, str]:
     return f"node with_{name}.mjs", f"node remote_{name}.mjs", f"node faulty_{name}.mjs"
 
 
 def _java(name: str, sees: dict[str, Sight], *, has_tls: bool = False, own_servers: str = "") -> Library:
-    program = "java -XX:TieredStopAtLevel=1 -cp target/classes:{classpath}"
-    remote = f"{program} Remote{name}"
-    tls = f"{program} Tls{name}" if has_tls else ""
+    remote = f"{_JAVA} Remote{name}"
+    tls = f"{_JAVA} Tls{name}" if has_tls else ""
     return Library(
         name,
-        f"{program} With{name}",
+        f"{_JAVA} With{name}",
         remote,
         caching=f"{remote} caching",
         tls=tls,
         # Without an id, Netty prints a warning on a machine that has only loopback.
-        control=f"{program} -Dio.netty.machineId=02:00:00:00:00:01 Control{name}",
+        control=f"{_JAVA} -Dio.netty.machineId=02:00:00:00:00:01 Control{name}",
         own_servers=own_servers,
         sees=sees,
     )
@@ -282,6 +286,7 @@ LANGUAGES = (
                 own_servers="env MAVEN_OPTS=-XX:TieredStopAtLevel=1 mvn -q -B -Dmaven.main.skip=true test",
             ),
             _java("Lettuce", _LETTUCE, has_tls=True),
+            Library("Redisson", f"{_JAVA} WithRedisson", plain_replicas=1),
         ),
     ),
     Language(

@@ -123,11 +123,12 @@ class Run(Parts):
 
     def _plain(self, library: Library, home: Path) -> str:
         """Test ordinary use of the library with a cluster and a standalone server. Returns the output."""
-        with self._clusters, place(4) as (port, directory), contextlib.ExitStack() as servers:
-            options = ["--primaries", "3", "--replicas", "0", "--port", str(port)]
+        nodes = 3 * (1 + library.plain_replicas)
+        with self._clusters, place(nodes + 1) as (port, directory), contextlib.ExitStack() as servers:
+            options = ["--primaries", "3", "--replicas", str(library.plain_replicas), "--port", str(port)]
             servers.enter_context(up([*options, "--redis-version", library.redis_version], directory))
-            servers.enter_context(standalone(port + 3, directory))
-            addresses = [f"{HOST}:{each}" for each in (port, port + 3)]
+            servers.enter_context(standalone(port + nodes, directory))
+            addresses = [f"{HOST}:{each}" for each in (port, port + nodes)]
             command = [*self._words(library.plain, home), *addresses]
             return run_command(command, home, _PROGRAM_LIMIT_S).strip()
 

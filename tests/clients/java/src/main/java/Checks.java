@@ -3,7 +3,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 
-/** Functions for the test programs of both Java libraries. */
+/** Functions for the test programs of the Java libraries. */
 final class Checks {
   static final int KEY_COUNT = 1000;
 
