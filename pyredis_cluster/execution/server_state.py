@@ -657,11 +657,6 @@ class ServerState:
             self.deliver_effects()
         return client.write_offset
 
-    def send_to_replicas(self) -> None:
-        """Send the replicas all changes now, because a request that has had to wait is about to reply."""
-        if self.replicas:
-            self.replicas.send_stream_now()
-
     def deliver_effects(self) -> None:
         """Pass all new changes to the replicas and the AOF.
 

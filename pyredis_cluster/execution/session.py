@@ -310,7 +310,6 @@ class Session(Client):
             requests = list(self.pending)
             self.pending.clear()
             self.execute(requests)
-            self.server.send_to_replicas()
 
     def close(self, *, after_flush: bool) -> None:
         self.is_closing = True

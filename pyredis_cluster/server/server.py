@@ -607,7 +607,6 @@ class Server:
     def _thaw(self) -> None:
         self.state.set_gate(GATE_FROZEN, False)
         self.state.update_time()
-        self.state.send_to_replicas()  # A long script ends while the server is still frozen.
         self._accept_in_turn()
         for connection in list(self.clients.connections):
             connection.resume()

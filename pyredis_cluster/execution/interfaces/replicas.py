@@ -77,8 +77,5 @@ class Replicas(Protocol):
     def keep_backlog(self) -> None:
         """Start to keep a backlog if there is none."""
 
-    def send_stream_now(self) -> None:
-        """Send the replicas all changes so far."""
-
     def request_acknowledgements(self) -> None:
         """Ask the replicas for their offsets at the end of this turn of the event loop."""

@@ -58,7 +58,6 @@ class LaterReply:
             server.propagation.writers[session] = None
         # If the client has disconnected, `blocked` is None, and nobody gets the reply.
         if reply is not NO_REPLY and session.blocked is not None:
-            server.send_to_replicas()
             session.unblock(reply)
 
     def _count_time(self, measurement: Measurement, argv: list[bytes]) -> int:

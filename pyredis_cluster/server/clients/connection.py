@@ -97,8 +97,6 @@ class ClientConnection(PacedProtocol):
         self._server = server
         self._state = server.state
         self._stream = server.replicas.stream
-        self._awaits_stream = False
-        """Whether the replies wait until the replicas have been sent the changes of this turn."""
         self._parser = RequestParser(joins_quotes=server.state.refusals.joins_quotes)
         self._parse: Callable[[bytes], list[Request]] = self._parser.parse
         self._is_writable = True
@@ -169,7 +167,7 @@ class ClientConnection(PacedProtocol):
             if self._unanswered_bytes > self._server.clients.query_limit_bytes:
                 self._check_query_limit(session, data)
         elif self._stream.is_sending_due:
-            self._reply_after_stream()
+            self._stream.reply_afterwards(self._stream_sent)
         elif self._is_writable and (state.delays_output is None or not state.delays_output(session)):
             wire = b"".join(out)
             out.clear()
@@ -194,13 +192,7 @@ class ClientConnection(PacedProtocol):
         if state.outboxes:
             state.flush_outboxes()
 
-    def _reply_after_stream(self) -> None:
-        if not self._awaits_stream:
-            self._awaits_stream = True
-            self._stream.reply_afterwards(self._stream_sent)
-
     def _stream_sent(self) -> None:
-        self._awaits_stream = False
         session = self.session
         if session is None:
             return
@@ -317,10 +309,11 @@ class ClientConnection(PacedProtocol):
         session = self.session
         if session is None or self._transport is None:
             return
-        if session.gate & GATE_FROZEN or self._awaits_stream:
+        if session.gate & GATE_FROZEN:
             return
-        delays = self._state.delays_output
-        if delays is not None and delays(session):
+        if self.holds_output:
+            if session.out:  # Output that waits for an fsync has left `out`.
+                self._stream.reply_afterwards(self._stream_sent)
             return
         if session.out and self._output is not None:
             session.out.clear()
@@ -343,6 +336,17 @@ class ClientConnection(PacedProtocol):
                 self._send_in_parts(pieces)
         if self._close_after_flush:
             self._transport.close()
+        elif self._is_at_eof:
+            self.update_reading()
+
+    @property
+    def holds_output(self) -> bool:
+        """Whether output waits until the latest changes are on disk, or have been sent to the replicas."""
+        if self.session is None:
+            return False
+        if self._state.delays_output is not None:
+            return self._state.delays_output(self.session)  # The replicas are served before an fsync ends.
+        return self._stream.is_sending_due and bool(self.session.out)
 
     def call_before_output(self, position: int, callback: Callable[[], None]) -> None:
         self._marks.append((position, callback))
@@ -411,6 +415,7 @@ class ClientConnection(PacedProtocol):
         session, transport = self.session, self._transport
         if session is None or transport is None or transport.is_closing():
             return None
+        self._stream.send_now()
         self._receiver = receiver
         self.session = None
         session.leave()
@@ -469,6 +474,7 @@ class ClientConnection(PacedProtocol):
         if session is None:
             return
         self._is_writable = self._is_taking and not session.gate & GATE_FROZEN and not self._marks
+        self._state.deliver_effects()
         self.flush()
         while session.pending and not session.gate & GATE_HOLD:
             try:

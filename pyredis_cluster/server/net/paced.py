@@ -38,6 +38,14 @@ class PacedProtocol(asyncio.Protocol, ABC):
     def wants_input(self) -> bool:
         """Whether `handle_data` may be called. Call `update_reading` after a change."""
 
+    @property
+    def holds_output(self) -> bool:
+        """Whether `handle_eof` must wait for output that Redis would have sent before its next read.
+
+        Call `update_reading` when that output has been sent.
+        """
+        return False
+
     @abstractmethod
     def handle_data(self, data: bytes) -> None:
         """Called with the data of one read."""
@@ -60,12 +68,15 @@ class PacedProtocol(asyncio.Protocol, ABC):
             self._take_turn()
 
     def eof_received(self) -> bool:
-        if self._turns.is_behind or self._unread:
+        if self._turns.is_behind or self._unread or self.holds_output:
             self._is_at_eof = True
             self.update_reading()
             return True
         self._end()
         return False
+
+    def _may_end(self) -> bool:
+        return self._is_at_eof and not self.holds_output
 
     def _end(self) -> None:
         """Close, and report that at once. The transport would do so only after other input."""
@@ -88,7 +99,7 @@ class PacedProtocol(asyncio.Protocol, ABC):
     def update_reading(self) -> None:
         """Queue for a turn if input waits, and pause or resume the transport."""
         wants_input = self.wants_input
-        if self._is_lost or (wants_input and (self._unread or self._is_at_eof)):
+        if self._is_lost or (wants_input and (self._unread or self._may_end())):
             self._turns.add(self._take_turn)
             if self.on_waiting_input is not None:
                 self.on_waiting_input()
@@ -108,7 +119,7 @@ class PacedProtocol(asyncio.Protocol, ABC):
         elif self._is_lost:
             self._is_lost, self._unread = False, b""
             self.handle_lost(self._error)
-        elif self._is_at_eof and self.wants_input:
+        elif self._may_end() and self.wants_input:
             self._is_at_eof = False
             self._end()
         self.update_reading()

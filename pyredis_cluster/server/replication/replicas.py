@@ -265,9 +265,6 @@ class Replicas(interface.Replicas):
         for callback in self.on_acknowledged:
             callback()
 
-    def send_stream_now(self) -> None:
-        self.stream.send_now()
-
     def request_acknowledgements(self) -> None:
         if not self._wants_acknowledgements:
             self._wants_acknowledgements = True

@@ -42,7 +42,7 @@ class ReplicationStream:
         """Data that was added to the stream in this iteration of the event loop, and is sent at its end."""
         self.is_sending_due = False
         """Whether the replicas are about to get `_unsent`. Until then, replies must wait."""
-        self._waiting_replies: list[Callable[[], None]] = []
+        self._waiting_replies: dict[Callable[[], None], None] = {}
         self._config.on_change("repl-backlog-size", self._resize)
         self._config.on_change("appendonly", self.attach_or_detach)
         server.stopping.on_stop.append(self.send_now)
@@ -189,12 +189,12 @@ class ReplicationStream:
 
         Redis writes in this order, too. So a client that reads from a replica mostly finds its own write.
         """
-        self._waiting_replies.append(send_replies)
+        self._waiting_replies[send_replies] = None
 
     def _send(self) -> None:
         self.is_sending_due = False
         self._send_unsent()
-        waiting, self._waiting_replies = self._waiting_replies, []
+        waiting, self._waiting_replies = self._waiting_replies, {}
         for send_replies in waiting:
             send_replies()
 

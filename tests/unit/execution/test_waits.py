@@ -19,9 +19,6 @@ class FakeReplicas(list[Replica]):
 
     asked = 0
 
-    def send_stream_now(self) -> None:
-        pass
-
     def request_acknowledgements(self) -> None:
         self.asked += 1
 

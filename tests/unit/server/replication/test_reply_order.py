@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import socket
 
 import pytest
 
@@ -10,6 +11,7 @@ from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.replication.replica_output import ReplicaOutput
 from tests.support.inloop import peer
+from tests.support.wire import encode
 
 LONG_SCRIPT = "for i = 1, 3e6 do end return redis.call('SET', 'key', 'value')"
 
@@ -66,6 +68,26 @@ async def test_the_stream_comes_first_after_a_pause(primary, writes):
     assert writes == ["stream", "reply"]
 
 
+@pytest.mark.parametrize(
+    ("waiting", "waking"),
+    [
+        (("BLPOP", "queue", "0"), ("RPUSH", "queue", "+OK")),
+        (("SUBSCRIBE", "news"), ("PUBLISH", "news", "+OK")),
+    ],
+    ids=["blocked client", "subscriber"],
+)
+async def test_the_stream_comes_before_the_output_for_another_client(primary, writes, waiting, waking):
+    reader, listener = await asyncio.open_connection(primary.host, primary.port)
+    listener.write(encode(["PING"]) + encode(waiting))
+    await reader.readuntil(b"+PONG")
+    _, writer = await asyncio.open_connection(primary.host, primary.port)
+    writer.write(encode(["SET", "key", "value"]) + encode(waking))
+    await reader.readuntil(b"+OK")
+    assert writes == ["stream", "reply", "reply"]
+    listener.close()
+    writer.close()
+
+
 async def test_the_clients_of_one_turn_share_one_write_to_the_replica(primary, writes):
     async with contextlib.AsyncExitStack() as stack:
         clients = [await stack.enter_async_context(peer(primary.port)) for _ in range(5)]
@@ -80,3 +102,13 @@ async def test_a_client_that_quits_after_a_write_gets_both_replies(primary):
     writer.write(b"SET key value\r\nQUIT\r\n")
     assert await reader.read() == b"+OK\r\n+OK\r\n"
     writer.close()
+
+
+@pytest.mark.parametrize("config", [{}, {"appendonly": "yes", "appendfsync": "always"}], ids=["", "fsync"])
+def test_a_client_that_has_closed_its_side_after_a_write_gets_the_reply(config):
+    with SentinelGroup(replicas=1, sentinels=0, config=config) as group:
+        for count in range(1, 51):
+            with socket.create_connection((group.primary.host, group.primary.port), timeout=10) as client:
+                client.sendall(b"INCR count\r\n")
+                client.shutdown(socket.SHUT_WR)
+                assert client.makefile("rb").read() == b":%d\r\n" % count
