@@ -245,7 +245,7 @@ def _assign_roles(servers: list[Member]) -> Member:
 
     Any other server that does not answer is listed as a replica of that primary.
     """
-    followed = [member.answers and member.answers.primary_address for member in servers]
+    followed = [_find_primary_address(member, servers) for member in servers]
     candidates = [member for member, address in zip(servers, followed, strict=True) if not address]
     primary = max(
         candidates or servers, key=lambda member: (followed.count(member.node.address), bool(member.answers))
@@ -256,6 +256,18 @@ def _assign_roles(servers: list[Member]) -> Member:
         elif member.answers is None and member is not primary:
             member.node = _server(member.node.address, str(primary.node.address))
     return primary
+
+
+def _find_primary_address(replica: Member, servers: Iterable[Member]) -> Address | None:
+    """The address by which we know the primary of `replica`, which may reach it through a forwarder."""
+    if replica.answers is None or (address := replica.answers.primary_address) is None:
+        return None
+    for server in servers:
+        if server.node.address.port == address.port and (
+            server.answers is None or not is_other_primary(replica.answers, server.answers)
+        ):
+            return server.node.address
+    return address
 
 
 def _best_view(members: Iterable[Member]) -> Member | None:

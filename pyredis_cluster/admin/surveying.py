@@ -66,6 +66,7 @@ def facts_from(address: str, answers: Answers) -> Facts:
         open_questions=find_open_questions(answers),
         has_refused_logins=shows_refused_logins(answers),
         replica_ports=frozenset(each.port for each in answers.replica_addresses),
+        run_id=answers.text("run_id"),
         title=_title(answers),
     )
     return _of_node(facts, answers) if answers.cluster_info or answers.nodes else _of_server(facts, answers)
@@ -159,4 +160,5 @@ def _watched(entry: Mapping[str, str], primary: Mapping[str, str]) -> Belief:
         silent_ms=int(entry["last-ping-sent"]),
         may_take_over=entry.get("slave-priority") != "0",
         is_linked="disconnected" not in flags,
+        run_id=entry.get("runid", ""),
     )

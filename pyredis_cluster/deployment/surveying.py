@@ -76,6 +76,7 @@ def collect_node_facts(node: LocalNode) -> Facts:
         node_id=address,
         state="paused" if server.freezer.is_paused else "up",
         is_cluster=server.config.flag("cluster-enabled"),
+        run_id=server.state.run_id,
         title=title_of(server.config.version),
         cut_from=frozenset(f"{host}:{port}" for host, port in find_blocked_peers(server)),
     )
@@ -203,6 +204,7 @@ def _describe_watched_instance(watched: instance.Instance, now_ms: int) -> Belie
         silent_ms=max(now_ms - ping_sent_ms, 1) if ping_sent_ms else 0,
         may_take_over=server is None or server.priority != 0,
         has_info=server is None or server.info_ms != 0,
+        run_id=(watched.run_id or b"").decode(errors="replace"),
     )
 
 

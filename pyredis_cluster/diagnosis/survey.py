@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Final, Literal, NamedTuple
 
@@ -28,7 +28,7 @@ class Belief(NamedTuple):
     `slots` is slot n. `silent_ms` is how long a ping has been waiting for its reply; 0 if none is.
     `may_take_over` is False with `cluster-replica-no-failover yes`, or with `replica-priority 0`. `has_info`
     is False until a sentinel has had a reply to INFO. `is_linked` is False if a polled node reports that it
-    has no connection to this one.
+    has no connection to this one. Only sentinels know a `run_id`.
     """
 
     node_id: str
@@ -43,6 +43,7 @@ class Belief(NamedTuple):
     bus_port: int = 0
     has_info: bool = True
     is_linked: bool = True
+    run_id: str = ""
 
     @property
     def has_address(self) -> bool:
@@ -129,6 +130,7 @@ class Facts:
     has_refused_logins: bool = False
     replica_ports: frozenset[int] = frozenset()
     """The ports of the replicas that are connected to it, including those that are syncing."""
+    run_id: str = ""
     title: str = ""
     """The version, such as `Redis 7.2`. Only nodes of a deployment have the next fields."""
     version_refusal: str | None = None
@@ -186,7 +188,7 @@ class Survey:
         self, nodes: Iterable[Facts], viewer: Facts | None = None, *, has_managed_failover: bool = False
     ) -> None:
         self.has_managed_failover = has_managed_failover
-        self.nodes = list(nodes)
+        self.nodes = _see_through_forwarders(list(nodes))
         self.running = [node for node in self.nodes if node.is_up]
         self._by_id = {node.node_id: node for node in self.nodes if node.node_id}
         self._by_address = {node.address: node for node in self.nodes}
@@ -277,3 +279,27 @@ def lag_between(replica: Facts, primary: Facts | None) -> Lag:
     if not link.is_up:
         return Lag(None, -1 if link.silent_s is None else link.silent_s)
     return Lag(None if primary is None else max(primary.offset - replica.offset, 0))
+
+
+def _see_through_forwarders(nodes: list[Facts]) -> list[Facts]:
+    """Give each server one address in all beliefs, even if the sentinels know it by that of a forwarder."""
+    addresses = {node.run_id: node.address for node in nodes if node.run_id}
+    aliases = {
+        belief.address: address
+        for node in nodes
+        if node.role == "sentinel"
+        for belief in node.beliefs.values()
+        if (address := addresses.get(belief.run_id, belief.address)) != belief.address
+    }
+    if not aliases:
+        return nodes
+
+    def rename(belief: Belief) -> Belief:
+        address = aliases.get(belief.address, belief.address)
+        primary_id = aliases.get(belief.primary_id, belief.primary_id)
+        return belief._replace(node_id=address, address=address, primary_id=primary_id)
+
+    return [
+        replace(node, beliefs={each.node_id: each for each in map(rename, node.beliefs.values())})
+        for node in nodes
+    ]

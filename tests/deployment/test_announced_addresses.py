@@ -13,6 +13,8 @@ from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.shape import Shape
 from pyredis_cluster.config.directives import directives_of
+from pyredis_cluster.deployment.surveying import describe_problems
+from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.version import RELEASES
 from tests.deployment.drivers import ByControl, RefusedError, ask
 from tests.support.detached import DetachedUp
@@ -420,6 +422,8 @@ def test_sentinels_watch_each_server_only_through_its_forwarder(ports, forwarder
         first, second = group.servers
         group.fail_over()
         assert group.primary is second
+        group.wait_ready()
+        assert at_once(describe_problems([node._node for node in group.nodes])) == []
         group.partition([second], [node for node in group.nodes if node is not second])
         wait_until(lambda: not first.is_replica)
         group.heal()
@@ -448,6 +452,7 @@ def test_up_fails_over_and_restarts_behind_forwarders(ports, forwarders, tmp_pat
             ask(ports[0], "FAULT", "FAILOVER")
             assert ask(primary_port, "SET", "key", "value") == b"OK"
             assert list_watched_hosts(ports[4]) == [OTHER_HOST.encode()]
+            assert "1 primary, 1 replica" in deployment.run("status")
         finally:
             deployment.run("down")
 

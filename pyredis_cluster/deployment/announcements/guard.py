@@ -130,7 +130,8 @@ class AddressGuard(Generic[MemberT]):
             raise self._make_error(
                 announcement.causes,
                 f"the node on port {config.client_port} would announce {announcement.address}, which does not"
-                f" forward to {node.host}:{announcement.own_port}. {danger}",
+                f" forward to {node.host}:{announcement.own_port}. {danger}. A forwarder must be running"
+                " before the node starts",
             )
 
     async def _probe(self, node: MemberT, config: Config, announcement: Announcement) -> Destination:
