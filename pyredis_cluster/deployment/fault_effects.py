@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from pyredis_cluster.server.faults.network import WireFault
-from pyredis_cluster.server.net.network import BUS, CLIENT, REPLICATION
+from pyredis_cluster.server.net.network import BUS, CLIENT, REPLICATION, SENTINEL
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.faults.wire import WireTrouble
@@ -23,12 +23,25 @@ class Delay(NamedTuple):
 
 def find_blocked_peers(server: Server) -> set[tuple[str, int]]:
     """Return the host and port of each node from which a partition separates the server."""
-    peers = set()
+    peers: set[tuple[str, int]] = set()
     for fault in _list_wire_faults(server):
         trouble = fault.trouble
         if trouble.peer and (trouble.blocks_in or trouble.blocks_out) and fault.concerns(BUS, trouble.peer):
-            peers.add(trouble.peer)
+            peers.update(trouble.peers)
     return peers
+
+
+def list_heartbeat_troubles(server: Server) -> list[WireTrouble]:
+    """Return the faults that disturb the pings of all nodes that watch this one, or that this one watches."""
+    if server.cluster is not None:
+        wires = [BUS]
+    else:  # For a server, a sentinel is one of its clients.
+        wires = [CLIENT, SENTINEL] if server.config.is_sentinel else [CLIENT]
+    return [
+        fault.trouble
+        for fault in _list_wire_faults(server)
+        if not fault.trouble.client_id and any(fault.concerns(wire, None) for wire in wires)
+    ]
 
 
 def read_receive_delay(server: Server) -> Delay:

@@ -10,6 +10,7 @@ from pyredis_cluster.deployment.announced_names import get_announced_host
 from pyredis_cluster.deployment.fault_effects import (
     Delay,
     find_blocked_peers,
+    list_heartbeat_troubles,
     read_receive_delay,
     read_send_delays,
 )
@@ -19,6 +20,7 @@ from pyredis_cluster.replication.primary import ReplicaState
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.state import ClusterState
     from pyredis_cluster.deployment.node import LocalNode, Member
+    from pyredis_cluster.execution.faults.wire import WireTrouble
     from pyredis_cluster.sentinel.instance import Master
     from pyredis_cluster.sentinel.state import SentinelState
     from pyredis_cluster.server.server import Server
@@ -94,6 +96,12 @@ class NodeState:
     """The cluster nodes that this one is meeting. Until they answer, CLUSTER NODES has an extra line."""
     suspected_ids: set[str] = field(default_factory=set)
     """The ids of the cluster nodes that this one has flagged as PFAIL or FAIL."""
+    suspected_ports: set[int] = field(default_factory=set)
+    """The same nodes by their ports, or those that this sentinel considers down."""
+    heartbeat_troubles: list[WireTrouble] = field(default_factory=list)
+    """The network faults that may make this node look down to all others, or the others to it."""
+    down_after_ms: int = 0
+    """How long this sentinel waits for the reply to a ping."""
     has_refused_sync: bool = False
     """Whether this replica could not read the RDB version of its primary's last full sync."""
     unserved_ports: frozenset[int] = frozenset()
@@ -159,6 +167,7 @@ def read_state(node: LocalNode) -> NodeState:
         send_delays=read_send_delays(server),
         watched=_read_watched(server),
         view=_read_view(server),
+        heartbeat_troubles=list_heartbeat_troubles(server),
         has_refused_sync=server.loading.version_refusal is not None,
         unserved_ports=frozenset(server.replicas.full_sync.unserved_ports),
     )
@@ -272,6 +281,7 @@ def _add_cluster_fields(state: NodeState, cluster: ClusterState) -> None:
             state.connected_ids.add(peer.node_id)
         if peer.is_suspected or peer.is_failed:
             state.suspected_ids.add(peer.node_id)
+            state.suspected_ports.add(peer.client_port(cluster.settings.tls_cluster))
         offset = cluster.repl_offset() if peer is cluster.myself else peer.repl_offset
         if not offset and peer.is_replica:
             state.hidden_ids.add(peer.node_id)
@@ -284,12 +294,16 @@ def _add_sentinel_fields(state: NodeState, sentinel: SentinelState) -> None:
     state.is_tilted = sentinel.is_tilted
     state.voter_ports.add(state.port)
     for master in sentinel.masters.values():
+        state.down_after_ms = master.down_after_ms
         state.is_failing_over |= bool(master.failover_state)
         state.voter_ports.update(peer.address.port for peer in master.sentinels.values())
         for server in (master, *master.replicas.values()):
             state.known_peers.add(server.address.port)
             if server.run_id is not None and not server.link.is_disconnected:
                 state.connected_ids.add(server.run_id.decode())
+        for peer in (master, *master.replicas.values(), *master.sentinels.values()):
+            if peer.flags & DOWN:
+                state.suspected_ports.add(peer.address.port)
         for replica in master.replicas.values():
             if not replica.info_ms or replica.link.is_disconnected or replica.flags & DOWN:
                 state.unheard_ports.add(replica.address.port)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from typing import Literal
 
 Address = tuple[str, int]
+Direction = Literal["in", "out"]
 
 _NUMBERS = ("latency_ms", "jitter_ms", "bytes_per_s", "held_bytes", "drop_probability", "client_id")
 
@@ -24,7 +26,8 @@ class WireTrouble:
 
     `peer` is the address at which clients reach another server. With `peer`, the fault only applies to
     connections that this server opens to that one, to its bus port as well, and not to accepted connections.
-    `peer_aliases` are the other addresses that it announces, such as those of forwarders.
+    `peer_aliases` are the other addresses that it announces, such as those of forwarders. `other_peers` are
+    further servers that count like `peer`.
 
     All data is delayed by `latency_ms` and a random time of up to `jitter_ms`. `bytes_per_s` limits the speed
     in each direction. The last `held_bytes` are only passed on when more data follows. These faults apply to
@@ -50,6 +53,32 @@ class WireTrouble:
     drops_packets: bool = False
     client_id: int = 0
     peer_aliases: tuple[Address, ...] = ()
+    other_peers: tuple[Address, ...] = ()
+
+    @property
+    def peers(self) -> tuple[Address, ...]:
+        """All servers to which the fault is limited; none if it is not."""
+        return () if self.peer is None else (self.peer, *self.other_peers)
+
+    def limit_to(self, peers: Sequence[Address]) -> WireTrouble:
+        """The same fault for the connections to these servers, if there are any."""
+        return replace(self, peer=peers[0], other_peers=tuple(peers[1:])) if peers else self
+
+    @property
+    def _slows(self) -> bool:
+        return bool(self.latency_ms or self.jitter_ms or self.bytes_per_s or self.held_bytes)
+
+    def holds_up(self, direction: Direction) -> bool:
+        """Whether the fault delays or blocks the data in this direction."""
+        is_blocked = self.blocks_in if direction == "in" else self.blocks_out
+        return is_blocked or (self._slows and self.only in ("", direction))
+
+    @property
+    def ignores_only(self) -> bool:
+        """Whether `only` limits nothing, while the other direction is disturbed all the same."""
+        if not self.only or self._slows:
+            return False
+        return bool(self.drop_probability) or self.holds_up("out" if self.only == "in" else "in")
 
     def describe(self) -> dict[bytes, bytes | int | float]:
         """The fields of FAULT LIST for this fault."""
@@ -57,7 +86,7 @@ class WireTrouble:
         if self.wires:
             fields[b"wires"] = " ".join(sorted(self.wires)).encode()
         if self.peer is not None:
-            fields[b"peer"] = address_text(self.peer).encode()
+            fields[b"peer"] = ",".join(map(address_text, self.peers)).encode()
         if self.blocks_in or self.blocks_out:
             both = self.blocks_in and self.blocks_out
             fields[b"blocks"] = b"both" if both else b"in" if self.blocks_in else b"out"
