@@ -75,6 +75,13 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(f"PYREDIS_TEST_SEED={SEED} repeats the random choices of this run.")
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_sessionfinish() -> None:
+    """Keep faults that never fired out of the summary, because many of our tests only begin them."""
+    if module := sys.modules.get("pyredis_cluster.testing.servers.interception"):
+        module.EVERYWHERE.unfired_faults.clear()
+
+
 @pytest.fixture(scope="session", autouse=True)
 def _interruptible() -> None:
     """Restore Ctrl-C for tests and their programs, since shells disable it for background processes."""

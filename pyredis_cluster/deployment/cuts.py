@@ -35,7 +35,7 @@ class Cuts:
                 faults.heal(number)
         for trouble in self.troubles:
             if trouble not in self._fault_numbers:
-                number = self._fault_numbers[trouble] = faults.begin(faults.wire_fault(trouble))
+                number = self._fault_numbers[trouble] = faults.begin(faults.wire_fault(trouble), "partition")
                 faults.on_end[number] = partial(self.discard, trouble)
 
     def discard(self, trouble: WireTrouble) -> None:

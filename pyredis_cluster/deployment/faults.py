@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
-from collections.abc import Callable, Collection, Iterable, Mapping
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack, get_args
 
 from pyredis_cluster.diagnosis.wording import did_you_mean
@@ -13,6 +15,7 @@ from pyredis_cluster.execution.faults.replies import (
     FalseTopology,
     Fault,
     Faults,
+    Origin,
     ReplyFault,
     TopologyFault,
 )
@@ -22,7 +25,6 @@ from pyredis_cluster.protocol.slots import check_slot, slots_from_pair
 from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
-    from pyredis_cluster.execution.table import CommandTable
     from pyredis_cluster.server.server import Server
 
 WireKind = Literal["client", "bus", "replication", "sentinel"]
@@ -73,15 +75,20 @@ _WIRE_OPTIONS = ("wires", *Trouble.__annotations__)
 class NodeFaults:
     """Causes faults on a running server, such as error replies or slow connections, and ends them.
 
-    Methods that begin a fault return its number, which `heal` takes. The faults are those of the command
-    FAULT, and end when the server ends. An unknown command or kind of connection, or a number out of range,
-    raises ValueError. An unknown option raises TypeError.
+    Methods that begin a fault return its number, which `hits` and `heal` take. The faults are those of the
+    command FAULT, and end when the server ends. An unknown command or kind of connection, or a number out of
+    range, raises ValueError. An unknown option raises TypeError.
     """
 
     def __init__(
-        self, server: Server, call: Callable[[Callable[[], Any]], Any] = lambda function: function()
+        self,
+        server: Server,
+        call: Callable[[Callable[[], Any]], Any] = lambda function: function(),
+        *,
+        origin: Origin = "test",
     ) -> None:
         self._server = server
+        self._origin = origin
         # Calls a function in the thread in which the server runs. The test may run in another thread.
         self._call = call
 
@@ -180,22 +187,27 @@ class NodeFaults:
             if name in _WIRE_OPTIONS:
                 raise TypeError(f"`{action.value}` has no option {name}: pass it to `wire` instead")
         _check_option_names(requests, Requests.__annotations__)
-        names = _to_lowercase_set(requests.get("commands", ()))
-        _check_commands(names, self._server.state.table)
-        key, times, probability = requests.get("key"), requests.get("times"), requests.get("probability", 1.0)
-        _check_times(times)
-        _check_probability(probability)
         if action in (Action.MOVED, Action.ASK):
             _parse_address(argument)
-        pattern = key.encode() if isinstance(key, str) else key
-        slots = _parse_slots(requests["slots"]) if "slots" in requests else ALL_SLOTS
-        after = requests.get("after", 0)
-        if after < 0:
-            raise ValueError(f"`after` must be at least 0, not {after}")
-        fault = ReplyFault(
-            action, argument.encode(), names, pattern, slots, times, probability, after, delay_ms
-        )
+        elif not isinstance(argument, str):
+            raise TypeError(f"`message` must be a str, not {argument!r}")
+        fault = ReplyFault(action, argument.encode(), key=_parse_key(requests.get("key")), delay_ms=delay_ms)
+        fault.slots = _parse_slots(requests["slots"]) if "slots" in requests else ALL_SLOTS
+        fault.times, fault.after = requests.get("times"), requests.get("after", 0)
+        fault.probability = requests.get("probability", 1.0)
+        _check_times(fault.times)
+        _check_count("after", fault.after, 0)
+        _check_probability(fault.probability)
+        if names := _to_lowercase_set(requests.get("commands", ())):
+            fault.commands = self._resolve_commands(names, selects_keys=fault.selects_keys)
         return self._begin_fault(fault)
+
+    def _resolve_commands(self, names: Iterable[str], *, selects_keys: bool) -> frozenset[str]:
+        from pyredis_cluster.commands.fault.command_names import resolve_commands
+
+        words, table = [name.encode() for name in names], self._server.state.table
+        with _errors_as_value_errors():
+            return frozenset(self._call(lambda: resolve_commands(words, table, selects_keys=selects_keys)))
 
     def wire(self, *, wires: WireKind | Iterable[WireKind] = (), **trouble: Unpack[Trouble]) -> int:
         """Delay, slow down, block or close connections.
@@ -209,7 +221,7 @@ class NodeFaults:
         * `only`: apply the faults above to only one direction, `in` or `out`
         * `blocks_in`, `blocks_out`: let no data pass in that direction
         * `drop_probability`: the chance (0 to 1) that the connection is closed whenever data passes
-        * `peer`: disturb only connections that this server opens to `host:port`
+        * `peer`: disturb only connections that this server opens to `host:port`, or to several with commas
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
@@ -226,13 +238,19 @@ class NodeFaults:
         _check_wires(names)
         _check_probability(trouble.get("drop_probability", 1.0))
         for name in ("latency_ms", "jitter_ms", "bytes_per_s", "held_bytes"):
-            if trouble.get(name, 0) < 0:  # type: ignore[operator]
+            if not trouble.get(name, 0) >= 0:  # type: ignore[operator]
                 raise ValueError(f"`{name}` must be at least 0, not {trouble.get(name)}")
-        peer = trouble.pop("peer", None)
-        address = peer if peer is None or isinstance(peer, tuple | list) else _parse_address(peer)
+        peers = _parse_peers(trouble.pop("peer", None))
+        if not trouble.keys() - {"only"}:
+            raise ValueError("pass an effect, such as `latency_ms` or `blocks_in`")
         # The remaining options have the same names as the fields of `WireTrouble`.
         fields: dict[str, Any] = {**trouble}
-        return self._begin_fault(self._faults.wire_fault(WireTrouble(wires=names, peer=address, **fields)))
+        effects = WireTrouble(wires=names, **fields).limit_to(peers)
+        if effects.ignores_only:
+            raise ValueError(
+                "`only` applies to delays and speed limits, not to `blocks_…` or `drop_probability`"
+            )
+        return self._begin_fault(self._faults.wire_fault(effects))
 
     def black_hole(self, seconds: float = math.inf, *, client_id: int | None = None) -> int:
         """Drop all packets of the server, or only those of the client whose CLIENT ID is `client_id`.
@@ -247,7 +265,9 @@ class NodeFaults:
             raise ValueError(f"`client_id` must be the number that CLIENT ID returns, not {client_id}")
         duration_ms = 0 if math.isinf(seconds) else 1000 * seconds
         try:
-            return int(self._call(lambda: self._faults.black_hole(duration_ms, client_id or 0)))
+            return int(
+                self._call(lambda: self._faults.black_hole(duration_ms, client_id or 0, None, self._origin))
+            )
         except CommandError:
             raise ValueError(f"this server has no client with the id {client_id!r}") from None
 
@@ -303,8 +323,7 @@ class NodeFaults:
         cluster = self._server.state.cluster
         if cluster is None:
             raise StateError("this server is not a cluster node")
-        addresses = [without] if isinstance(without, str) and without else without
-        topology = FalseTopology(stale, _parse_owners(slots), tuple(map(_parse_address, addresses)), no_hosts)
+        topology = FalseTopology(stale, _parse_owners(slots), tuple(_parse_addresses(without)), no_hosts)
         if topology == FalseTopology():
             raise ValueError("pass at least one of the arguments `stale`, `slots`, `without` and `no_hosts`")
         return self._begin_fault(TopologyFault(cluster, topology, times, probability))
@@ -326,10 +345,8 @@ class NodeFaults:
             state.flush_outboxes()
             return count
 
-        try:
+        with _errors_as_value_errors():
             return int(self._call(send))
-        except CommandError as error:
-            raise ValueError(str(error).removeprefix("ERR ")) from None
 
     def drop_connections(self, wire: WireKind = "client") -> int:
         """Close all connections of one kind once, and return their number.
@@ -348,16 +365,26 @@ class NodeFaults:
         )
         return active
 
+    def hits(self, number: int) -> int:
+        """Return how often the fault with this `number` has fired, also after it has ended.
+
+        Raises ValueError if the server has had no such fault since its start.
+        """
+        with _errors_as_value_errors():
+            return int(self._call(lambda: self._faults.count_hits(number)))
+
     def heal(self, number: int | None = None) -> None:
         """End the fault with this `number`, or all faults if it is None. An unknown number is ignored.
 
         Replies that `delay` holds back are sent. Connections that `silence` has silenced stay silent until
         all faults are ended, which closes them.
         """
+        if not isinstance(number, int | None):
+            raise TypeError(f"`number` must be the number of one fault, not {number!r}")
         self._call(self._faults.heal_all if number is None else lambda: self._faults.heal(number))
 
     def _begin_fault(self, fault: Fault) -> int:
-        number: int = self._call(lambda: self._faults.begin(fault))
+        number: int = self._call(lambda: self._faults.begin(fault, self._origin))
         return number
 
 
@@ -410,12 +437,10 @@ def _parse_owners(
     return tuple((pair, _parse_address(address)) for pair, address in slots.items())
 
 
-def _check_commands(names: Iterable[str], table: CommandTable) -> None:
-    """Raise ValueError if `table` lacks one of these commands, which are named like `get` or `config|set`."""
-    for name in names:
-        entry = table.find(name.encode().split(b"|"))
-        if entry is None or entry.command.name.lower() != name:
-            raise ValueError(f"this server has no command {name!r}")
+def _parse_key(key: object) -> bytes | None:
+    if not isinstance(key, str | bytes | None):
+        raise TypeError(f"`key` must be one glob pattern, as str or bytes, not {key!r}")
+    return key.encode() if isinstance(key, str) else key
 
 
 def _check_wires(names: Iterable[str]) -> None:
@@ -429,8 +454,15 @@ def _check_wires(names: Iterable[str]) -> None:
 
 
 def _check_times(times: int | None) -> None:
-    if times is not None and times < 1:
-        raise ValueError(f"`times` must be at least 1, not {times}")
+    if times is not None:
+        _check_count("times", times, 1)
+
+
+def _check_count(name: str, count: int, least: int) -> None:
+    if count < least:
+        raise ValueError(f"`{name}` must be at least {least}, not {count}")
+    if count != math.inf and count % 1:
+        raise ValueError(f"`{name}` must be a whole number, not {count}")
 
 
 def _check_probability(probability: float) -> None:
@@ -442,6 +474,34 @@ def _parse_address(text: str) -> Address:
     if not isinstance(text, str):
         raise TypeError(f"an address must be a host:port string, such as `node.address`, not {text!r}")
     host, _, port = text.rpartition(":")
-    if not port.isdecimal():
+    if not port.isdecimal() or re.search(r"[\s,;]", host):
         raise ValueError(f"{text!r} is not a host:port address")
     return host, int(port)
+
+
+def _parse_addresses(texts: str | Iterable[str]) -> list[Address]:
+    """Parse several addresses, or one text with commas between them, as in REDIS_NODES."""
+    if isinstance(texts, str):
+        texts = [part.strip() for part in texts.split(",")] if texts else []
+    return list(map(_parse_address, texts))
+
+
+def _parse_peers(peer: Any) -> list[Address]:
+    """Parse the option `peer`: None, a pair of a host and a port, or addresses."""
+    match peer:
+        case None:
+            return []
+        case [str(host), int(port)]:
+            return [(host, port)]
+    peers = _parse_addresses(peer if isinstance(peer, Iterable) else [peer])
+    if not peers:
+        raise ValueError(f"`peer` names no address: {peer!r}")
+    return peers
+
+
+@contextlib.contextmanager
+def _errors_as_value_errors() -> Iterator[None]:
+    try:
+        yield
+    except CommandError as error:
+        raise ValueError(str(error).removeprefix("ERR ")) from None

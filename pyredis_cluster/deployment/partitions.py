@@ -10,6 +10,7 @@ from pyredis_cluster.deployment.announcements.listing import list_announcements
 from pyredis_cluster.deployment.node import LocalNode, Member, set_cuts
 from pyredis_cluster.execution.faults.wire import WireTrouble
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.server.errors import UnsupportedError
 from pyredis_cluster.server.net.network import BUS, REPLICATION, SENTINEL
 
 _BETWEEN_SERVERS: Final = frozenset((BUS, REPLICATION, SENTINEL))
@@ -22,8 +23,10 @@ async def cut(some: Collection[Member], others: Collection[Member], *, one_way: 
     """Block all traffic between the nodes in `some` and the nodes in `others`, also after restarts.
 
     With `one_way`, block only the data that `some` send to `others`. If faults are disabled on one of the
-    nodes, raise CommandError and block nothing.
+    nodes, raise CommandError and block nothing. Raises ValueError if there are no two nodes to separate.
     """
+    if not any(node is not other for node in some for other in others):
+        raise UnsupportedError("the partition would separate nothing: each of its sides needs a node")
     answers = [await node.query(_allows_faults) for node in (*some, *others)]
     if False in answers:  # A node that is down answers None.
         raise _FAULTS_DISABLED

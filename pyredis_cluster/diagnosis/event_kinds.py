@@ -42,8 +42,14 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
         "evicts a key under {policy}, such as {key}",
         "The server has reached `maxmemory`. `count` is the number of keys, and `key` the first of them.",
     ),
-    "fault_began": ("fault {number} begins: {fault}", "Also has `peer` if only that node is affected."),
-    "fault_ended": ("fault {number} ends", "The fault is healed or used up."),
+    "fault_began": (
+        "fault {number} begins: {fault}",
+        "Also has `origin`: `test`, `partition` or `finder`; and `peer` if only that node is affected.",
+    ),
+    "fault_ended": (
+        "fault {number} ends[ after {hits} hit(s)]",
+        "The fault is healed or used up, or its node stops. With 0 `hits`, it has never fired.",
+    ),
     "request_hit": ("gets request {number}, with {fault}: {request}", "A fault run injects its fault."),
     "expired_early": ("keys that had up to {seconds} s to live expire", "The fault `expiry` strikes."),
     "endpoint_moved": ("has the endpoint, port {port}", "New connections to the endpoint reach this node."),

@@ -44,7 +44,11 @@ def did_you_mean(name: object, choices: Iterable[str]) -> str:
     from difflib import get_close_matches  # Imported here, as only errors need it.
 
     word, names = str(name).lower(), list(choices)
-    similar = get_close_matches(word, names, 1, 0.7) or [each for each in names if each.startswith(word)]
+    similar = (
+        [each for each in names if sorted(each) == sorted(word)]  # In a short name, difflib misses a swap.
+        or get_close_matches(word, names, 1, 0.7)
+        or [each for each in names if each.startswith(word)]
+    )
     return f". Did you mean {similar[0]!r}?" if word and similar else ""
 
 

@@ -683,6 +683,8 @@ class Server:
 
     def release(self) -> None:
         """Close all sockets, files and timers, as the server is shutting down or has failed."""
+        if self.state.faults is not None:
+            self.state.faults.note_stop()
         self.cron.stop()
         self.oom_score.restore()
         if self.state.scripting is not None:

@@ -131,13 +131,13 @@ def fields(flat: list[bytes | int]) -> dict[bytes | int, bytes | int]:
 
 
 async def test_list_and_heal(server: Node) -> None:
-    assert server.run("FAULT", "REPLY", "SILENCE", "COMMAND", "NOSUCH") == 1
+    assert server.run("FAULT", "REPLY", "SILENCE", "COMMAND", "LOLWUT") == 1
     assert server.run("FAULT", "REPLY", "ERROR", "ERR x", "KEY", "k*", "SLOT", 0, 9, "TIMES", 3) == 2
     first, second = server.run("FAULT", "LIST")
     assert fields(first) == {
         b"id": 1,
         b"reply": b"silence",
-        b"commands": b"nosuch",
+        b"commands": b"lolwut",
         b"probability": b"1",
         b"hits": 0,
     }

@@ -165,7 +165,7 @@ def test_events_with_fields_are_maps(ports: list[int], control: RawClient) -> No
         "text": f"error to a client: GET: {moved}",
     }
     for wrong in (["KINDS"], ["FIELDS", "FIELDS"]):
-        assert control.call("FAULT", "EVENTS", *wrong) == b"-ERR syntax error\r\n"
+        assert control.call("FAULT", "EVENTS", *wrong).startswith(b"-ERR syntax error: unexpected ")
 
 
 @pytest.mark.level(3)

@@ -16,6 +16,8 @@ from pathlib import Path
 import pytest
 import time_machine  # noqa: F401  # Version 2 crashes if `pytester` drops it and a later project imports it.
 
+from pyredis_cluster.testing.servers.interception import EVERYWHERE
+
 pytest_plugins = "pytester"
 
 pytestmark = pytest.mark.level(2)
@@ -53,6 +55,14 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Unlike `params` of the fixture, this leaves out the recipes of unittest, which take no parameters."""
     kinds = ["direct", pytest.param("tcp", marks=pytest.mark.level(3))]
     metafunc.parametrize("_kind_of_connection", kinds, indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def _all_faults_fire(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Fail a recipe whose fault has never fired."""
+    yield
+    EVERYWHERE.finish_unfired_faults()
+    assert not [line for line in EVERYWHERE.unfired_faults if f" in {request.node.nodeid}: " in line]
 
 
 @pytest.fixture(autouse=True)
@@ -165,6 +175,8 @@ def test_project(pytester: pytest.Pytester, section: Section) -> None:
         name = _FILE.match(block.lstrip("\n"))
         (pytester.path / (name[1] if name else f"test_{number}.py")).write_text(block, "utf-8")
     options = ("-q", "-W", "error", "-o", "asyncio_default_fixture_loop_scope=function")
-    outcomes = pytester.runpytest_inprocess(*options).parseoutcomes()
+    result = pytester.runpytest_inprocess(*options)
+    result.stdout.no_fnmatch_line("*never fired*")
+    outcomes = result.parseoutcomes()
     assert outcomes.pop("passed") > 0
     assert not outcomes

@@ -19,6 +19,7 @@ from pyredis_cluster.cli.up.request.notes import exposure_notes, file_notes
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.events.timeline import kept_events
 from pyredis_cluster.deployment.shared_ports import SharedPorts
+from pyredis_cluster.deployment.unfired_faults import UnfiredFaults, limit_lines
 
 if TYPE_CHECKING:
     from pyredis_cluster.finders.callers import Locate
@@ -85,14 +86,24 @@ async def start_copies(suite: Suite, count: int) -> AsyncIterator[list[Suite]]:
 
 
 async def run_once(suite: Suite) -> int:
-    """Run the command, and return its exit code. If it fails, print the last events on the nodes."""
+    """Run the command, and return its exit code.
+
+    Print the faults that have never fired, and if the command fails, the last events on the nodes.
+    """
     # Collect the events here: each reset empties the timeline, but a test may have failed before a reset.
     events = kept_events(_EVENTS_SHOWN)
-    suite.nodes.fleet.timeline.listeners.append(events.append)
+    sentences: list[str] = []
+    unfired = UnfiredFaults(sentences.append)
+    fleet = suite.nodes.fleet
+    fleet.timeline.listeners += [events.append, unfired.note_event]
     exit_code = await suite.command.run(suite.environment)
     if exit_code and events and not suite.command.interrupted_by:
         heading = "The last events" if len(events) == _EVENTS_SHOWN else "The events"
         complain("\n".join([f"\n{heading} on the nodes:", *map(str, events)]))
+    if not suite.command.interrupted_by:
+        await unfired.finish(fleet.deployment.nodes)
+        for line in limit_lines(sentences):
+            complain(line)
     return exit_code
 
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from pyredis_cluster.commands.fault.performing import parse_node, perform
-from pyredis_cluster.commands.fault.replies import FLAGS, SINCE, fault, parse_slot_range
+from pyredis_cluster.commands.fault.addresses import parse_node
+from pyredis_cluster.commands.fault.performing import perform
+from pyredis_cluster.commands.fault.replies import FLAGS, SINCE, fault, parse_slot_range, read_words
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import floating, integer_between
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.protocol.slots import key_slot
@@ -79,9 +80,9 @@ def fault_wait(call: Call, argv: list[bytes]) -> Reply:
     OK when the running nodes agree on their roles, all slots are served, and all replicas are in sync. After
     the time limit, by default a minute, raises an error that names the obstacles.
     """
-    if len(argv) > 3:
-        raise SYNTAX_ERROR
-    limit_ms = integer_between(argv[2], 0, _MOST_MS, _BAD_LIMIT) if len(argv) == 3 else _WAIT_MS
+    words = read_words(argv)
+    limit_ms = integer_between(words.take(), 0, _MOST_MS, _BAD_LIMIT) if words else _WAIT_MS
+    words.end()
     return perform(call, argv, "wait", limit_ms)
 
 
@@ -101,26 +102,26 @@ def fault_migrate(call: Call, argv: list[bytes]) -> Reply:
     the slots stay open when that share of their keys has moved. Raises an error outside a cluster, if the
     target is not a primary, or if no running node owns a slot.
     """
-    words = iter(argv[3:])
-    if argv[2].upper() == b"KEY":
-        first = last = key_slot(next(words))
-    elif argv[2].upper() == b"SLOT":
-        first, last = parse_slot_range(words)
+    words = read_words(argv)
+    if words.take_keyword([b"KEY", b"SLOT"]) == b"KEY":
+        first = last = key_slot(words.take())
     else:
-        raise SYNTAX_ERROR
+        first, last = parse_slot_range(words.take(), words.take())
     port, part, atomic = 0, None, False
-    for option in words:
-        if option.upper() == b"HALF":
+    for option in words.options():
+        if option in (b"HALF", b"PART") and part is not None:
+            raise words.error("HALF and PART exclude each other")
+        if option == b"HALF":
             part = 0.5
-        elif option.upper() == b"PART":
-            if not 0 <= (part := floating(next(words, b""), _BAD_PART)) <= 1:
+        elif option == b"PART":
+            if not 0 <= (part := floating(words.take(), _BAD_PART)) <= 1:
                 raise _BAD_PART
-        elif option.upper() == b"ATOMIC":
+        elif option == b"ATOMIC":
             atomic = True
-        elif option.upper() == b"TO":
-            port = parse_node(next(words, b""))
+        elif option == b"TO":
+            port = parse_node(words.take())
         else:
-            raise SYNTAX_ERROR
+            raise words.unexpected()
     return perform(call, argv, "migrate", range(first, last + 1), port, part, atomic)
 
 
@@ -138,6 +139,7 @@ def fault_events(call: Call, argv: list[bytes]) -> Reply:
     An array with a line for each of the latest events since the start or the last reset, the oldest first.
     With FIELDS, each event is a map of time-ms, node, kind, fields, count and text.
     """
-    if [word.lower() for word in argv[2:]] not in ([], [b"fields"]):
-        raise SYNTAX_ERROR
-    return perform(call, argv, "events", len(argv) > 2)
+    words = read_words(argv)
+    has_fields = words.skip(b"FIELDS")
+    words.end()
+    return perform(call, argv, "events", has_fields)

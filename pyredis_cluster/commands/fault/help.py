@@ -69,6 +69,8 @@ NOTIFY <notification>
     * SMIGRATING <slots>, SMIGRATED <source> <target> <slots> [...]
 LIST
     Return the active faults.
+HITS <id>
+    Return how often that fault has fired, also after its end.
 HEAL [<id> ...]
     End these faults, or all of this node.
 HEAL ALL
@@ -78,8 +80,9 @@ DROP (CLIENT|BUS|REPLICATION|SENTINEL)
 NODES [KEY <key>]
     List the nodes of the deployment, or those of that key with the primary first.
 NODE <node> <action>
-    Act on a node, which is named by its port or as <host>:<port>. Actions are:
-    * REPLY, TOPOLOGY, WIRE, BLACKHOLE, DISKFULL, NOTIFY, LIST, HEAL, DROP
+    Act on a node, which is named by its port or as <host>:<port>, or on several
+    with commas between them. Actions are:
+    * REPLY, TOPOLOGY, WIRE, BLACKHOLE, DISKFULL, NOTIFY, LIST, HITS, HEAL, DROP
       Run that subcommand there, with its arguments.
     * KILL
       End at once, with nothing saved.

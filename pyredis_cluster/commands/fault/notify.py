@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.commands.fault.replies import FLAGS, SINCE, fault, parse_address, parse_slot_range
+from pyredis_cluster.commands.fault.addresses import parse_address
+from pyredis_cluster.commands.fault.replies import FLAGS, SINCE, fault, parse_slot_range
+from pyredis_cluster.commands.fault.words import quote
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.maintenance.notifier import notifier_of
 from pyredis_cluster.protocol.errors import CommandError
@@ -16,8 +18,8 @@ if TYPE_CHECKING:
 
 _MOST_S = 2**31
 _BAD_SECONDS = CommandError("ERR the time is a whole number of seconds, at least 0")
-_BAD_NOTIFICATION = CommandError(
-    "ERR a notification is MOVING seconds [address], MIGRATING [seconds], MIGRATED, FAILING_OVER [seconds],"
+_GRAMMAR = (
+    "MOVING seconds [address], MIGRATING [seconds], MIGRATED, FAILING_OVER [seconds],"
     " FAILED_OVER, SMIGRATING slots, or SMIGRATED source target slots [source target slots ...]"
 )
 
@@ -65,7 +67,7 @@ def notify(server: ServerState, name: bytes, arguments: list[bytes]) -> int:
                 parse_address(target)
                 _check_slots(slots)
             return notifier.send(name, lambda session: [moves])
-    raise _BAD_NOTIFICATION
+    raise CommandError(f"ERR a notification is {_GRAMMAR}, not {quote(b' '.join([name, *arguments]))}")
 
 
 def _seconds(word: bytes) -> int:
@@ -76,4 +78,4 @@ def _check_slots(text: bytes) -> None:
     """Raise CommandError unless `text` is a list of slots and ranges, such as `5,100-199`."""
     for part in text.split(b","):
         first, dash, last = part.partition(b"-")
-        parse_slot_range(iter((first, last if dash else first)))
+        parse_slot_range(first, last if dash else first)

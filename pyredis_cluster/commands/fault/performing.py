@@ -8,21 +8,10 @@ from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.interfaces.control import Operation
 from pyredis_cluster.execution.waiting.blocking import Blocked
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.protocol.numbers import integer_between
 from pyredis_cluster.protocol.reply import NO_REPLY, Reply
 
-_LAST_PORT = 65535
-_BAD_NODE = CommandError("ERR a node is named by its port, or as <host>:<port>")
 _BY_ITSELF = CommandError("ERR this server was started by itself: start it with `up`, `run` or in a test")
 _IN_TRANSACTION = CommandError("ERR this subcommand has to wait, which is not possible inside a transaction")
-
-
-def parse_node(word: bytes) -> int:
-    """Return the port of a node that is named as `port` or `host:port`. Raises CommandError.
-
-    The host tells nothing: all nodes of a deployment have the same one, which may have several names.
-    """
-    return integer_between(word.rpartition(b":")[2], 1, _LAST_PORT, _BAD_NODE)
 
 
 def perform(call: Call, argv: list[bytes], operation: Operation, *arguments: object) -> Reply:

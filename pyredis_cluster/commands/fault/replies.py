@@ -5,12 +5,14 @@ Redis has no such command. Servers have it only if they were started with `enabl
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import Any
 
 from pyredis_cluster.commands.cluster.container import cluster_node
+from pyredis_cluster.commands.fault.addresses import parse_address, parse_addresses
+from pyredis_cluster.commands.fault.command_names import resolve_commands
 from pyredis_cluster.commands.fault.help import HELP
 from pyredis_cluster.commands.fault.performing import perform
+from pyredis_cluster.commands.fault.words import Words, quote
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import ADMIN, LOADING, NOSCRIPT, PROTECTED, STALE
 from pyredis_cluster.execution.declarations.group import Group
@@ -24,8 +26,8 @@ from pyredis_cluster.execution.faults.replies import (
     RequestFault,
     TopologyFault,
 )
-from pyredis_cluster.execution.faults.wire import WireTrouble
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
+from pyredis_cluster.execution.faults.wire import Address, WireTrouble
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import floating, integer_between
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.protocol.slots import SLOT_COUNT
@@ -41,10 +43,8 @@ _BAD_AFTER = CommandError("ERR AFTER takes a number from 0")
 _BAD_PROBABILITY = CommandError("ERR PROBABILITY takes a number above 0, at most 1")
 _BAD_AMOUNT = CommandError("ERR an amount is a number above 0")
 _BAD_DELAY = CommandError("ERR DELAY takes a number of milliseconds above 0")
-_BAD_ADDRESS = CommandError("ERR an address is <host>:<port>")
 _BAD_DURATION = CommandError("ERR the duration is a whole number of milliseconds, or 0 for no end")
 _BAD_CLIENT = CommandError("ERR ID takes the number that CLIENT ID returns")
-_BAD_NUMBER = CommandError("ERR no such fault")
 
 _ACTIONS = {action.name.encode(): action for action in Action}
 _AMOUNTS = {b"LATENCY": "latency_ms", b"JITTER": "jitter_ms", b"BANDWIDTH": "bytes_per_s"}
@@ -54,7 +54,6 @@ _DIRECTIONS = {
     b"BOTH": {"blocks_in": True, "blocks_out": True},
 }
 _KINDS = (b"CLIENT", b"BUS", b"REPLICATION", b"SENTINEL")
-_WITH_ARGUMENT = (Action.ERROR, Action.MOVED, Action.ASK)
 
 fault.container("FAULT", since=SINCE, summary="A container for commands that cause faults.")
 
@@ -66,8 +65,8 @@ fault.container("FAULT", since=SINCE, summary="A container for commands that cau
     since=SINCE,
     syntax=(
         "action=<ERROR message | MOVED address | ASK address | CUT | SILENCE | CLOSE | DELAY milliseconds>"
-        " [COMMAND name ...] [KEY pattern] [SLOT start-slot end-slot] [AFTER count] [TIMES count]"
-        " [PROBABILITY probability]"
+        " [COMMAND name [COMMAND name ...]] [KEY pattern] [SLOT start-slot end-slot] [AFTER count]"
+        " [TIMES count] [PROBABILITY probability]"
     ),
     summary="Gives wrong, incomplete, late or no replies to some requests.",
 )
@@ -78,19 +77,27 @@ def fault_reply(call: Call, argv: list[bytes]) -> Reply:
     Makes this server answer matching requests with the given fault. Replies with the id of the fault, for
     FAULT HEAL. Raises an error, and does nothing, if an argument is invalid.
     """
-    words = iter(argv[2:])
-    action = _ACTIONS.get(next(words).upper())
-    if action is None:
-        raise SYNTAX_ERROR
-    made = ReplyFault(action)
-    if action in _WITH_ARGUMENT:
-        made.argument = _next(words)
-        if action is not Action.ERROR:
-            parse_address(made.argument)
-    elif action is Action.DELAY:
-        made.delay_ms = _amount(_next(words), _BAD_DELAY)
-    for option in words:
-        _take_option(made, option.upper(), words)
+    words = read_words(argv)
+    made = ReplyFault(_ACTIONS[words.take_keyword(_ACTIONS)])
+    if made.action is Action.ERROR:
+        made.argument = words.take()
+    elif made.action in (Action.MOVED, Action.ASK):
+        made.argument = words.take()
+        parse_address(made.argument)
+    elif made.action is Action.DELAY:
+        made.delay_ms = _amount(words.take(), _BAD_DELAY)
+    names = []
+    for option in words.options(repeatable=[b"COMMAND"]):
+        if option == b"COMMAND":
+            names.append(words.take())
+        elif option == b"KEY":
+            made.key = words.take()
+        elif option == b"SLOT":
+            first, last = parse_slot_range(words.take(), words.take())
+            made.slots = ALL_SLOTS[first : last + 1]
+        elif not _take_frequency(made, option, words):
+            raise words.unexpected("A message must be one argument" if made.action is Action.ERROR else "")
+    made.commands = resolve_commands(names, call.server.table, selects_keys=made.selects_keys)
     return faults_of(call).begin(made)
 
 
@@ -114,33 +121,34 @@ def fault_wire(call: Call, argv: list[bytes]) -> Reply:
     of the fault, for FAULT HEAL. Raises an error, and does nothing, if an argument is invalid. BLOCK, HOLD
     and DROP spare the connection that asks, so that it gets the reply and can end the fault.
     """
-    words = iter(argv[2:])
+    words = read_words(argv)
     settings: dict[str, Any] = {}
     kinds: set[str] = set()
-    for option in words:
-        name, value = option.upper(), _next(words)
-        if name in _AMOUNTS:
-            settings[_AMOUNTS[name]] = _amount(value)
-        elif name == b"HOLD":
-            settings["held_bytes"] = integer_between(value, 1, _MOST, _BAD_AMOUNT)
-        elif name == b"DROP":
-            settings["drop_probability"] = _probability(value)
-        elif name == b"ONLY" and value.upper() in (b"IN", b"OUT"):
-            settings["only"] = value.decode().lower()
-        elif name == b"BLOCK" and value.upper() in _DIRECTIONS:
-            settings.update(_DIRECTIONS[value.upper()])
-        elif name == b"KIND" and value.upper() in _KINDS:
-            kinds.add(value.decode().lower())
-        elif name == b"PEER":
-            settings["peer"] = parse_address(value)
+    peers: list[Address] = []
+    for option in words.options(repeatable=[b"BLOCK", b"KIND", b"PEER"]):
+        if option in _AMOUNTS:
+            settings[_AMOUNTS[option]] = _amount(words.take())
+        elif option == b"HOLD":
+            settings["held_bytes"] = integer_between(words.take(), 1, _MOST, _BAD_AMOUNT)
+        elif option == b"DROP":
+            settings["drop_probability"] = _probability(words.take())
+        elif option == b"ONLY":
+            settings["only"] = words.take_keyword([b"IN", b"OUT"]).decode().lower()
+        elif option == b"BLOCK":
+            settings.update(_DIRECTIONS[words.take_keyword(_DIRECTIONS)])
+        elif option == b"KIND":
+            kinds.add(words.take_keyword(_KINDS).decode().lower())
+        elif option == b"PEER":
+            peers += parse_addresses(words.take())
         else:
-            raise SYNTAX_ERROR
-    if not settings.keys() - {"peer", "only"}:
-        raise SYNTAX_ERROR
+            raise words.unexpected()
+    if not settings.keys() - {"only"}:
+        raise words.error("an effect is missing, such as LATENCY or BLOCK")
+    trouble = WireTrouble(wires=frozenset(kinds), **settings).limit_to(peers)
+    if trouble.ignores_only:
+        raise words.error("ONLY applies to LATENCY, JITTER, BANDWIDTH and HOLD, not to BLOCK or DROP")
     faults = faults_of(call)
-    return faults.begin(
-        faults.wire_fault(WireTrouble(wires=frozenset(kinds), **settings), call.session.connection)
-    )
+    return faults.begin(faults.wire_fault(trouble, call.session.connection))
 
 
 @fault.command(
@@ -157,10 +165,10 @@ def fault_blackhole(call: Call, argv: list[bytes]) -> Reply:
     Replies with the id of the fault, which ends after that time, or with 0 at FAULT HEAL. Without ID, it
     spares the connection that asks. Raises an error if there is no such client.
     """
-    if argv[3:] and (len(argv) != 5 or argv[3].upper() != b"ID"):
-        raise SYNTAX_ERROR
-    duration_ms = integer_between(argv[2], 0, _MOST, _BAD_DURATION)
-    client_id = integer_between(argv[4], 1, 2**63 - 1, _BAD_CLIENT) if argv[3:] else 0
+    words = read_words(argv)
+    duration_ms = integer_between(words.take(), 0, _MOST, _BAD_DURATION)
+    client_id = integer_between(words.take(), 1, 2**63 - 1, _BAD_CLIENT) if words.skip(b"ID") else 0
+    words.end()
     return faults_of(call).black_hole(duration_ms, client_id, call.session.connection)
 
 
@@ -193,50 +201,25 @@ def _probability(word: bytes) -> float:
     return probability
 
 
-def parse_address(word: bytes) -> tuple[str, int]:
-    """Split `host:port` into host and port. Raises CommandError."""
-    host, colon, port = word.decode("latin-1").rpartition(":")
-    if not colon or not host or not port.isdecimal():
-        raise _BAD_ADDRESS
-    return host, int(port)
-
-
-def _take_option(made: ReplyFault, option: bytes, words: Iterator[bytes]) -> None:
-    if option == b"COMMAND":
-        made.commands |= {_next(words).decode("latin-1").lower()}
-    elif option == b"KEY":
-        made.key = _next(words)
-    elif option == b"SLOT":
-        first, last = parse_slot_range(words)
-        made.slots = ALL_SLOTS[first : last + 1]
-    else:
-        _take_frequency(made, option, _next(words))
-
-
-def _take_frequency(made: RequestFault, option: bytes, value: bytes) -> None:
+def _take_frequency(made: RequestFault, option: bytes, words: Words) -> bool:
+    """Read an option that says how often a fault occurs. Return False for any other option."""
     if option == b"TIMES":
-        made.times = integer_between(value, 1, _MOST, _BAD_TIMES)
+        made.times = integer_between(words.take(), 1, _MOST, _BAD_TIMES)
     elif option == b"AFTER":
-        made.after = integer_between(value, 0, _MOST, _BAD_AFTER)
+        made.after = integer_between(words.take(), 0, _MOST, _BAD_AFTER)
     elif option == b"PROBABILITY":
-        made.probability = _probability(value)
+        made.probability = _probability(words.take())
     else:
-        raise SYNTAX_ERROR
+        return False
+    return True
 
 
-def parse_slot_range(words: Iterator[bytes]) -> tuple[int, int]:
-    """Read a first and a last slot. Raises CommandError."""
-    first, last = (integer_between(_next(words), 0, SLOT_COUNT - 1, _BAD_SLOT) for _ in range(2))
+def parse_slot_range(*words: bytes) -> tuple[int, int]:
+    """Parse a first and a last slot. Raises CommandError."""
+    first, last = (integer_between(word, 0, SLOT_COUNT - 1, _BAD_SLOT) for word in words)
     if first > last:
         raise _BAD_SLOT
     return first, last
-
-
-def _next(words: Iterator[bytes]) -> bytes:
-    word = next(words, None)
-    if word is None:
-        raise SYNTAX_ERROR
-    return word
 
 
 @fault.command(
@@ -245,8 +228,9 @@ def _next(words: Iterator[bytes]) -> bytes:
     flags=FLAGS,
     since=SINCE,
     syntax=(
-        "[STALE] [SLOTS start-slot end-slot address ...] [WITHOUT address ...] [NOHOSTS] [AFTER count]"
-        " [TIMES count] [PROBABILITY probability]"
+        "[STALE] [SLOTS start-slot end-slot address [SLOTS start-slot end-slot address ...]]"
+        " [WITHOUT address [WITHOUT address ...]] [NOHOSTS] [AFTER count] [TIMES count]"
+        " [PROBABILITY probability]"
     ),
     summary="Shows clients an outdated or wrong view of the cluster.",
 )
@@ -261,22 +245,21 @@ def fault_topology(call: Call, argv: list[bytes]) -> Reply:
     owners, without = [], []
     is_stale = no_hosts = False
     made = TopologyFault(cluster_node(call), FalseTopology())
-    words = iter(argv[2:])
-    for option in words:
-        name = option.upper()
-        if name == b"STALE":
+    words = read_words(argv)
+    for option in words.options(repeatable=[b"SLOTS", b"WITHOUT"]):
+        if option == b"STALE":
             is_stale = True
-        elif name == b"NOHOSTS":
+        elif option == b"NOHOSTS":
             no_hosts = True
-        elif name == b"SLOTS":
-            owners.append((parse_slot_range(words), parse_address(_next(words))))
-        elif name == b"WITHOUT":
-            without.append(parse_address(_next(words)))
-        else:
-            _take_frequency(made, name, _next(words))
+        elif option == b"SLOTS":
+            owners.append((parse_slot_range(words.take(), words.take()), parse_address(words.take())))
+        elif option == b"WITHOUT":
+            without += parse_addresses(words.take())
+        elif not _take_frequency(made, option, words):
+            raise words.unexpected()
     made.topology = FalseTopology(is_stale, tuple(owners), tuple(without), no_hosts)
     if made.topology == FalseTopology():
-        raise SYNTAX_ERROR
+        raise words.error("one of STALE, SLOTS, WITHOUT and NOHOSTS is missing")
     return faults_of(call).begin(made)
 
 
@@ -284,10 +267,21 @@ def fault_topology(call: Call, argv: list[bytes]) -> Reply:
 def fault_list(call: Call, argv: list[bytes]) -> Reply:
     """FAULT LIST
 
-    An array with a map for each fault that is active on this server: its `id` and its settings.
+    An array with a map for each fault that is active on this server: its `id`, its settings and `hits`.
     """
     active = faults_of(call).active
     return [{b"id": number, **each.describe()} for number, each in active.items()]
+
+
+@fault.command(
+    "FAULT HITS", arity=3, flags=FLAGS, since=SINCE, syntax="id", summary="Says how often a fault has fired."
+)
+def fault_hits(call: Call, argv: list[bytes]) -> Reply:
+    """FAULT HITS id
+
+    The number of hits, also after the fault has ended. Raises an error if this server has had no such fault.
+    """
+    return faults_of(call).count_hits(_fault_number(argv[2]))
 
 
 @fault.command(
@@ -303,9 +297,8 @@ def fault_drop(call: Call, argv: list[bytes]) -> Reply:
 
     The number of connections of this server that were closed. CLIENT includes the one that asks.
     """
-    if argv[2].upper() not in (b"CLIENT", b"BUS", b"REPLICATION", b"SENTINEL"):
-        raise SYNTAX_ERROR
-    return faults_of(call).drop_connections(argv[2].lower().decode())
+    kind = read_words(argv).take_keyword(_KINDS)
+    return faults_of(call).drop_connections(kind.decode().lower())
 
 
 @fault.command(
@@ -327,8 +320,12 @@ def fault_heal(call: Call, argv: list[bytes]) -> Reply:
         return perform(call, argv, "heal")
     if len(argv) == 2:
         return faults.heal_all()
-    numbers = [integer_between(word, 1, _MOST, _BAD_NUMBER) for word in argv[2:]]
+    numbers = list(map(_fault_number, argv[2:]))
     return sum(faults.heal(number) for number in numbers)
+
+
+def _fault_number(word: bytes) -> int:
+    return integer_between(word, 1, _MOST, CommandError(f"ERR no such fault: {quote(word)} is not an id"))
 
 
 @fault.command("FAULT HELP", arity=2, flags=LOADING | STALE, since=SINCE, summary="Lists the subcommands.")
@@ -338,6 +335,11 @@ def fault_help(call: Call, argv: list[bytes]) -> Reply:
     The help text, as an array of status lines.
     """
     return help_lines(argv[0], HELP)
+
+
+def read_words(argv: list[bytes]) -> Words:
+    """The arguments of a request for a subcommand of FAULT."""
+    return Words(fault.commands[b"fault"].subcommands[argv[1].lower()], argv)
 
 
 def faults_of(call: Call) -> Faults:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Final
 
+from pyredis_cluster.commands.fault.words import Words, quote
 from pyredis_cluster.config.directives import find
 from pyredis_cluster.execution.interfaces.control import StartOptions
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer_between
 
 _LAST_PORT: Final = 65535
@@ -16,29 +16,31 @@ _BAD_PORT: Final = CommandError("ERR PORT takes a port, or 0 for a free one")
 _BAD_DURATION: Final = CommandError("ERR LOADING takes milliseconds")
 
 
-def parse_start_options(words: Sequence[bytes], *, is_new: bool = False) -> StartOptions | None:
+def parse_start_options(words: Words, *, is_new: bool = False) -> StartOptions | None:
     """Return None if there are no words. A new node accepts only settings. Raises CommandError."""
     if not words:
         return None
     options = StartOptions()
-    while words:
-        match [words[0].upper(), *words[1:]]:
-            case [b"REDIS-VERSION", version, *words]:
-                options.redis_version = version.decode("utf-8", "replace")
-            case [b"VALKEY-VERSION", version, *words]:
-                options.valkey_version = version.decode("utf-8", "replace")
-            case [b"CONFIG", name, value, *words]:
-                options.config[_find_settable(name)] = value.decode("utf-8", "surrogateescape")
-            case [b"UNSET", name, *words]:
-                options.config[_find_settable(name)] = ()
-            case [b"PORT", port, *words] if not is_new:
-                options.port = integer_between(port, 0, _LAST_PORT, _BAD_PORT)
-            case [b"LOSE-FILES", *words] if not is_new:
-                options.lose_files = True
-            case [b"LOADING", duration, *words] if not is_new:
-                options.loading_ms = integer_between(duration, 0, _MOST_MS, _BAD_DURATION)
-            case _:
-                raise SYNTAX_ERROR
+    for option in words.options(repeatable=[b"CONFIG", b"UNSET"]):
+        if option == b"REDIS-VERSION":
+            options.redis_version = words.take().decode("utf-8", "replace")
+        elif option == b"VALKEY-VERSION":
+            options.valkey_version = words.take().decode("utf-8", "replace")
+        elif option in (b"CONFIG", b"UNSET"):
+            word = words.take()
+            value = words.take().decode("utf-8", "surrogateescape") if option == b"CONFIG" else ()
+            name = _find_settable(word)
+            if name in options.config:
+                raise words.error(f"the directive {quote(word)} is given twice")
+            options.config[name] = value
+        elif option == b"PORT" and not is_new:
+            options.port = integer_between(words.take(), 0, _LAST_PORT, _BAD_PORT)
+        elif option == b"LOSE-FILES" and not is_new:
+            options.lose_files = True
+        elif option == b"LOADING" and not is_new:
+            options.loading_ms = integer_between(words.take(), 0, _MOST_MS, _BAD_DURATION)
+        else:
+            raise words.unexpected()
     return options
 
 

@@ -59,7 +59,7 @@ class KeptConnection:
             return
         if successor is None:
             faulty.end_delays()
-            faulty.update([])
+            faulty.update({})
             faulty.write(encode(reply, self._session.resp))
             faulty.close()
             return

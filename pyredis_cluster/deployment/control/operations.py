@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 _FAILOVER_LIMIT_S = 60.0
 _CANCELLED_BY_RESET = ("add", "fail_over", "migrate", "remove", "replace")
 """Operations of several steps. A reset cancels them, because their later steps would change the nodes."""
+_MUST_BE_UP: dict[Operation, bool | None] = {"start": False, "restart": None, "remove": None}
+"""The operations on one node that do not need it running; None if they take it in either state."""
 
 
 @contextlib.contextmanager
@@ -85,8 +87,19 @@ class FaultOperations:
             raise MissingError(f"the node on port {port} is {'down' if is_up else 'running'}")
         return max(fitting, key=lambda node: node.is_up)
 
+    async def _for_each(
+        self, operation: Operation, ports: Sequence[int], arguments: Sequence[object]
+    ) -> list[Reply] | None:
+        """Run an operation on each node in turn. Do nothing if any is unknown or in the wrong state."""
+        for port in ports:
+            self._find_node(port, is_up=_MUST_BE_UP.get(operation, True))
+        replies = [await self.run(operation, [port, *arguments]) for port in ports]
+        return replies if any(reply is not None for reply in replies) else None
+
     async def _kill(self, port: int) -> None:
-        await self._find_node(port).call(LocalNode.kill)
+        node = self._find_node(port)
+        await node.query(_report_faults)  # A killed process could not.
+        await node.call(LocalNode.kill)
 
     async def _stop(self, port: int, save: bool | None) -> None:
         await self._find_node(port).call(stop, save)
@@ -119,8 +132,12 @@ class FaultOperations:
     async def _resume(self, port: int) -> None:
         await self._find_node(port).call(LocalNode.resume)
 
-    async def _node_fault(self, port: int, request: list[bytes]) -> Reply:
-        return await self._find_node(port).call(_run_node_fault, request)
+    async def _node_fault(self, port: int, request: list[bytes], asker: tuple[int, int]) -> Reply:
+        """`asker` has the port and the id of the client that has sent the request."""
+        asker_port, asker_id = asker
+        return await self._find_node(port).call(
+            _run_node_fault, request, asker_id if asker_port == port else 0
+        )
 
     async def _nodes(self, key: bytes | None) -> list[dict[bytes, object]]:
         from pyredis_cluster.deployment.control.listing import list_nodes
@@ -221,7 +238,12 @@ class FaultOperations:
         return [_event_to_map(event) if has_fields else str(event).encode() for event in events]
 
 
-def _run_node_fault(node: LocalNode, request: list[bytes]) -> Reply:
+def _report_faults(node: LocalNode) -> None:
+    if node.server.state.faults is not None:
+        node.server.state.faults.note_stop()
+
+
+def _run_node_fault(node: LocalNode, request: list[bytes], asker_id: int) -> Reply:
     """Run a subcommand of FAULT on a node, even if that is paused or a sentinel. It counts as no client."""
     from pyredis_cluster.commands.fault import notify  # noqa: F401
     from pyredis_cluster.commands.fault.nodes import run_node_fault
@@ -230,7 +252,9 @@ def _run_node_fault(node: LocalNode, request: list[bytes]) -> Reply:
     if state.faults is None:
         raise UnsupportedError(f"fault injection is disabled on {node.address}")
     state.update_time()
-    reply = run_node_fault(Session(state, NoConnection(), 0).call, request)
+    asker = state.sessions.get(asker_id)
+    session = Session(state, NoConnection() if asker is None else asker.connection, 0)
+    reply = run_node_fault(session.call, request)
     state.flush_outboxes()
     return reply
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine, Iterable, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.execution.interfaces.connection import NoConnection
@@ -27,6 +27,8 @@ _ENDING_ONE: Final = frozenset({"kill", "stop", "kill_and_start", "restart", "re
 
 def may_end_server(port: int, operation: Operation, arguments: Sequence[object]) -> bool:
     """Return whether an operation may kill or stop the server on `port`."""
+    if operation == "for_each":
+        return arguments[0] in _ENDING_ONE and port in cast("list[int]", arguments[1])
     return operation in _ENDING_ALL or (operation in _ENDING_ONE and arguments[0] == port)
 
 

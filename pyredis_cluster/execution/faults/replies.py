@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Literal, Protocol
 
 from pyredis_cluster.execution import gate
 from pyredis_cluster.execution.clients.gate_bits import (
@@ -34,10 +34,14 @@ if TYPE_CHECKING:
 
 ALL_SLOTS = range(SLOT_COUNT)
 
+Origin = Literal["test", "partition", "finder"]
+"""Who has begun a fault: the user's test, a partition for one of its links, or a bug finder."""
+
 # Replication needs these commands, so only a fault that names them in `commands` disturbs them. No fault
 # disturbs the command FAULT.
 _ONLY_IF_NAMED = frozenset({"replconf", "psync", "sync"})
 _NEVER = "fault"
+_MAX_SUBCOMMAND_BYTES = 64
 _NO_SUCH_CLIENT = CommandError("ERR No such client")
 NO_TRUE_BLACK_HOLE = (
     "A black hole drops packets only on Linux and in real time. Here it holds back all data, but connect() "
@@ -59,7 +63,7 @@ class Fault(Protocol):
         """End the fault."""
 
     def describe(self) -> dict[bytes, bytes | int | float]:
-        """The fields of FAULT LIST for this fault."""
+        """The fields of FAULT LIST for this fault. `hits` is how often it has had an effect."""
 
 
 class OutputDelays(Protocol):
@@ -133,12 +137,18 @@ class ReplyFault(Fault):
             fields[b"slots"] = b" ".join(b"%d-%d" % pair for pair in ranges_of(self.slots))
         return {**fields, **_frequency(self)}
 
+    @property
+    def selects_keys(self) -> bool:
+        """Whether the fault applies only to requests with certain keys."""
+        return self.key is not None or self.slots != ALL_SLOTS
+
     def concerns(self, name: str, keys: Iterable[bytes]) -> bool:
         """Whether the fault applies to a request with that command and those keys."""
-        is_named = name in self.commands or name.partition("|")[0] in self.commands
-        if not is_named and (self.commands or name in _ONLY_IF_NAMED):
+        command = name.partition("|")[0]
+        is_named = name in self.commands or command in self.commands
+        if not is_named and (self.commands or command in _ONLY_IF_NAMED):
             return False
-        if self.key is None and self.slots == ALL_SLOTS:
+        if not self.selects_keys:
             return True
         matches = compile_glob(b"*" if self.key is None else self.key)
         return any(matches(key) and key_slot(key) in self.slots for key in keys)
@@ -222,7 +232,7 @@ def _event_fields(fault: Fault) -> dict[str, str]:
         shown = value.decode("utf-8", "replace") if isinstance(value, bytes) else value
         if name not in (b"hits", b"probability") or value not in (0, 1):
             texts[name.decode()] = str(shown)
-    peer = {"peer": texts["peer"]} if "peer" in texts else {}
+    peer = {"peer": texts["peer"]} if "peer" in texts and "," not in texts["peer"] else {}
     return {"fault": ", ".join(map(" ".join, texts.items())), **peer}
 
 
@@ -251,6 +261,8 @@ class Faults:
         self._filling_disk: set[int] = set()
         self._made = 0
         self.active: dict[int, Fault] = {}
+        self._test_hits: dict[int, int | None] = {}
+        """For each fault of a test, its hits at its end; None while it is active."""
         self._silenced: list[Session] = []
         self._cutting_off: set[int] = set()
         self.drop_connections = drop_connections
@@ -260,17 +272,34 @@ class Faults:
         self.on_end: dict[int, Callable[[], object]] = {}
         """A function to call when the fault with this number is healed."""
 
-    def begin(self, fault: Fault) -> int:
+    def begin(self, fault: Fault, origin: Origin = "test") -> int:
         """Start a fault. Returns its number."""
         self._made += 1
         self.active[self._made] = fault
         fault.begin()
         self._update_gate()
-        if self._server.observer is not None:
-            self._server.observer.happened("fault_began", number=self._made, **_event_fields(fault))
+        if origin == "test":
+            self._test_hits[self._made] = None
+        if (observer := self._server.observer) is not None:
+            observer.happened("fault_began", number=self._made, origin=origin, **_event_fields(fault))
         return self._made
 
-    def black_hole(self, duration_ms: float, client_id: int = 0, asking: Connection | None = None) -> int:
+    def count_hits(self, number: int) -> int:
+        """How often a fault has fired. A test's fault may have ended. Raises CommandError for others."""
+        hits = self._test_hits.get(number)
+        if hits is not None:
+            return hits
+        if number not in self.active:
+            raise CommandError(f"ERR this server has had no fault {number} since its start")
+        return int(self.active[number].describe()[b"hits"])
+
+    def black_hole(
+        self,
+        duration_ms: float,
+        client_id: int = 0,
+        asking: Connection | None = None,
+        origin: Origin = "test",
+    ) -> int:
         """Lose all packets of one client, or else of the whole server but for the connection `asking`.
 
         A duration of 0 lasts until `heal`. Returns the number of the fault. Raises CommandError.
@@ -282,7 +311,7 @@ class Faults:
         fault = self.wire_fault(trouble, server.sessions[client_id].connection if client_id else asking)
         if not fault.describe()[b"drops-packets"]:
             server.host.log.warning(NO_TRUE_BLACK_HOLE)
-        number = self.begin(fault)
+        number = self.begin(fault, origin)
         if not client_id:
             self._cutting_off.add(number)
         if duration_ms:
@@ -313,18 +342,29 @@ class Faults:
         return self._end(number)
 
     def _end(self, number: int) -> bool:
-        fault = self.active.pop(number, None)
-        if fault is None:
+        if number not in self.active:
             return False
-        fault.end()
+        self._report_end(number)
+        self.active.pop(number).end()
         if (callback := self.on_end.pop(number, None)) is not None:
             callback()
         self._cutting_off.discard(number)
         self._filling_disk.discard(number)
         self._update_gate()
-        if self._server.observer is not None:
-            self._server.observer.happened("fault_ended", number=number)
         return True
+
+    def _report_end(self, number: int) -> None:
+        hits = self.count_hits(number)
+        if number in self._test_hits:
+            self._test_hits[number] = hits
+        if self._server.observer is not None:
+            self._server.observer.happened("fault_ended", number=number, hits=hits)
+
+    def note_stop(self) -> None:
+        """Report the end of the test's faults, because the server stops."""
+        for number in self.active:
+            if self._test_hits.get(number, 0) is None:
+                self._report_end(number)
 
     def heal_all(self) -> int:
         """End all faults. Returns how many there were.
@@ -345,7 +385,12 @@ class Faults:
     def execute(self, session: Session, argv: list[bytes]) -> None:
         """Run a request. If a fault applies to it, reply wrongly or late, or close the connection."""
         entry = self._server.table.find(argv)
-        name = entry.command.name.lower() if entry is not None else argv[0].decode("latin-1").lower()
+        # The second word may be a subcommand, even one that this version lacks.
+        words = [
+            self._server.table.declared_name(argv[0]),
+            *[word[:_MAX_SUBCOMMAND_BYTES] for word in argv[1:2]],
+        ]
+        name = b"|".join(words).decode("latin-1").lower()
         keys = [argv[at] for at in key_positions(entry, argv)] if entry is not None else []
         number, fault = self._choose(name, keys)
         if fault is None:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 Operation = Literal[
     "kill", "stop", "start", "kill_and_start", "restart", "pause", "resume",
     "add", "remove", "replace", "fail_over", "migrate",
-    "node_fault", "partition", "heal", "advance", "freeze",
+    "for_each", "node_fault", "partition", "heal", "advance", "freeze",
     "reset", "snapshot", "restore", "wait", "events", "nodes",
 ]  # fmt: skip
 """`deployment/control/operations.py` has the arguments and the reply of each."""

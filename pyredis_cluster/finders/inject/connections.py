@@ -28,7 +28,7 @@ def withhold_replies(session: Session) -> Iterator[None]:
     faults = session.server.faults
     assert faults is not None
     trouble = WireTrouble(blocks_out=True, client_id=session.id)
-    fault_number = faults.begin(faults.wire_fault(trouble, session.connection))
+    fault_number = faults.begin(faults.wire_fault(trouble, session.connection), "finder")
     try:
         yield
     finally:
@@ -55,7 +55,7 @@ def cork(session: Session) -> None:
 def kill_silently(node: LocalNode) -> Iterator[None]:
     """Kill a node, but keep its port and connections open and silent until the block exits."""
     server = node.server
-    NodeFaults(server).black_hole()
+    NodeFaults(server, origin="finder").black_hole()
     sessions = filter(is_application, server.state.sessions.values())
     connections = [faulty_connection_of(session.connection) for session in sessions]
     with contextlib.ExitStack() as cleanup:
@@ -64,7 +64,7 @@ def kill_silently(node: LocalNode) -> Iterator[None]:
                 continue
             # Take the connection from the server, so that it is closed only at the end of the context.
             connection.change_owner(lambda lost: None)
-            cleanup.callback(connection.update, [])
+            cleanup.callback(connection.update, {})
             cleanup.callback(connection.abort)
         node.kill()
         # Without a listening socket, new connections would be refused at once, instead of hanging.

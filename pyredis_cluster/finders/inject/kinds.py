@@ -73,7 +73,7 @@ class LostRequest(FaultKind):
 
     def inject(self, request: PendingRequest) -> None:
         self.driver.shard = request.shard
-        NodeFaults(request.shard.node.server).close(times=1)
+        NodeFaults(request.shard.node.server, origin="finder").close(times=1)
         request.execute()
 
 
@@ -86,7 +86,7 @@ class LostReply(FaultKind):
             self.driver.activate(self.point, request, self._lose_later_reply)
             return
         self.driver.shard = request.shard
-        NodeFaults(request.shard.node.server).cut(times=1)
+        NodeFaults(request.shard.node.server, origin="finder").cut(times=1)
         request.execute()
 
     async def _lose_later_reply(self, active: ActiveFault) -> None:
@@ -327,7 +327,7 @@ class BlackHole(AsyncFaultKind):
         active.listeners.add(find_waiters([active.session]))
         if active.session.is_closing:
             raise NotReachedError(Obstacle("the connection was closed"))
-        faults = NodeFaults(active.shard.node.server)
+        faults = NodeFaults(active.shard.node.server, origin="finder")
         fault_number = faults.black_hole(client_id=active.session.id)
         try:
             await active.keep_active(keeps_client_waiting=True)

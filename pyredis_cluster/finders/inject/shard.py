@@ -141,7 +141,7 @@ class Shard:
     def hold_replication(self) -> None:
         """Pause replication to the replicas, until `release_replication` or `replace_primary`."""
         for replica in self._replicas:
-            faults = NodeFaults(replica.server)
+            faults = NodeFaults(replica.server, origin="finder")
             self._replication_pauses.append((faults, faults.hold_replication()))
 
     def release_replication(self) -> None:

@@ -9,20 +9,38 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final, cast
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
-from pyredis_cluster.server.faults.packets import drop_packets
+from pyredis_cluster.server.faults.packets import DropCounter, drop_packets
 from pyredis_cluster.server.net.flow_control import FlowControl
 from pyredis_cluster.server.net.network import send
 
 if TYPE_CHECKING:
-    from pyredis_cluster.execution.faults.wire import WireTrouble
+    from pyredis_cluster.execution.faults.wire import Direction, WireTrouble
     from pyredis_cluster.system import Random
 
 
 _HIGH_WATER_BYTES: Final = 1 << 16
 _MOST_UNREAD_BYTES: Final = 1 << 20
+
+
+class Counted(Protocol):
+    """A fault that counts how often it has had an effect."""
+
+    hits: int
+
+
+Troubles = Mapping[Counted, "WireTrouble"]
+"""The faults that apply to a connection, each with its effect on it."""
+
+
+def count_dropped_packets(counter: DropCounter, troubles: Troubles) -> None:
+    """Add the packets that a socket has lost since the previous call to the hits of its black holes."""
+    count = counter.count_new()
+    for fault, trouble in troubles.items():
+        if trouble.drops_packets:
+            fault.hits += count
 
 
 class _Lane:
@@ -161,7 +179,7 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         self._protocol = protocol
         self._random = random
         self._real: asyncio.Transport | None = None
-        self._troubles: list[WireTrouble] = []
+        self._troubles: Troubles = {}
         self._in = _Lane(loop, random, self._hand_in)
         self._out = _Lane(loop, random, self._hand_out)
         self._is_closing = False
@@ -170,12 +188,17 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         self._flow = FlowControl(protocol)
         self._is_read = True
         self._drops_packets = False
+        self._drop_counter = DropCounter(None)
 
-    def update(self, troubles: list[WireTrouble]) -> None:
+    def update(self, faults: Troubles) -> None:
         """Set the active faults of this connection."""
-        self._troubles = troubles
-        if self._drops_packets != any(trouble.drops_packets for trouble in troubles):
-            self._drops_packets = not self._drops_packets
+        troubles = faults.values()
+        drops_packets = any(trouble.drops_packets for trouble in troubles)
+        if drops_packets or self._drops_packets:
+            self.count_dropped_packets()
+        self._troubles = faults
+        if self._drops_packets != drops_packets:
+            self._drops_packets = drops_packets
             self._update_socket()
         inward = [trouble for trouble in troubles if trouble.only != "out"]
         outward = [trouble for trouble in troubles if trouble.only != "in"]
@@ -192,6 +215,12 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         """Undo `delay_output` for one fault, or for all."""
         self._out.end_pauses(fault_number)
 
+    def count_dropped_packets(self) -> None:
+        """Update the hits of the black holes. No data shows them, because the kernel drops it."""
+        if self._real is not None and not self._is_lost:
+            self._drop_counter.socket = self._real.get_extra_info("socket")
+            count_dropped_packets(self._drop_counter, self._troubles)
+
     def _update_socket(self) -> None:
         if self._real is not None and not self._is_lost:
             drop_packets(self._real.get_extra_info("socket"), self._drops_packets)
@@ -201,16 +230,16 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         self._lost(self)
         self._lost = lost
 
-    def _drops(self) -> bool:
-        """For each active fault, close the connection with the probability `drop_probability`.
-
-        Return whether it was closed.
-        """
-        for trouble in self._troubles:
+    def _disturb(self, direction: Direction) -> bool:
+        """Count the hits for one piece of data. Return False if a fault closes the connection instead."""
+        for fault, trouble in self._troubles.items():
             if trouble.drop_probability and self._random.random() < trouble.drop_probability:
+                fault.hits += 1
                 self.abort()
-                return True
-        return False
+                return False
+        for fault, trouble in self._troubles.items():
+            fault.hits += trouble.holds_up(direction)
+        return True
 
     # Methods of `asyncio.Protocol`, which the transport calls
 
@@ -225,7 +254,7 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         """Called by asyncio with received data."""
         if not self._troubles and self._in.is_empty:
             self._protocol.data_received(data)
-        elif not self._drops():
+        elif self._disturb("in"):
             self._in.put(data)
             self._update_reading()
 
@@ -298,7 +327,7 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
             return
         if not self._troubles and self._out.is_empty:
             send(self._real, data)
-        elif not self._drops():
+        elif self._disturb("out"):
             self._out.put(bytes(data))
             if self._out.waiting_bytes > _HIGH_WATER_BYTES:
                 self._flow.pause()

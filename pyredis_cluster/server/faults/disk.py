@@ -31,6 +31,8 @@ class FaultyDisk(Disk):
         """Raise OSError with ENOSPC if the disk is full."""
         if self.faults:
             self.has_refused_writes = True
+            for fault in list(self.faults):  # This may run in another thread.
+                fault.hits += 1
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     def create(self, path: str) -> File:
@@ -127,6 +129,7 @@ class DiskFullFault:
 
     def __init__(self, disk: FaultyDisk) -> None:
         self._disk = disk
+        self.hits = 0
 
     def begin(self) -> None:
         """Let writes fail."""
@@ -138,4 +141,4 @@ class DiskFullFault:
 
     def describe(self) -> dict[bytes, bytes | int | float]:
         """The fields of FAULT LIST for this fault."""
-        return {b"disk": b"full"}
+        return {b"disk": b"full", b"hits": self.hits}

@@ -16,8 +16,8 @@ from pyredis_cluster.execution.faults.replies import Fault, OutputDelays
 from pyredis_cluster.execution.faults.wire import WireTrouble
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.clients.connection import ClientConnection
-from pyredis_cluster.server.faults.connection import FaultyConnection
-from pyredis_cluster.server.faults.packets import CAN_DROP, drop_packets
+from pyredis_cluster.server.faults.connection import FaultyConnection, Troubles, count_dropped_packets
+from pyredis_cluster.server.faults.packets import CAN_DROP, DropCounter, drop_packets
 from pyredis_cluster.server.net.network import CLIENT, Accepting, Network, ProtocolFactory, is_same_host
 
 if TYPE_CHECKING:
@@ -38,6 +38,8 @@ class WireFault(Fault):
     network: FaultyNetwork
     trouble: WireTrouble
     client: Connection | None = None
+    hits: int = 0
+    """The data, packets and attempts to connect that it has held up, and the connections it has closed."""
 
     def begin(self) -> None:
         self.network.begin(self)
@@ -49,7 +51,8 @@ class WireFault(Fault):
         fields = self.trouble.describe()
         if self.trouble.drops_packets:
             fields[b"drops-packets"] = int(self.network.can_drop_packets)
-        return fields
+            self.network.count_dropped_packets()
+        return {**fields, b"hits": self.hits}
 
     def trouble_for(self, connection: FaultyConnection | None) -> WireTrouble | None:
         """The effect on one connection, or on a new one. The client that has asked is at most slowed down."""
@@ -73,9 +76,9 @@ class WireFault(Fault):
             return False
         if trouble.peer is None:
             return True
-        host, port = trouble.peer
-        bus_port = self.network.bus_port_of(host, port) or port + BUS_PORT_OFFSET
-        addresses = ((host, port), (host, bus_port), *trouble.peer_aliases)
+        addresses = [*trouble.peers, *trouble.peer_aliases]
+        for host, port in trouble.peers:
+            addresses.append((host, self.network.bus_port_of(host, port) or port + BUS_PORT_OFFSET))
         return peer is not None and any(
             peer[1] == address[1] and is_same_host(peer[0], address[0]) for address in addresses
         )
@@ -99,7 +102,7 @@ class FaultyNetwork(Network, OutputDelays):
         self._wire = wire
         self._wires: dict[str, FaultyNetwork] = {}
         self._connections: dict[FaultyConnection, None] = {}
-        self._listeners: list[socket.socket] = []
+        self._listeners: dict[socket.socket, DropCounter] = {}
         self._faults: list[WireFault] = []
         self._changed = asyncio.Event()
         self.has_dropped_packets = False
@@ -119,6 +122,8 @@ class FaultyNetwork(Network, OutputDelays):
 
     def begin(self, fault: WireFault) -> None:
         """Activate a fault."""
+        if fault.trouble.drops_packets:
+            self.count_dropped_packets()  # Earlier ones are not its hits.
         self._faults.append(fault)
         self.has_dropped_packets |= fault.trouble.drops_packets
         self._update()
@@ -128,6 +133,14 @@ class FaultyNetwork(Network, OutputDelays):
         if fault in self._faults:
             self._faults.remove(fault)
         self._update()
+
+    def count_dropped_packets(self) -> None:
+        """Update the hits of all black holes."""
+        for each in self._wires.values():
+            for counter in each._listeners.values():
+                count_dropped_packets(counter, each.troubles_of(None))
+            for connection in each._connections:
+                connection.count_dropped_packets()
 
     def drop(self, wire: str) -> int:
         """Close all connections of kind `wire`, such as `bus`. Return how many there were."""
@@ -140,7 +153,7 @@ class FaultyNetwork(Network, OutputDelays):
         """Close the connections on which a fault holds back the data from `peer`, and discard that data."""
         for each in self._wires.values():
             for connection in list(each._connections):
-                troubles = each.troubles_of(connection.peer, connection)
+                troubles = each.troubles_of(connection.peer, connection).values()
                 if any(trouble.peer == peer and trouble.blocks_in for trouble in troubles):
                     connection.abort()
 
@@ -173,16 +186,16 @@ class FaultyNetwork(Network, OutputDelays):
                 connection.update(each.troubles_of(connection.peer, connection))
 
     def _update_listeners(self) -> None:
-        self._listeners = [listener for listener in self._listeners if listener.fileno() >= 0]
+        self._listeners = {each: counter for each, counter in self._listeners.items() if each.fileno() >= 0}
         for listener in self._listeners:
-            drop_packets(listener, any(trouble.drops_packets for trouble in self.troubles_of(None)))
+            drop_packets(listener, any(trouble.drops_packets for trouble in self.troubles_of(None).values()))
 
     def troubles_of(
         self, peer: tuple[str, int] | None, connection: FaultyConnection | None = None
-    ) -> list[WireTrouble]:
+    ) -> Troubles:
         """The faults that apply to `connection`, or a new one, to `peer`; None means accepted connections."""
         faults = [fault for fault in self._faults if fault.concerns(self._wire, peer)]
-        return [trouble for fault in faults if (trouble := fault.trouble_for(connection)) is not None]
+        return {fault: trouble for fault in faults if (trouble := fault.trouble_for(connection)) is not None}
 
     def _tapped(self, factory: ProtocolFactory, peer: tuple[str, int] | None) -> ProtocolFactory:
         def make() -> asyncio.Protocol:
@@ -224,7 +237,7 @@ class FaultyNetwork(Network, OutputDelays):
         tapped = self._tapped(factory, None)
         accepting = self._shared.listen(address, port, backlog, tapped, failed, local=local)
         if accepting.listener is not None:
-            self._listeners.append(accepting.listener)
+            self._listeners[accepting.listener] = DropCounter(accepting.listener)
             self._update_listeners()
         return accepting
 
@@ -233,7 +246,13 @@ class FaultyNetwork(Network, OutputDelays):
     ) -> None:
         """Open a connection. If a fault blocks connections to this address, wait until the fault ends."""
         peer = (host, port)
-        while any(trouble.blocks_in or trouble.blocks_out for trouble in self.troubles_of(peer)):
+        while blocking := [
+            fault
+            for fault, trouble in self.troubles_of(peer).items()
+            if trouble.blocks_in or trouble.blocks_out
+        ]:
+            for fault in blocking:
+                fault.hits += 1
             await self._changed.wait()
         await self._shared.connect(self._tapped(factory, peer), host, port, source=source, local=local)
 

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import contextlib
+import os
+from collections import deque
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet
 
+from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import current_loop
 from pyredis_cluster.testing.servers.history import RecentGroups
@@ -17,6 +20,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.testing.servers.base import ServerGroup
 
 
+_UNFIRED_FAULTS_KEPT: Final = 10_000
+
+
 def call_in_server_thread(group: ServerGroup[Any], function: Callable[..., object], *args: object) -> None:
     """Call `function(*args)` in the thread that runs the servers of `group`, and wait for it."""
     loop = group.surroundings.real_loop
@@ -24,6 +30,10 @@ def call_in_server_thread(group: ServerGroup[Any], function: Callable[..., objec
         SHARED.call(function, *args)
     else:
         function(*args)
+
+
+def _finish_unfired_faults(group: ServerGroup[Any]) -> None:
+    at_once(group.unfired_faults.finish(group.nodes))
 
 
 class Interception:
@@ -41,6 +51,20 @@ class Interception:
         self.interceptors: tuple[Interceptor, ...] = ()
         self.open_addresses: set[str] = set()
         """The addresses besides loopback on which any group has listened, for pytest's summary."""
+        self.unfired_faults: deque[str] = deque(maxlen=_UNFIRED_FAULTS_KEPT)
+        """A sentence for each fault of a test that has never fired, for pytest's summary."""
+
+    def find_test(self) -> str | None:
+        """The running test of pytest. None if a bug finder repeats it with a fault of its own."""
+        if any(getattr(interceptor, "point", None) for interceptor in self.interceptors):
+            return None
+        return os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" (")[0]
+
+    def finish_unfired_faults(self) -> None:
+        """Add the faults that are still active and have not fired to `unfired_faults`."""
+        for group in list(self.groups):
+            if not SHARED.has_inherited(group):
+                call_in_server_thread(group, _finish_unfired_faults, group)
 
     @property
     def checked_profile(self) -> Profile | None:

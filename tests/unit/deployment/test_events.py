@@ -82,7 +82,7 @@ async def test_error_replies_faults_and_pauses_are_recorded() -> None:
             "error to a client: INCRBY: ERR value is not an integer or out of range",
             "error to a client: unknown command: ERR unknown command 'NOSUCH', with args beginning with: ",
             f"fault {number} begins: reply error, argument BUSY later, commands get, times-left 1",
-            f"fault {number} ends",
+            f"fault {number} ends after 1 hit(s)",
             "error to a client: GET: BUSY later",
             "pauses",
             "resumes",

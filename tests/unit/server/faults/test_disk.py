@@ -21,7 +21,7 @@ def save_in_background(client):
 def test_writes_are_refused_from_a_failed_save_until_a_successful_one(redis_server):
     client = redis_server.client()
     number = client.execute_command("FAULT", "DISKFULL")
-    assert redis_server.faults.active == {number: {b"disk": b"full"}}
+    assert redis_server.faults.active == {number: {b"disk": b"full", b"hits": 0}}
     assert client.set("a", 1)
     assert save_in_background(client) == "err"
     redis_server.faults.heal(number)

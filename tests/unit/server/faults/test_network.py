@@ -156,12 +156,13 @@ async def test_the_command(server: Node, client: Peer) -> None:
     ):
         server.run("FAULT", "WIRE", *options.split())
     assert server.faults.active == {
-        1: {b"wires": b"bus client", b"latency-ms": 5.0, b"jitter-ms": 2.5},
+        1: {b"wires": b"bus client", b"latency-ms": 5.0, b"jitter-ms": 2.5, b"hits": 0},
         2: {
             b"peer": b"127.0.0.1:7000",
             b"blocks": b"both",
             b"held-bytes": 10,
             b"drop-probability": 0.5,
+            b"hits": 0,
         },
     }
     assert await client.call("FAULT", "HEAL") == b":2\r\n"
