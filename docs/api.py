@@ -83,7 +83,7 @@ _SHARED_OPTIONS = {
     " `logfile` are ignored there, and a wrong line raises ValueError. CONFIG REWRITE writes a copy in"
     " memory.",
     "seed": "Random decisions inside the servers follow from it.",
-    "tls": "Use TLS only. `client` then has a certificate. Needs `pip install 'pyredis-cluster[tls]'`.",
+    "tls": "Use TLS only. `client` then has a certificate. Needs `pip install trustme`.",
     "redis_version": 'The Redis to emulate, such as `"8.6"`. The default is 7.2.',
     "valkey_version": 'The Valkey to emulate instead, such as `"9.1"`.',
     "modules": '`"json,search"`, `"all"` or `"none"`. By default only Redis 8 has modules.',

@@ -17,7 +17,7 @@ class MissingLibraryError(ImportError):
     """The optional library `trustme` is not installed."""
 
     def __init__(self) -> None:
-        super().__init__("Generating certificates requires trustme: pip install 'pyredis-cluster[tls]'")
+        super().__init__("Generating certificates requires trustme: pip install trustme")
 
 
 class Certificates(NamedTuple):

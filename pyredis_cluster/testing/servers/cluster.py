@@ -83,7 +83,7 @@ class Cluster(ServerGroup[ClusterNode]):
     a node may be silent before the others consider it failed, by default 15 seconds. `nodes` and `ports` list
     the primaries first, then the first replica of each primary, then the second replicas. Random decisions
     inside the nodes follow from `seed`. With `tls`, clients, replicas and the cluster bus use TLS only, and
-    `client` has a certificate (`pip install 'pyredis-cluster[tls]'`).
+    `client` has a certificate (`pip install trustme`).
 
     `config_file` is the path of a redis.conf, which `config` overrides. Directives such as `port`, `dir` and
     `logfile` are ignored there, and a wrong line raises ValueError. CONFIG REWRITE writes a copy in memory.

@@ -69,7 +69,7 @@ class SentinelGroup(ServerGroup[Node]):
     `config` has directives of redis.conf for the servers. `sentinel_config` has directives for the sentinels,
     and options of their `sentinel` lines, such as `parallel-syncs`. `nodes` and `ports` have the primary
     first, then its replicas, then the sentinels. With `tls`, all of them use TLS only, and the clients have a
-    certificate (`pip install 'pyredis-cluster[tls]'`).
+    certificate (`pip install trustme`).
 
     If the servers have renamed a command, tell the sentinels with
     `sentinel_config={"sentinel rename-command": ["CONFIG NEWNAME"]}`.

@@ -71,7 +71,7 @@ class Server(ServerGroup[ServerNode]):
     `server` is a node. Outside a running event loop write `with`: `server` is then a `BlockingServer`, whose
     methods need no `await`. `config` has directives of redis.conf, `port` defaults to a free one, and random
     decisions inside the server follow from `seed`. With `tls`, the server accepts only TLS connections, and
-    `client` has a certificate (`pip install 'pyredis-cluster[tls]'`).
+    `client` has a certificate (`pip install trustme`).
 
     `config_file` is the path of a redis.conf, which `config` overrides. Directives such as `port`, `dir` and
     `logfile` are ignored there, and a wrong line raises ValueError. CONFIG REWRITE writes a copy in memory.
