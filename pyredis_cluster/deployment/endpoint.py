@@ -77,13 +77,21 @@ class Endpoint(Generic[MemberT]):
 
     async def _move_to(self, new: MemberT) -> None:
         """Close the endpoint on its current holder, and open it on `new`."""
-        old = self.holder
-        if old is not None and old is not new:
-            if old.is_up or self._node_host.is_local:
-                await old.call(_close_endpoint, self.old_connections)
+        if self.holder not in (None, new):
+            await self._close_on_holder()
             self._node_host.timeline.add(f"{new.host}:{new.port}", "endpoint_moved", port=self.port)
         self.holder = new
         await new.call(_open_endpoint, self.port)
+
+    async def release(self) -> None:
+        """Take the endpoint from its holder, so that this node does not open it again at its next start."""
+        async with self._move_lock:
+            await self._close_on_holder()
+            self.holder = None
+
+    async def _close_on_holder(self) -> None:
+        if self.holder is not None and (self.holder.is_up or self._node_host.is_local):
+            await self.holder.call(_close_endpoint, self.old_connections)
 
     def follow(self, choose: Callable[[], Awaitable[MemberT | None]]) -> None:
         """Start a task that keeps the endpoint on the node that `choose` returns, until `stop_following`.

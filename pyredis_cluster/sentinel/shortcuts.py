@@ -5,11 +5,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Container, Mapping
 from typing import Final
 
 from pyredis_cluster.sentinel import cron, links, tables
-from pyredis_cluster.sentinel.events import emit
+from pyredis_cluster.sentinel.events import emit, tell
 from pyredis_cluster.sentinel.hello import send_hello
 from pyredis_cluster.sentinel.instance import (
     FORCE_FAILOVER,
@@ -133,3 +133,19 @@ def forget(state: SentinelState, removed_ports: Container[object]) -> None:
                 tables.remove_sentinel(state, master, sentinel.name)
                 state.removed_ids.add(sentinel.name)
     state.save()
+
+
+def list_master_addresses(state: SentinelState) -> dict[bytes, bytes]:
+    """Return the address of each master by its name, in the form of events: `<host> <port>`."""
+    return {
+        name: b"%b %d" % (state.announced(master.address), master.address.port)
+        for name, master in state.masters.items()
+    }
+
+
+def announce_switches(state: SentinelState, new_addresses: Mapping[bytes, bytes]) -> None:
+    """Publish +switch-master for each master that is about to get another address. This runs no script."""
+    for name, old in list_master_addresses(state).items():
+        new = new_addresses.get(name, old)
+        if new != old:
+            tell(state, "warning", b"+switch-master", None, b"%b %b %b" % (name, old, new))

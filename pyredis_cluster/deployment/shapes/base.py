@@ -156,6 +156,8 @@ class Deployment(ABC, Generic[MemberT]):
 
         if self.endpoint is not None:
             self.endpoint.stop_following()
+            # The holder may come back as a replica, on which the clients that reconnect first would stay.
+            await self.endpoint.release()
         await self.node_host.supervise(start)
         await self._call_each(self.running, end_common_start)
         if self.endpoint is not None and not self.has_ended:
@@ -353,13 +355,17 @@ class Deployment(ABC, Generic[MemberT]):
         await self._undo_changes_keeping_files()
         if not await self.clear():
             await self._cancel_operations()
-            await self._set_nodes(self._initial_nodes)
-            self._changer.undo()
-            self.node_host.release_added_nodes()
-            await self._start_all(self._rewind_clock_and_launch, forget=True)
+            await self._restart_from_scratch()
             await self._load_initial_data()
             await self._remember_initial_state()
             self.node_host.begin_again(self.nodes)
+
+    async def _restart_from_scratch(self) -> None:
+        """Kill all nodes, and start the initial ones with their initial settings and without files."""
+        await self._set_nodes(self._initial_nodes)
+        self._changer.undo()
+        self.node_host.release_added_nodes()
+        await self._start_all(self._rewind_clock_and_launch, forget=True)
 
     async def _undo_changes_keeping_files(self) -> None:
         """Restart a changed `Server` with `dir` as it was. Its files rule out a start from scratch."""

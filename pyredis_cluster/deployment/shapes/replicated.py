@@ -21,6 +21,11 @@ from pyredis_cluster.deployment.settling.conditions import Condition, find_first
 from pyredis_cluster.deployment.shapes.base import Deployment
 from pyredis_cluster.deployment.shapes.managed_failover import ManagedFailover, OutdatedServers, set_replicaof
 from pyredis_cluster.deployment.shapes.sentinel_failover import fail_over_with_sentinel
+from pyredis_cluster.deployment.shapes.sentinel_reset import (
+    announce_primaries,
+    disconnect_clients_if_replica,
+    read_primary_addresses,
+)
 from pyredis_cluster.deployment.waiting import Deadline
 from pyredis_cluster.server.errors import MissingError, StateError, UnsupportedError
 
@@ -35,6 +40,8 @@ class ReplicatedDeployment(Deployment[MemberT]):
         self._sentinels = list(sentinels)
         self._managed_failover: ManagedFailover[MemberT] | None = None
         """Replaces a failed primary if there is an endpoint but no sentinels; otherwise None."""
+        self._initial_addresses: dict[bytes, bytes] = {}
+        """The address that the sentinels had at the start for each name of a primary."""
         self._outdated_servers = OutdatedServers(node_host.record_primary)
         self._settler.before_check.append(self._update_outdated_servers)
 
@@ -72,6 +79,19 @@ class ReplicatedDeployment(Deployment[MemberT]):
             await self.move_endpoint()
         await self._call_each(self.sentinels, LocalNode.start)
         await self._wait_during_start(are_serving, self.nodes)
+
+    async def _remember_initial_state(self) -> None:
+        await super()._remember_initial_state()
+        if self.sentinels:
+            self._initial_addresses = await self.sentinels[0].call(read_primary_addresses)
+
+    async def _restart_from_scratch(self) -> None:
+        """Also lead the clients of the sentinels back to the initial primary."""
+        running_sentinels = [node for node in self.sentinels if node.is_up]
+        await self._call_each(running_sentinels, announce_primaries, self._initial_addresses)
+        await super()._restart_from_scratch()
+        if self.sentinels:
+            await self._call_each(self.servers, disconnect_clients_if_replica)
 
     def _find_obstacles(self, states: Sequence[NodeState]) -> Iterator[Obstacle]:
         """Also check that a sentinel is reachable, if there are any, and that their new ports are known."""
