@@ -93,6 +93,14 @@ def test_a_request_for_a_node_is_told_where_it_belongs(control, words, advice):
     assert fault(control, "EVENTS") == []
 
 
+@pytest.mark.parametrize("words", ["TRACKING ON OPTIN", "NO-EVICT ON", "NO-TOUCH ON", "SETNAME tests"])
+def test_the_client_commands_of_a_handshake_are_accepted(url, words):
+    with RawClient(url.port) as client:
+        client.call("HELLO", 3, "AUTH", url.username, url.password)
+        assert client.call("CLIENT", *words.split()) == b"+OK\r\n"
+        assert client.call("FAULT", "HEAL") == b":0\r\n"
+
+
 def test_the_fault_of_one_node_reaches_only_that_node(control, ports):
     first, second = (f"127.0.0.1:{port}" for port in ports[:2])
     number = fault(control, "NODE", first, "REPLY", "ERROR", "BUSY later", "COMMAND", "ping")

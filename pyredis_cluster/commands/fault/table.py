@@ -14,8 +14,11 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
 
 _SHARED: Final = (b"auth", b"command", b"echo", b"hello", b"info", b"ping", b"quit", b"reset", b"select")
-_OF_OWN_CLIENT: Final = (b"getname", b"id", b"info", b"setinfo", b"setname")
-"""The subcommands of CLIENT that cannot be meant for the clients of a node."""
+_OF_OWN_CLIENT: Final = (
+    *(b"getname", b"id", b"info", b"setinfo", b"setname"),
+    *(b"no-evict", b"no-touch", b"tracking"),
+)
+"""The subcommands of CLIENT that libraries send for their own connection. All others are meant for a node."""
 _MAX_NAME_BYTES: Final = 128
 _NO_CLUSTER: Final = CommandError(
     "ERR this is the control address, which is no cluster node. Connect to it with an ordinary client, and"

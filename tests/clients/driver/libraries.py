@@ -245,7 +245,7 @@ LANGUAGES = (
         "go",
         ("go",),
         (
-            "go build -o bin/ . ./remote ./faulty ./consumers ./secure ./maintained ./control",
+            "go build -o bin/ . ./remote ./faulty ./consumers ./secure ./maintained ./control ./rueidis",
             "go -C ../go-v8 build -o plain .",
         ),
         (
@@ -261,6 +261,7 @@ LANGUAGES = (
                 sees=_GO_REDIS,
             ),
             Library("go-redis v8", "../go-v8/plain", redis_version="6.2"),
+            Library("rueidis", control="bin/rueidis"),
         ),
     ),
     Language(
