@@ -36,6 +36,7 @@ func TestMain(m *testing.M) {
 		log.Fatal(err)
 	}
 	options.ReadTimeout = 90 * time.Second
+	options.MaxRetries = -1 // or a FAULT that times out is sent again
 	control = redis.NewClient(options)
 	defer control.Close()
 	m.Run()
