@@ -205,11 +205,11 @@ def test_nodes_stop_when_run_is_killed(tmp_path: Path, way: tuple[str, ...]) -> 
 
 
 @pytest.mark.level(2)
-@pytest.mark.parametrize("name", ["node.md", "go-and-java.md"])
+@pytest.mark.parametrize("name", ["node.md", "go-and-java.md", "spring-boot.md"])
 def test_the_manual_quotes_the_suites_that_ci_runs(name: str) -> None:
     page = (ROOT / "docs/tasks" / name).read_text("utf-8")
     quotes = re.findall(r"\(\.\./\.\./(tests/clients/\S+?)\)\):\n\n```\w+\n(.*?)```", page, re.DOTALL)
-    assert len(quotes) == len(re.findall(r"```(?:js|go|java)\n", page)) > 0
+    assert len(quotes) == len(re.findall(r"```(?:js|go|java|properties)\n", page)) > 0
     for path, block in quotes:
         assert block in (ROOT / path).read_text("utf-8")
 

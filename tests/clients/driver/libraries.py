@@ -165,6 +165,7 @@ _LIBVALKEY = _sees(
 
 
 _JAVA = "java -XX:TieredStopAtLevel=1 -cp target/classes:{classpath}"
+_MAVEN = "env MAVEN_OPTS=-XX:TieredStopAtLevel=1 mvn -q -B"
 
 
 def _node(name: str) -> tuple[str, str, str]:
@@ -185,6 +186,14 @@ def _java(name: str, sees: dict[str, Sight], *, has_tls: bool = False, own_serve
         own_servers=own_servers,
         sees=sees,
     )
+
+
+def _spring(client: str, shape: str, options: str) -> Library:
+    command = (
+        f"{_MAVEN} test -Dlibrary={client.lower()} '-Dservers={options} --port {{port}}'"
+        " -Djunit.jupiter.execution.order.random.seed={seed} -DargLine=-XX:TieredStopAtLevel=1"
+    )
+    return Library(f"Spring Boot with {client}, {shape}", own_servers=command)
 
 
 LANGUAGES = (
@@ -275,19 +284,28 @@ LANGUAGES = (
         "Java",
         "java",
         ("java", "mvn"),
-        (
-            "env MAVEN_OPTS=-XX:TieredStopAtLevel=1 mvn -q -B compile"
-            " dependency:build-classpath -Dmdep.outputFile=classpath",
-        ),
+        (f"{_MAVEN} compile dependency:build-classpath -Dmdep.outputFile=classpath",),
         (
             _java(
                 "Jedis",
                 _JEDIS,
                 # Maven must not rebuild the classes of the programs that run at the same time.
-                own_servers="env MAVEN_OPTS=-XX:TieredStopAtLevel=1 mvn -q -B -Dmaven.main.skip=true test",
+                own_servers=f"{_MAVEN} -Dmaven.main.skip=true test",
             ),
             _java("Lettuce", _LETTUCE, has_tls=True),
             Library("Redisson", f"{_JAVA} WithRedisson", plain_replicas=1),
+        ),
+    ),
+    Language(
+        "Spring",
+        "spring",
+        ("java", "mvn"),
+        (f"{_MAVEN} test-compile", f"{_MAVEN} test-compile -Dlibrary=redisson"),
+        (
+            _spring("Lettuce", "cluster", "--cluster-node-timeout 1000"),
+            _spring("Lettuce", "sentinels", "--sentinels 3 --replicas 1 --down-after-ms 1000"),
+            _spring("Redisson", "cluster", "--cluster-node-timeout 1000"),
+            _spring("Redisson", "sentinels", "--sentinels 3 --replicas 1 --down-after-ms 1000"),
         ),
     ),
     Language(

@@ -22,6 +22,7 @@ from tests.clients.driver.parts import BUILT, Parts, build_once
 from tests.clients.driver.processes import place, run_command
 from tests.clients.driver.program import Program, running
 from tests.clients.driver.stage import HOST, Stage, our_cluster, real_cluster, standalone, up
+from tests.support.seed import SEED
 
 _AT_ONCE = 4
 """The number of clusters that may run at a time. With more, the machine is so busy that clients time out."""
@@ -111,11 +112,15 @@ class Run(Parts):
         return library.suite
 
     def _unwrapped(self, command: str, home: Path) -> str:
-        """Run a test suite that starts its clusters with the `pyredis-cluster` on its PATH."""
+        """Run a test suite that starts its clusters with the `pyredis-cluster` on its PATH.
+
+        In the command, `{port}` is the first of six free ports.
+        """
         path = os.pathsep.join([sysconfig.get_path("scripts"), *os.get_exec_path()])
-        with self._clusters:
-            run_command(["env", f"PATH={path}", *self._words(command, home)], home, _BUILD_LIMIT_S)
-        return command
+        with self._clusters, place(6) as (port, _):
+            words = self._words(command, home, port=port)
+            run_command(["env", f"PATH={path}", *words], home, _BUILD_LIMIT_S)
+        return shlex.join(words)
 
     def _maintain(self, library: Library, home: Path, mode: str) -> str:
         with self._clusters:
@@ -203,7 +208,7 @@ class Run(Parts):
             else:
                 yield stack.enter_context(real_cluster(self._real_server, port, directory)), directory
 
-    def _words(self, command: str, home: Path) -> list[str]:
+    def _words(self, command: str, home: Path, **fields: object) -> list[str]:
         classpath = home / "classpath"
         return shlex.split(
             command.format(
@@ -212,6 +217,8 @@ class Run(Parts):
                 loop=self._loop,
                 stream=following.STREAM,
                 classpath=classpath.read_text().strip() if classpath.exists() else "",
+                seed=SEED,
+                **fields,
             )
         )
 
