@@ -29,7 +29,6 @@ from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.own_addresses import list_exposed
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.deployment.time.clock import Clock
-from pyredis_cluster.deployment.unfired_faults import UnfiredFaults
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.errors import InitialDataError, StartError
@@ -209,7 +208,6 @@ class ServerGroup(ABC, Generic[_NodeT]):
         """How many keys were read from the files in `load`, and how many had expired, as a sentence."""
         self.is_reported = True
         """Whether the report of a failed test shows these servers if that test has started them."""
-        self.unfired_faults = UnfiredFaults(EVERYWHERE.unfired_faults.append, EVERYWHERE.find_test)
         self._has_block_failed = False
         self._tls = tls
         self._sources = NodeConfiguration(profile=profile, is_hosted=profile is not None)
@@ -310,7 +308,6 @@ class ServerGroup(ABC, Generic[_NodeT]):
             self._surroundings = SharedResources(running_loop(), seed=self._seed, profile=self._profile)
             self._surroundings.checked_profile = EVERYWHERE.checked_profile
             self._surroundings.configuration = self._sources
-            self._surroundings.timeline.listeners.append(self.unfired_faults.note_event)
             if self._config_file is not None:
                 self._surroundings.sentinel_options = self._config_file.format_for_sentinels()
                 self._surroundings.notes = self._config_file.notes

@@ -33,7 +33,7 @@ def call_in_server_thread(group: ServerGroup[Any], function: Callable[..., objec
 
 
 def _finish_unfired_faults(group: ServerGroup[Any]) -> None:
-    at_once(group.unfired_faults.finish(group.nodes))
+    at_once(group.surroundings.unfired_faults.finish(group.nodes))
 
 
 class Interception:

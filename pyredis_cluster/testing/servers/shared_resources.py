@@ -15,6 +15,7 @@ from pyredis_cluster.deployment.port_check import find_conflicts, list_new_ports
 from pyredis_cluster.deployment.shared_ports import SharedPorts
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.deployment.time.movable_loop import MovableClock, MovableLoop
+from pyredis_cluster.deployment.unfired_faults import UnfiredFaults
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.net.listeners import could_not_listen
 from pyredis_cluster.server.net.network import Network
@@ -23,6 +24,7 @@ from pyredis_cluster.testing.clients.open_clients import OpenClients
 from pyredis_cluster.testing.direct.loop import BorrowableLoop
 from pyredis_cluster.testing.direct.network import DirectNetwork
 from pyredis_cluster.testing.loops import is_program_loop
+from pyredis_cluster.testing.servers.interception import EVERYWHERE
 from pyredis_cluster.testing.servers.seeds import Seeds
 from pyredis_cluster.testing.servers.stall_watch import StallWatch
 from pyredis_cluster.testing.simulation.programs import NoPrograms
@@ -107,6 +109,8 @@ class SharedResources:
         self.command_replies: dict[object, dict[str, Any]] = {}
         """The reply to COMMAND, as each kind of cluster client has parsed it."""
         self.timeline = Timeline(self.loop.time)
+        self.unfired_faults = UnfiredFaults(EVERYWHERE.unfired_faults.append, EVERYWHERE.find_test)
+        self.timeline.listeners.append(self.unfired_faults.note_event)
         self.stall_watch = StallWatch(loop, self.timeline.add_stall)
 
     @property
