@@ -10,6 +10,8 @@ Source: clusterCommand, SETSLOT.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from pyredis_cluster.cluster.admin import known_node
 from pyredis_cluster.cluster.epochs import bump_without_consensus
 from pyredis_cluster.cluster.node import KnownNode
@@ -49,6 +51,21 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
     slot becomes a replica of the new owner. A node that finishes importing the slot takes a new config epoch
     and notifies all nodes.
     """
+    assign_all(state, [slot], node_id)
+
+
+def assign_all(state: ClusterState, slots: Iterable[int], node_id: str) -> None:
+    """Like `assign` for each slot, but notify the other nodes only once."""
+    import_count = len(state.importing_from)
+    try:
+        for slot in slots:
+            _assign(state, slot, node_id)
+    finally:
+        if len(state.importing_from) < import_count and node_id == state.myself.node_id:
+            broadcast_pong(state)
+
+
+def _assign(state: ClusterState, slot: int, node_id: str) -> None:
     me = state.myself
     owner = checked_owner(state, slot, node_id)
     # In Valkey, replicas also run CLUSTER SETSLOT. So compare the slot's owner with the primary of this
@@ -78,7 +95,6 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
         if bump_without_consensus(state):
             state.out.log("notice", f"configEpoch updated after importing slot {slot}")
         state.open_slot(slot, state.importing_from, None)
-        broadcast_pong(state)
     elif owner is primary:
         state.open_slot(slot, state.importing_from, None)
     if is_news:

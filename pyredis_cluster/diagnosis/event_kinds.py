@@ -74,7 +74,10 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
     "became_replica": ("is a replica of {primary}", "A cluster node follows a new primary."),
     "slots_gained": ("owns slots {slots} now", "`slots` has at most 8 ranges; `slot_count` counts all."),
     "slots_lost": ("owns slots {slots} no more", "Also has `slot_count`."),
-    "slot_migrating": ("slot {slot} goes to {peer}", "The source opens a slot for migration."),
+    "slot_migrating": (
+        "slot {slot} goes to {peer}",
+        "The source opens a slot for migration. A move of several slots reports only those left open.",
+    ),
     "slot_importing": ("slot {slot} comes from {peer}", "The target opens it."),
     "slot_closed": ("slot {slot} is not open any more", "The migration is finished or given up."),
     "cluster_down": ("cluster state: fail", "The node replies with CLUSTERDOWN."),

@@ -11,7 +11,6 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
-from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
 from tests.support.inloop import peer
 from tests.support.up import up_with_faults
 from tests.support.wire import ConnectionClosedError, RawClient, encode, parse
@@ -288,14 +287,14 @@ class TestOtherNodesOfUp:
 
 @pytest.mark.parametrize("bug", [KeyError, RuntimeError, RecursionError])
 async def test_a_bug_of_ours_is_no_error_reply(bug: type[Exception], monkeypatch: pytest.MonkeyPatch) -> None:
-    def begin(self: object) -> None:
+    def move(*arguments: object) -> None:
         raise bug("bug")
 
     failures = []
     asyncio.get_running_loop().set_exception_handler(
         lambda loop, context: failures.append(context["exception"])
     )
-    monkeypatch.setattr(MigrationSteps, "begin", begin)
+    monkeypatch.setattr("pyredis_cluster.deployment.shapes.clustered.move_in_groups", move)
     async with (
         Cluster(config=ALLOWED) as cluster,
         peer(cluster.nodes[0].port) as client,

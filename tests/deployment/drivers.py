@@ -97,6 +97,12 @@ class ByFault:
             options.append("ATOMIC")
         self.fault("MIGRATE", "SLOT", slot, slot, "TO", port, *options)
 
+    def move_slots(self, slots, port):
+        self.fault("MIGRATE", "SLOT", slots[0], slots[-1], "TO", port)
+
+    def refuse_second_import(self, port):
+        self.fault("NODE", port, "REPLY", "ERROR", "OOM", "COMMAND", "restore-asking", "AFTER", 1, "TIMES", 1)
+
     def partition(self, port, other):
         self.fault("PARTITION", port, "FROM", other)
 
@@ -224,6 +230,12 @@ class ByPython:
             self._call(self.handle.move_slots, [slot], self._node(port), atomic=atomic)
         else:
             self._call(self.handle.half_migrate, slot, self._node(port), moved=part, atomic=atomic)
+
+    def move_slots(self, slots, port):
+        self._call(self.handle.move_slots, slots, self._node(port))
+
+    def refuse_second_import(self, port):
+        self._node(port).faults.error("OOM", commands="restore-asking", after=1, times=1)
 
     def partition(self, port, other):
         self._call(self.handle.partition, [self._node(port)], [self._node(other)])

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands.arguments.payload_versions import as_sent
 from pyredis_cluster.commands.keys.generic import generic
@@ -18,6 +20,10 @@ from pyredis_cluster.protocol.command_stream import Request
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply, Status
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.server_state import ServerState
+    from pyredis_cluster.keyspace.database import Database
 
 _NO_KEY = Status(b"NOKEY")
 _KEY_MUST_BE_EMPTY = CommandError(
@@ -114,19 +120,10 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
     timeout_ms = integer(argv[5])
     database = integer(argv[4])
     db = call.db
-    values = [(key, db.read_any(key)) for key in options.keys]
     server = call.server
-    compress = server.config.flag("rdbcompression")
-    name = b"RESTORE" if server.cluster is None else b"RESTORE-ASKING"
-    restores: list[Request] = []
-    for key, value in values:
-        if value is not None:
-            when_ms = db.expires.get(key)
-            ttl_ms = 0 if when_ms is None else max(when_ms - call.now_ms, 1)
-            payload = as_sent(call.server, dump_payload(value.for_dump(), compress=compress))
-            restores.append([name, key, b"%d" % ttl_ms, payload])
-            if options.may_replace:
-                restores[-1].append(b"REPLACE")
+    restores = build_restores(server, db, options.keys)
+    if options.may_replace:
+        restores = [[*request, b"REPLACE"] for request in restores]
     if not restores:
         return _NO_KEY
     session = call.session
@@ -137,10 +134,8 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
     port = int(matched[1]) if matched else 0
     timeout_ms = timeout_ms if timeout_ms > 0 else _DEFAULT_TIMEOUT_MS
     request = Migration(argv[1], port, database, timeout_ms, options.auth, restores)
-    if server.log_moved_key is not None and not options.copies:
-        # A kill during the transfer can leave a key on both nodes. They must then have the same value.
-        for _, key, _, payload, *_ in restores:
-            server.log_moved_key(db.index, key, db.expires.get(key, 0), payload)
+    if not options.copies:
+        log_departures(server, db, restores)
     moving = _Moving(call, [] if options.copies else [each[1] for each in restores])
     started_ns = server.monotonic_ns()
     outcome = server.host.migrate(request, lambda late: moving.finish_later(late, later))
@@ -148,6 +143,43 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
         return moving.finish(outcome)
     later = LaterReply(call, argv, started_ns)
     return NO_REPLY
+
+
+def build_restores(server: ServerState, db: Database, keys: Iterable[bytes]) -> list[Request]:
+    """The requests that create these keys on another server. Missing keys are left out."""
+    values = [(key, db.read_any(key)) for key in keys]
+    compress = server.config.flag("rdbcompression")
+    name = b"RESTORE" if server.cluster is None else b"RESTORE-ASKING"
+    restores: list[Request] = []
+    for key, value in values:
+        if value is not None:
+            when_ms = db.expires.get(key)
+            ttl_ms = 0 if when_ms is None else max(when_ms - server.keyspace.now_ms, 1)
+            payload = as_sent(server, dump_payload(value.for_dump(), compress=compress))
+            restores.append([name, key, b"%d" % ttl_ms, payload])
+    return restores
+
+
+def log_departures(server: ServerState, db: Database, restores: Iterable[Request]) -> None:
+    """Record the values of keys that are about to move. Raises CommandError.
+
+    A kill during the transfer can leave a key on both nodes. They must then have the same value.
+    """
+    if server.log_moved_key is not None:
+        for _, key, _, payload, *_ in restores:
+            server.log_moved_key(db.index, key, db.expires.get(key, 0), payload)
+
+
+def delete_moved(server: ServerState, db: Database, keys: Iterable[bytes]) -> None:
+    """Delete keys that another server has accepted. The caller propagates that."""
+    for key in keys:
+        db.discard_replaced(key)
+        db.changed(key, NOTIFY_GENERIC, b"del")
+        if server.log_moved_key is not None:
+            try:
+                server.log_moved_key(db.index, key, 0, b"")
+            except CommandError as log_error:  # The key has moved anyway. The failure is logged.
+                log_error.drop_frames()
 
 
 class _Moving:
@@ -165,14 +197,7 @@ class _Moving:
         deleted = self._moved
         if error is not None or outcome.failure is not None:
             deleted = [key for index, key in enumerate(deleted) if outcome.is_acknowledged(index)]
-        for key in deleted:
-            db.discard_replaced(key)
-            db.changed(key, NOTIFY_GENERIC, b"del")
-            if self._server.log_moved_key is not None:
-                try:
-                    self._server.log_moved_key(db.index, key, 0, b"")
-                except CommandError as log_error:  # The key has moved anyway. The failure is logged.
-                    log_error.drop_frames()
+        delete_moved(self._server, db, deleted)
         if deleted:
             self._server.propagation.replace(db.index, [b"DEL", *deleted])
         if error is not None:

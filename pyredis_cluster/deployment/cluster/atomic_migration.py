@@ -7,8 +7,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from pyredis_cluster.cluster.migration.job import Outcome, Phase
+from pyredis_cluster.deployment.cluster.key_transfer import stall_clients
 from pyredis_cluster.deployment.cluster.membership import get_node_id
-from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps, stall_clients
+from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
 from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver
 from pyredis_cluster.deployment.waiting import at_once, until
 from pyredis_cluster.protocol.errors import CommandError

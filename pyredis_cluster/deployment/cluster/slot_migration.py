@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
 import math
-from collections.abc import AsyncIterator, Iterable, Sequence
-from typing import Any, Generic, TypeVar
+from collections.abc import Iterable, Sequence
+from typing import Generic, TypeVar
 
+from pyredis_cluster.deployment.cluster.key_transfer import stall_clients, transfer_keys
 from pyredis_cluster.deployment.cluster.membership import get_node_id
-from pyredis_cluster.deployment.local_client import InternalClient
 from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.server.errors import MissingError
@@ -55,28 +54,6 @@ def _get_target_id(node: LocalNode, slot: int) -> str:
     return target.node_id if target is not None else ""
 
 
-@contextlib.asynccontextmanager
-async def stall_clients(node: Member) -> AsyncIterator[None]:
-    """Keep a node from serving clients while the block runs.
-
-    This is only needed for a node in another process. One in this process cannot serve clients between two of
-    our calls anyway.
-    """
-    if isinstance(node, LocalNode):
-        yield
-        return
-    await node.call(_stall, True)
-    try:
-        yield
-    finally:
-        if node.is_up:
-            await node.call(_stall, False)
-
-
-def _stall(node: LocalNode, on: bool) -> None:
-    node.server.stall(on)
-
-
 class MigrationSteps(Generic[_MemberT]):
     """The migration of one slot from the node `source` to the node `target`.
 
@@ -92,8 +69,8 @@ class MigrationSteps(Generic[_MemberT]):
 
     async def begin(self) -> None:
         """Mark the slot as importing at the target and as migrating at the source. Raises CommandError."""
-        await self.target.call(_set_slot, self.slot, "IMPORTING", await self.source.call(get_node_id))
-        await self.source.call(_set_slot, self.slot, "MIGRATING", await self.target.call(get_node_id))
+        await self.target.call(set_slots, [self.slot], "IMPORTING", await self.source.call(get_node_id))
+        await self.source.call(set_slots, [self.slot], "MIGRATING", await self.target.call(get_node_id))
 
     def open(self) -> None:
         """Run `begin` synchronously, for nodes in this process."""
@@ -118,14 +95,9 @@ class MigrationSteps(Generic[_MemberT]):
                 await self._transfer([key], db_index)
 
     async def _transfer(self, keys: list[bytes], db_index: int) -> None:
-        """Move keys of the database `db_index` to the target, with DUMP, RESTORE-ASKING and DEL."""
+        """Move keys of the database `db_index` to the target."""
         async with stall_clients(self.source):
-            for key in keys:
-                if (ttl_and_payload := await self.source.call(_dump_key, db_index, key)) is not None:
-                    await self.target.call(
-                        _run_in_database, db_index, ("RESTORE-ASKING", key, *ttl_and_payload)
-                    )
-                    await self.source.call(_run_in_database, db_index, ("DEL", key))
+            await transfer_keys(self.source, self.target, {db_index: keys})
 
     async def finish(self, primaries: Iterable[_MemberT] = ()) -> None:
         """Move the remaining keys, and make the target the owner of the slot.
@@ -137,24 +109,20 @@ class MigrationSteps(Generic[_MemberT]):
             pass
         target_id = await self.target.call(get_node_id)
         for node in (self.target, self.source, *primaries):
-            await node.call(_set_slot, self.slot, "NODE", target_id)
+            await node.call(set_slots, [self.slot], "NODE", target_id)
 
 
-def _set_slot(node: LocalNode, slot: int, action: str, node_id: str) -> None:
-    """Apply CLUSTER SETSLOT on a node.
+def set_slots(node: LocalNode, slots: Sequence[int], action: str, node_id: str) -> None:
+    """Apply CLUSTER SETSLOT for each of `slots` on a node.
 
-    `action` is IMPORTING, MIGRATING or NODE. A Valkey primary also sends the command to its replicas.
+    `action` is IMPORTING, MIGRATING or NODE. A Valkey primary also sends the commands to its replicas.
     """
     server, driver = node.server, get_cluster_driver(node)
-    methods = {
-        "IMPORTING": driver.mark_importing,
-        "MIGRATING": driver.mark_migrating,
-        "NODE": driver.assign_slot,
-    }
-    methods[action](slot, node_id)
+    driver.set_slots(slots, action, node_id)
     if driver.settings.is_valkey and server.state.replicas and not driver.is_replica:
-        request = [b"CLUSTER", b"SETSLOT", b"%d" % slot, action.encode(), node_id.encode()]
-        server.work(server.state.replicas.replicate, (request,))
+        for slot in slots:
+            request = [b"CLUSTER", b"SETSLOT", b"%d" % slot, action.encode(), node_id.encode()]
+            server.state.replicas.replicate(request)
 
 
 def _choose_keys_in_slot(node: LocalNode, slot: int, part: float) -> dict[int, list[bytes]]:
@@ -168,27 +136,6 @@ def _choose_keys_in_slot(node: LocalNode, slot: int, part: float) -> dict[int, l
         if count_to_move := math.ceil(count * part):
             chosen[database.index] = sorted(database.keys_in_slot(slot, count))[:count_to_move]
     return chosen
-
-
-def _dump_key(node: LocalNode, db_index: int, key: bytes) -> tuple[int, bytes] | None:
-    """Return the TTL and the payload of a key as arguments for RESTORE, or None if the key has expired."""
-    if node.server.state.keyspace.databases[db_index].peek(key) is None:
-        return None
-    ttl_ms = _run_in_database(node, db_index, ("PTTL", key))
-    payload = _run_in_database(node, db_index, ("DUMP", key))
-    if ttl_ms == -1:  # The key does not expire, for which RESTORE expects a TTL of 0.
-        return 0, payload
-    return max(ttl_ms, 1), payload
-
-
-def _run_in_database(node: LocalNode, db_index: int, request: Sequence[str | bytes | int]) -> Any:
-    """Run a request in the database `db_index` and return the reply, even inside `stall_clients`."""
-    with InternalClient(node.server) as client:
-        if node.server.owns_process:  # See `stall_clients`.
-            client.ignore_stall()
-        if db_index:
-            client.run("SELECT", db_index)
-        return client.run(*request)
 
 
 async def prepare_migration_source(

@@ -42,20 +42,25 @@ class ClusterWatch:
 
     def __init__(self, state: ClusterState) -> None:
         self._state = state
-        self._fingerprint = _make_fingerprint(state)
+        self._fingerprint = _make_fingerprint(state, with_slots=True)
         self._last_view = _capture_view(state)
 
     def changes(self) -> Iterator[str]:
         """Yield a text for each change since the previous call."""
         return (text_of(*change) for change in self.detect_changes())
 
-    def detect_changes(self) -> Iterator[Happening]:
-        """Yield the event kind and the fields of each change since the previous call."""
-        fingerprint = _make_fingerprint(self._state)
+    def detect_changes(self, *, with_slots: bool = True) -> Iterator[Happening]:
+        """Yield the event kind and the fields of each change since the previous call.
+
+        Without `with_slots`, the changes of slots are left for a later call, which yields only their result.
+        """
+        fingerprint = _make_fingerprint(self._state, with_slots=with_slots)
         if fingerprint == self._fingerprint:
             return
         self._fingerprint = fingerprint
         old, new = self._last_view, _capture_view(self._state)
+        if not with_slots:
+            new = new._replace(slots=old.slots, migrating=old.migrating, importing=old.importing)
         self._last_view = new
         yield from _diff_peers(old.others, new.others, self._state.current_epoch)
         if new.candidate_epoch and new.candidate_epoch != old.candidate_epoch:
@@ -71,7 +76,7 @@ class ClusterWatch:
             yield "cluster_ok" if new.is_ok else "cluster_down", {}
 
 
-def _make_fingerprint(state: ClusterState) -> tuple[object, ...]:
+def _make_fingerprint(state: ClusterState, *, with_slots: bool) -> tuple[object, ...]:
     """Return a cheap summary of the cluster state, which differs whenever a reported part has changed.
 
     It is computed after each message, so this function has to be fast.
@@ -79,11 +84,9 @@ def _make_fingerprint(state: ClusterState) -> tuple[object, ...]:
     return (
         [(node.flags, node.voted_ms) for node in state.nodes.values()],
         state.myself.primary,
-        bytes(state.myself.slots),
         state.ok,
         state.candidacy.is_asked and state.candidacy.epoch,
-        state.migrating_to.copy(),
-        state.importing_from.copy(),
+        with_slots and (bytes(state.myself.slots), state.migrating_to.copy(), state.importing_from.copy()),
     )
 
 

@@ -182,6 +182,8 @@ class NodeObserver:
         self._core = core
         self._watch: ClusterWatch | None = None
         self._cross_slot_fields: Fields = {}
+        self.slot_moves = 0
+        """The number of moves of many slots that are under way. The events of slots wait for their end."""
 
     def error_replied(self, entry: Entry | None, error: CommandError) -> None:
         """Record an error reply to a client as an event.
@@ -250,7 +252,7 @@ class NodeObserver:
 
             self._watch = ClusterWatch(core.state)
             return
-        for kind, fields in self._watch.detect_changes():
+        for kind, fields in self._watch.detect_changes(with_slots=not self.slot_moves):
             self.happened(kind, **fields)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Iterable, Sequence
 from functools import partial
@@ -10,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.cluster.initial_config import initial_nodes_confs
 from pyredis_cluster.deployment.cluster import founding, membership, promotion
+from pyredis_cluster.deployment.cluster.slot_groups import move_in_groups, summing_up_slot_events
 from pyredis_cluster.deployment.cluster.slot_migration import (
     MigrationSteps,
     find_migration_target,
@@ -258,19 +258,17 @@ class ClusterDeployment(Deployment[MemberT]):
         next_primary = primaries[(primaries.index(owner) + 1) % len(primaries)]
         return await find_migration_target(slot, owner, primaries) or next_primary
 
-    async def move_slots(
-        self, slots: Iterable[int], to: MemberT, *, atomic: bool, steps: type[Any] = MigrationSteps
-    ) -> None:
+    async def move_slots(self, slots: Iterable[int], to: MemberT, *, atomic: bool) -> None:
         """Move slots with all their keys to the primary `to`, and wait until the reachable nodes know that.
 
-        With `atomic`, use atomic slot migration. Otherwise move key by key, using the class `steps`. An
-        atomic migration of these slots that `half_migrate` has left open is finished first. Raises
-        MissingError if a slot has no running owner, and RuntimeError if a needed node is down or paused.
+        With `atomic`, use atomic slot migration. An atomic migration of these slots that `half_migrate` has
+        left open is finished first. Raises MissingError if a slot has no running owner, RuntimeError if a
+        needed node is down or paused, and `hiredis.ReplyError` if one refuses the keys.
         """
-        slots = list(slots)
-        async with self._changing_cluster():
+        slots = list(dict.fromkeys(slots))
+        async with summing_up_slot_events(self.nodes if len(slots) > 1 else ()), self._changing_cluster():
             primaries = await self._check_migration(slots, to)
-            await self._move_slots(slots, to, primaries, atomic=atomic, steps=steps)
+            await self._move_slots(slots, to, primaries, atomic=atomic)
 
     async def _check_migration(self, slots: Sequence[int], to: MemberT) -> list[MemberT]:
         """Raise the errors of `move_slots` before any slot has moved. Return the primaries to notify."""
@@ -285,7 +283,7 @@ class ClusterDeployment(Deployment[MemberT]):
         return [node for node in primaries if node in involved or node in reachable]
 
     async def _move_slots(
-        self, slots: list[int], to: MemberT, primaries: list[MemberT], *, atomic: bool, steps: type[Any]
+        self, slots: list[int], to: MemberT, primaries: list[MemberT], *, atomic: bool
     ) -> None:
         overlapping = [
             unfinished
@@ -306,14 +304,8 @@ class ClusterDeployment(Deployment[MemberT]):
             await agree_on_secret(self.nodes)
             owners = await find_slot_owners(slots, primaries)
             await move_atomically(owners, to, primaries)
-            return
-        for slot in slots:
-            source = await prepare_migration_source(slot, to, primaries, steps)
-            if source is not to:
-                migration = steps(slot, source, to)
-                await migration.begin()
-                await migration.finish(primaries)
-            await asyncio.tasks.sleep(0)  # Serve clients, and let the nodes hear each other.
+        else:
+            await move_in_groups(slots, to, primaries)
 
     async def half_migrate(
         self, slot: int, to: MemberT, part: float, *, atomic: bool, steps: type[Any] = MigrationSteps

@@ -424,6 +424,18 @@ class ClusterDriver(Cluster):
         slot_migration.assign(self._cluster, slot, node_id)
         self.flush(updates_health=False)
 
+    def set_slots(self, slots: Sequence[int], action: str, node_id: str) -> None:
+        """Apply CLUSTER SETSLOT with IMPORTING, MIGRATING or NODE to many slots at the cost of about one."""
+        marks = {"IMPORTING": slot_migration.mark_importing, "MIGRATING": slot_migration.mark_migrating}
+        try:
+            if action == "NODE":
+                slot_migration.assign_all(self._cluster, slots, node_id)
+            else:
+                for slot in slots:
+                    marks[action](self._cluster, slot, node_id)
+        finally:
+            self.flush(updates_health=action != "NODE")
+
     def fail_over(self, *, force: bool, takeover: bool, by_primary: bool = False) -> None:
         fail_over(self._cluster, force=force, takeover=takeover, by_primary=by_primary)
         self.flush()

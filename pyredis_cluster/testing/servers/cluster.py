@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import inspect
 import os
 from collections.abc import Hashable, Iterable, Mapping, Sequence
@@ -25,7 +26,7 @@ from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, expand_slots, slot_of
 from pyredis_cluster.testing.servers.shared_resources import HOST
-from pyredis_cluster.testing.servers.slot_migration import SlotMigration
+from pyredis_cluster.testing.servers.slot_migration import SlotMigration, raising_response_errors
 from pyredis_cluster.testing.settings import parse_changes, require_mapping
 
 if TYPE_CHECKING:
@@ -345,12 +346,13 @@ class Cluster(ServerGroup[ClusterNode]):
 
         Raises LookupError for a slot that no running node owns, ValueError for a number that is not a slot,
         CommandError if `to` is not a primary, RuntimeError if `to` or an owner is down or paused, and
-        `redis.ResponseError` or `redis.ConnectionError` if keys cannot be moved.
+        `redis.ResponseError` if a node refuses the keys. If a move fails halfway, repeat it.
 
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
         """
-        await self._cluster.move_slots(expand_slots(slots), to, atomic=atomic, steps=SlotMigration)
+        with contextlib.nullcontext() if atomic else raising_response_errors():
+            await self._cluster.move_slots(expand_slots(slots), to, atomic=atomic)
 
     async def half_migrate(
         self,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Iterator
 
 from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
 from pyredis_cluster.protocol.request import hiredis
@@ -27,10 +28,8 @@ class SlotMigration(MigrationSteps[ClusterNode]):
         from redis import ResponseError
 
         if _restricts_clients(self.source) or _restricts_clients(self.target):
-            try:
+            with raising_response_errors():
                 await super()._transfer(keys, index)
-            except hiredis.ReplyError as error:
-                raise ResponseError(str(error)) from None
             return
         async with self.source.client(db=index) as client:
             with contextlib.suppress(ResponseError):
@@ -45,6 +44,17 @@ class SlotMigration(MigrationSteps[ClusterNode]):
                     timeout=_TIMEOUT_MS,
                     auth=self.target.password,
                 )
+
+
+@contextlib.contextmanager
+def raising_response_errors() -> Iterator[None]:
+    """Raise a node's refusal as redis-py would, although the keys move without a client."""
+    try:
+        yield
+    except hiredis.ReplyError as error:
+        from redis import ResponseError
+
+        raise ResponseError(str(error).removeprefix("ERR ")) from None
 
 
 def _restricts_clients(node: ClusterNode) -> bool:

@@ -9,6 +9,7 @@ import copy
 
 import hiredis
 import pytest
+import redis
 from hypothesis import currently_in_test_context, note
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
@@ -16,6 +17,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 from pyredis_cluster.protocol.errors import CommandError
 from tests.deployment.drivers import ByFault, RefusedError
 from tests.deployment.sequences.model import SLOTS, Model
+from tests.support.program import wait_until
 
 NUMBERS = st.sampled_from(range(12))
 TAGS = st.sampled_from(list(SLOTS))
@@ -356,6 +358,44 @@ class ClusterOperations(Operations):
             if not model.has_slots(source):
                 model.hand_over(source, target)
         self.check_roles()
+
+    @rule(tag=TAGS, number=NUMBERS, victim=st.sampled_from([None, "source", "target"]), kills=st.booleans())
+    def move_many_slots(self, tag, number, victim, kills):
+        """Move 300 slots around a tag's. The target fails in the middle, and a primary may be replaced."""
+        model, slots = self.model, range(SLOTS[tag] - 150, SLOTS[tag] + 150)
+        self.write(tag)
+        self.bring_all_back()
+        # Only founders get these slots, so the model need not know who has them.
+        target = pick(sorted(model.founders - {model.owners[tag]}), number)
+        self.do("refuse_second_import", target)
+        self.refuse(redis.ResponseError, "move_slots", slots, target)
+        lost = {"source": model.owners[tag], "target": target}.get(victim)
+        if lost and model.replicas_of(lost):
+            successor = self.replace_primary(lost, kills)
+            target = successor if lost == target else target
+        source = model.owners[tag]
+        self.do("move_slots", slots, target)
+        model.owners[tag] = target
+        if not model.has_slots(source):
+            model.hand_over(source, target)
+        self.wait_ready()
+
+    def replace_primary(self, port, kills):
+        """Let a replica take over, and return its port. The old primary runs afterwards."""
+        self.do("wait")
+        if kills:
+            self.do("kill", port)
+            self.model.down.add(port)
+            self.skip_time(4)
+        else:
+            self.do("fail_over", self.model.replicas_of(port)[0], False)
+        # The cluster is not ready: as in Redis, a node ignores new owners of the slots that it imports.
+        replicas = self.model.replicas_of(port)
+        wait_until(lambda: any(self.probe.ask_for_primary(each) == each for each in replicas))
+        successor = self.learn_successor(port)
+        self.start_all()
+        wait_until(lambda: self.probe.ask_for_primary(port) == successor)
+        return successor
 
 
 def tags_in(ranges):

@@ -94,6 +94,19 @@ def test_processes_keep_all_keys_through_moves_and_an_upgrade(shape, tmp_path):
         machine.teardown()
 
 
+@pytest.mark.level(3)
+def test_processes_finish_an_interrupted_move_of_many_slots(tmp_path):
+    _, _, words = SHAPES["cluster"]
+    with up_with_faults(tmp_path, "--processes", *words.split(), *DIRECTIVES) as (_, ports):
+        machine = ClusterOperations()
+        machine.attach(ByFault(ports), Probe(), None)
+        machine.fill()
+        for victim in ("source", "target"):
+            for kills in (False, True):
+                machine.move_many_slots("c", 0, victim, kills)
+        machine.teardown()
+
+
 @pytest.fixture(params=["snapshots", "aof", "snapshots-processes", "aof-processes"])
 def start_with_directory(request, shape, tmp_path_factory):
     """A function that starts a deployment in a new --dir, and returns its state machine."""
