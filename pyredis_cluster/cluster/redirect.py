@@ -41,18 +41,16 @@ class Redirection(NamedTuple):
     kind: Redirect
     text: bytes
     node_id: str = ""
-    constant: CommandError | None = None
-    """The shared error of a reply that names no node. Scripts recognize the cause by this object."""
 
     @classmethod
-    def of(cls, constant: CommandError) -> Redirection:
-        """Return the refusal that replies with a constant of `protocol.errors`."""
-        return cls(Redirect(constant.code.decode()), constant.message, constant=constant)
+    def of(cls, text: str) -> Redirection:
+        """Return the refusal that replies with an error text of `protocol.errors`."""
+        return cls(Redirect(text.partition(" ")[0]), text.encode())
 
     @property
     def error(self) -> CommandError:
         """The reply to the client."""
-        return self.constant or CommandError(self.text)
+        return CommandError(self.text)
 
 
 class Query(NamedTuple):

@@ -25,15 +25,15 @@ from pyredis_cluster.protocol.reply import OK, Reply, Status
 
 hyperloglogs = Group("hyperloglog", Category.HYPERLOGLOG)
 
-_NOT_ONE = CommandError("WRONGTYPE Key is not a valid HyperLogLog string value.")
-_NO_KEY = CommandError("ERR The specified key does not exist")
-_NOT_SPARSE = CommandError("ERR HLL encoding is not sparse")
+_NOT_ONE = "WRONGTYPE Key is not a valid HyperLogLog string value."
+_NO_KEY = "ERR The specified key does not exist"
+_NOT_SPARSE = "ERR HLL encoding is not sparse"
 
 
 def _checked(value: String | None) -> String | None:
     """Return `value` if it is a HyperLogLog or None. Raises an error otherwise."""
     if value is not None and not hll.is_valid(value.data):
-        raise _NOT_ONE
+        raise CommandError(_NOT_ONE)
     return value
 
 
@@ -60,7 +60,7 @@ def pfadd(call: Call, argv: list[bytes]) -> Reply:
         db.add(argv[1], value)
         changes = 1
     elif not hll.is_valid(value.data):
-        raise _NOT_ONE
+        raise CommandError(_NOT_ONE)
     changes += hll.add(value.editable(), argv[2:], db.keyspace.limits.hll_sparse_max_bytes)
     if not changes:
         db.resized(argv[1])
@@ -171,7 +171,7 @@ def pfdebug(call: Call, argv: list[bytes]) -> Reply:
     db = call.db
     value = _checked(db.write(argv[2], String))
     if value is None:
-        raise _NO_KEY
+        raise CommandError(_NO_KEY)
     data = value.editable()
     db.resized(argv[2])
     is_sparse = hll.is_sparse(data)
@@ -180,7 +180,7 @@ def pfdebug(call: Call, argv: list[bytes]) -> Reply:
         return Status(b"sparse" if is_sparse else b"dense")
     if subcommand == b"decode":
         if not is_sparse:
-            raise _NOT_SPARSE
+            raise CommandError(_NOT_SPARSE)
         return hll.describe_runs(data)
     if subcommand not in (b"getreg", b"todense"):
         raise CommandError(b"ERR Unknown PFDEBUG subcommand '%b'" % argv[1].partition(b"\0")[0])

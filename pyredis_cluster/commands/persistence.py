@@ -24,22 +24,22 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.snapshots import Snapshots
 
 
-_SAVING_ALREADY = CommandError("ERR Background save already in progress")
-_BUSY = CommandError(
+_SAVING_ALREADY = "ERR Background save already in progress"
+_BUSY = (
     "ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to "
     "schedule a BGSAVE whenever possible."
 )
-_FAILED = CommandError("ERR")
-_NO_FILES = CommandError("ERR This server keeps no files")
+_FAILED = "ERR"
+_NO_FILES = "ERR This server keeps no files"
 
-_NOT_SAVING = CommandError("ERR Background saving is currently not in progress or scheduled")
+_NOT_SAVING = "ERR Background saving is currently not in progress or scheduled"
 
 
 def persistence_of(call: Call) -> Snapshots:
     """The object that saves snapshots of this server. Raises CommandError if the server keeps no files."""
     persistence = call.server.persistence
     if persistence is None:
-        raise _NO_FILES
+        raise CommandError(_NO_FILES)
     return persistence
 
 
@@ -58,11 +58,11 @@ def save(call: Call, argv: list[bytes]) -> Reply:
     """
     persistence = persistence_of(call)
     if persistence.is_saving:
-        raise _SAVING_ALREADY
+        raise CommandError(_SAVING_ALREADY)
     # INFO counts only saves by SAVE and BGSAVE, not those by FLUSHALL, by DEBUG RELOAD or at shutdown.
     call.server.statistics.rdb_saves += 1
     if not persistence.save():
-        raise _FAILED
+        raise CommandError(_FAILED)
     return OK
 
 
@@ -87,16 +87,16 @@ def bgsave(call: Call, argv: list[bytes]) -> Reply:
     """
     is_scheduled = len(argv) == 2 and argv[1].lower() == b"schedule"
     if len(argv) > 1 and not is_scheduled:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     persistence = persistence_of(call)
     if persistence.is_saving:
-        raise _SAVING_ALREADY
+        raise CommandError(_SAVING_ALREADY)
     is_in_exec = call.session.transaction is not None
     if not persistence.is_busy and not is_in_exec:
         persistence.save_in_background()
         return Status(b"Background saving started")
     if not is_scheduled and not is_in_exec:
-        raise _BUSY
+        raise CommandError(_BUSY)
     persistence.schedule_save()
     return Status(b"Background saving scheduled")
 
@@ -122,7 +122,7 @@ def append_only_of(call: Call) -> AppendOnly:
     """The append-only file of this server. Raises CommandError if the server keeps no files."""
     append_only = call.server.append_only
     if append_only is None:
-        raise _NO_FILES
+        raise CommandError(_NO_FILES)
     return append_only
 
 
@@ -160,5 +160,5 @@ def bgsave_or_cancel(call: Call, argv: list[bytes]) -> Reply:
     persistence = persistence_of(call)
     was_running = persistence.is_saving
     if not persistence.cancel_save():
-        raise _NOT_SAVING
+        raise CommandError(_NOT_SAVING)
     return Status(b"Background saving cancelled" if was_running else b"Scheduled background saving cancelled")

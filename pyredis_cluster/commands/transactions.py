@@ -84,7 +84,7 @@ def exec_(call: Call, argv: list[bytes]) -> Reply:
     if transaction.is_doomed or is_dirty:
         transaction.discard()
         if transaction.is_doomed:
-            raise EXEC_ABORT
+            raise CommandError(EXEC_ABORT)
         return NULL_ARRAY
     transaction.execution = Execution(session, transaction)
     return transaction.execution.run()

@@ -31,7 +31,7 @@ JoinPath = Callable[[str, str], str]
 Hook = Callable[[], None]
 V = TypeVar("V")
 
-_LOADING = CommandError("LOADING Redis is loading the dataset in memory")
+_LOADING = "LOADING Redis is loading the dataset in memory"
 
 
 class ApplyError(Exception):
@@ -445,7 +445,7 @@ class Config:
             if directive.protected and not protected_allowed:
                 raise _failed(written, "can't set protected config")
             if directive.not_while_loading and is_loading:
-                raise _LOADING
+                raise CommandError(_LOADING)
             has_alias = self.version >= (8, 10) and directive in map(known.get, names)
             if name in names or has_alias:
                 raise _failed(written, "duplicate parameter")

@@ -14,7 +14,7 @@ from pyredis_cluster.server.errors import UnsupportedError
 from pyredis_cluster.server.net.network import BUS, REPLICATION, SENTINEL
 
 _BETWEEN_SERVERS: Final = frozenset((BUS, REPLICATION, SENTINEL))
-_FAULTS_DISABLED: Final = CommandError(
+_FAULTS_DISABLED: Final = (
     "ERR fault injection is disabled on some of these nodes: set enable-fault-command to yes"
 )
 
@@ -29,7 +29,7 @@ async def cut(some: Collection[Member], others: Collection[Member], *, one_way: 
         raise UnsupportedError("the partition would separate nothing: each of its sides needs a node")
     answers = [await node.query(_allows_faults) for node in (*some, *others)]
     if False in answers:  # A node that is down answers None.
-        raise _FAULTS_DISABLED
+        raise CommandError(_FAULTS_DISABLED)
     for node in some:
         for other in others:
             await _block_traffic(node, other, blocks_in=not one_way, blocks_out=True)

@@ -25,8 +25,8 @@ class Refusals:
     unknown_command: Callable[[list[bytes]], CommandError]
     allowed_subscribed: str
     """The commands that the error for a subscribed client lists as allowed, before PING, QUIT and RESET."""
-    replica_touches_no_keys: CommandError
-    not_local_in_script: tuple[tuple[CommandError, str], ...] = ()
+    replica_touches_no_keys: str
+    not_local_in_script: tuple[tuple[str, str], ...] = ()
     """Replacement texts for cluster errors, such as CROSSSLOT, when the command is called from a script.
 
     Each pair is the normal error and the text for scripts. `%s` stands for the command's name.
@@ -53,7 +53,7 @@ class Refusals:
     """Whether a blocked request can get ASK, TRYAGAIN or MOVED at the moment when its key is ready."""
     notices_lost_stream: bool = True
     """Whether XREADGROUP stops waiting when its stream is removed or replaced."""
-    lost_stream: CommandError | None = None
+    lost_stream: str | None = None
     """The reply in that case. Without it, the request runs again and finds its own error."""
     tracks_despite_overlap: bool = True
     """Whether CLIENT TRACKING still enables tracking after a prefix overlap error.
@@ -81,12 +81,12 @@ def _unknown_or_unsupported(argv: list[bytes]) -> CommandError:
 _REDIS_7_2 = Refusals(
     unknown_command,
     "(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE",
-    CommandError("ERR Replica can't interact with the keyspace"),
+    "ERR Replica can't interact with the keyspace",
 )
 _REDIS_7_0 = replace(
     _REDIS_7_2,
     routes_blocked_again=False,
-    lost_stream=CommandError("UNBLOCKED the stream key no longer exists"),
+    lost_stream="UNBLOCKED the stream key no longer exists",
 )
 _SINCE_7_4 = replace(
     _REDIS_7_2,
@@ -129,7 +129,7 @@ _VALKEY_9_1 = replace(
 _BEFORE_7_0 = Refusals(
     former_unknown_command,
     "(P)SUBSCRIBE / (P)UNSUBSCRIBE",
-    CommandError("ERR Replica can't interract with the keyspace"),
+    "ERR Replica can't interract with the keyspace",
     routes_blocked_again=False,
     notices_lost_stream=False,
 )

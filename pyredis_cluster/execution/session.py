@@ -117,6 +117,8 @@ class Session(Client):
             try:
                 reply = handler(self.call, argv)
             except CommandError as error:
+                # The traceback refers to this frame, and so to `reply`. That cycle would keep the requests,
+                # and the objects of a test that runs them in its own thread, until the next collection.
                 reply = error.drop_frames()
             output_bytes += self._add_direct_reply(entry, reply)
             if keyspace.unsettled:
@@ -290,7 +292,7 @@ class Session(Client):
         elif blocked.is_logged_at_end and blocked.elapsed_ns >= self.server.slow_ns:
             self.server.note_slow(self, blocked.argv, blocked.elapsed_ns)
         if isinstance(reply, CommandError):
-            self.server.count_unblocking(blocked.entry, reply)
+            self.server.count_unblocking(blocked.entry, reply.drop_frames())  # As in `execute`.
         self._end_wait(reply)
 
     def _end_wait(self, reply: Reply) -> None:

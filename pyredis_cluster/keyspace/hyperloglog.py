@@ -30,7 +30,7 @@ from operator import length_hint
 from pyredis_cluster.keyspace import murmur
 from pyredis_cluster.protocol.errors import CommandError
 
-CORRUPTED = CommandError("INVALIDOBJ Corrupted HLL object detected")
+CORRUPTED = "INVALIDOBJ Corrupted HLL object detected"
 
 REGISTERS = 1 << 14
 _HEADER_BYTES = 16
@@ -184,7 +184,7 @@ def _find_run(data: bytearray, register: int, at: int = _HEADER_BYTES, first: in
             break
         before = run
     else:
-        raise CORRUPTED
+        raise CommandError(CORRUPTED)
     # Compute the offset of the run from the number of bytes that the iterator has left, so that the loop need
     # not count them.
     at = len(data) - length_hint(runs) - (1 if lengths[run] else 2)
@@ -280,7 +280,7 @@ def _sparse_registers(data: bytes | bytearray) -> bytes:
         if len(found) > REGISTERS:
             break
     if len(found) != REGISTERS:
-        raise CORRUPTED
+        raise CommandError(CORRUPTED)
     return bytes(found)
 
 
@@ -430,7 +430,7 @@ def _sparse_histogram(data: bytes | bytearray) -> list[int]:
     for run, times in Counter(_XZERO.sub(b"", runs)).items():
         counts[(run >> 2 & 31) + 1 if run & 0x80 else 0] += _LENGTHS[run] * times
     if sum(counts) != REGISTERS:
-        raise CORRUPTED
+        raise CommandError(CORRUPTED)
     return counts
 
 

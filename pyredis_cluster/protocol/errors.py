@@ -1,7 +1,8 @@
 """Error replies: their class, and the texts that several commands use.
 
 Texts are written as clients get them, beginning with the error code, but without the leading `-`. A text that
-only one command uses is in that command's module.
+only one command uses is in that command's module. A text alone is not an error reply: raise or return
+`CommandError(text)`.
 """
 
 from __future__ import annotations
@@ -20,10 +21,8 @@ class CommandError(Exception):
         if isinstance(message, str):
             message = message.encode("utf-8", "surrogateescape")
         # A line break would end the reply early. Redis replaces both characters by spaces, too.
-        if b"\r" in message or b"\n" in message:
-            message = message.replace(b"\r", b" ").replace(b"\n", b" ")
-        super().__init__(message)
-        self.message = message
+        self.message = message.replace(b"\r", b" ").replace(b"\n", b" ")
+        self.args = (self.message,)
 
     @property
     def code(self) -> bytes:
@@ -31,11 +30,7 @@ class CommandError(Exception):
         return self.message.split(b" ", 1)[0]
 
     def drop_frames(self) -> CommandError:
-        """Forget where this error and those before it were raised, and return it. Call it where one ends.
-
-        Most errors are constants, and each `raise` adds to their traceback. That would keep all variables of
-        its frames for ever: the request, and the objects of a test in whose thread the command ran.
-        """
+        """Remove the traceback, context and cause of this error, and return it."""
         if isinstance(self.__context__, CommandError):
             self.__context__.drop_frames()
         self.__traceback__ = self.__context__ = self.__cause__ = None
@@ -61,32 +56,32 @@ class ProtocolError(Exception):
         return CommandError(b"ERR Protocol error: " + self.reason)
 
 
-WRONG_TYPE = CommandError("WRONGTYPE Operation against a key holding the wrong kind of value")
-SYNTAX_ERROR = CommandError("ERR syntax error")
-NOT_AN_INTEGER = CommandError("ERR value is not an integer or out of range")
-NOT_A_FLOAT = CommandError("ERR value is not a valid float")
-OUT_OF_RANGE = CommandError("ERR value is out of range")
-MUST_BE_POSITIVE = CommandError("ERR value is out of range, must be positive")
-NO_SUCH_KEY = CommandError("ERR no such key")
-INDEX_OUT_OF_RANGE = CommandError("ERR index out of range")
-OVERFLOW = CommandError("ERR increment or decrement would overflow")
-STRING_TOO_LONG = CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
-NO_AUTH = CommandError("NOAUTH Authentication required.")
-OUT_OF_MEMORY = CommandError("OOM command not allowed when used memory > 'maxmemory'.")
-EXEC_ABORT = CommandError("EXECABORT Transaction discarded because of previous errors.")
-CROSS_SLOT = CommandError("CROSSSLOT Keys in request don't hash to the same slot")
-CLUSTER_DOWN = CommandError("CLUSTERDOWN The cluster is down")
-CLUSTER_DOWN_FOR_WRITES = CommandError("CLUSTERDOWN The cluster is down and only accepts read commands")
-SLOT_NOT_SERVED = CommandError("CLUSTERDOWN Hash slot not served")
-TRY_AGAIN = CommandError("TRYAGAIN Multiple keys request during rehashing of slot")
-UNKNOWN_IN_SCRIPT = CommandError("ERR Unknown Redis command called from script")
-NOT_FROM_SCRIPT = CommandError("ERR This Redis command is not allowed from script")
-CROSS_SLOT_IN_SCRIPT = CommandError("ERR Script attempted to access keys that do not hash to the same slot")
+WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
+SYNTAX_ERROR = "ERR syntax error"
+NOT_AN_INTEGER = "ERR value is not an integer or out of range"
+NOT_A_FLOAT = "ERR value is not a valid float"
+OUT_OF_RANGE = "ERR value is out of range"
+MUST_BE_POSITIVE = "ERR value is out of range, must be positive"
+NO_SUCH_KEY = "ERR no such key"
+INDEX_OUT_OF_RANGE = "ERR index out of range"
+OVERFLOW = "ERR increment or decrement would overflow"
+STRING_TOO_LONG = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
+NO_AUTH = "NOAUTH Authentication required."
+OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'."
+EXEC_ABORT = "EXECABORT Transaction discarded because of previous errors."
+CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
+CLUSTER_DOWN = "CLUSTERDOWN The cluster is down"
+CLUSTER_DOWN_FOR_WRITES = "CLUSTERDOWN The cluster is down and only accepts read commands"
+SLOT_NOT_SERVED = "CLUSTERDOWN Hash slot not served"
+TRY_AGAIN = "TRYAGAIN Multiple keys request during rehashing of slot"
+UNKNOWN_IN_SCRIPT = "ERR Unknown Redis command called from script"
+NOT_FROM_SCRIPT = "ERR This Redis command is not allowed from script"
+CROSS_SLOT_IN_SCRIPT = "ERR Script attempted to access keys that do not hash to the same slot"
 
 
-def out_of_bounds(low: int, high: int) -> CommandError:
-    """The error for an integer outside of the given limits."""
-    return CommandError(f"ERR value is out of range, value must between {low} and {high}")
+def out_of_bounds(low: int, high: int) -> str:
+    """The error text for an integer outside of the given limits."""
+    return f"ERR value is out of range, value must between {low} and {high}"
 
 
 def wrong_arity(full_name: str) -> CommandError:

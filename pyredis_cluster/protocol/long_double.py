@@ -30,21 +30,21 @@ _HEXADECIMAL = re.compile(rb"([+-]?)0x([0-9a-f]*)(?:\.([0-9a-f]*))?(?:p([+-]?[0-
 _INFINITY = re.compile(rb"[+-]?inf(?:inity)?", re.I)
 
 
-def long_double(text: bytes, error: CommandError = NOT_A_FLOAT) -> LongDouble:
+def long_double(text: bytes, error: str = NOT_A_FLOAT) -> LongDouble:
     """Parse a number like C's strtold. Raises `error` if `text` contains anything else.
 
     NaN is refused, and so are numbers that are too large or too small for the format. `inf` is accepted.
     """
     if not text or len(text) >= _MAX_TEXT_BYTES:
-        raise error
+        raise CommandError(error)
     if _INFINITY.fullmatch(text):
         return float(text)
     exact = _decimal(text) if _DECIMAL.fullmatch(text) else _hexadecimal(text)
     if exact is None:
-        raise error
+        raise CommandError(error)
     number = _rounded(exact)
     if isinstance(number, float) or (number == 0 and exact != 0):
-        raise error
+        raise CommandError(error)
     return number
 
 

@@ -45,21 +45,21 @@ def integer_or_none(text: bytes) -> int | None:
     return number if INT64_MIN <= number <= INT64_MAX else None
 
 
-def integer(text: bytes, error: CommandError = NOT_AN_INTEGER) -> int:
+def integer(text: bytes, error: str = NOT_AN_INTEGER) -> int:
     """The signed 64-bit integer that `text` contains. Raises `error` if it contains anything else."""
     if text.isdigit() and len(text) < _INT64_DIGITS and (text[0] != _ZERO or text == b"0"):
         return int(text)
     number = integer_or_none(text)
     if number is None:
-        raise error
+        raise CommandError(error)
     return number
 
 
-def integer_between(text: bytes, low: int, high: int, error: CommandError = NOT_AN_INTEGER) -> int:
+def integer_between(text: bytes, low: int, high: int, error: str = NOT_AN_INTEGER) -> int:
     """The integer that `text` contains, between `low` and `high`. Raises `error` for anything else."""
     number = integer(text, error)
     if not low <= number <= high:
-        raise error
+        raise CommandError(error)
     return number
 
 
@@ -96,7 +96,7 @@ def is_hex_or_padded(text: bytes) -> bool:
     return not text.isdigit() and (text[:1].isspace() or text.lstrip(b"+-")[:2] in (b"0x", b"0X"))
 
 
-def floating(text: bytes, error: CommandError = NOT_A_FLOAT) -> float:
+def floating(text: bytes, error: str = NOT_A_FLOAT) -> float:
     """The double that `text` contains. Raises `error` if it contains anything else."""
     if len(text) < _SURELY_FINITE_DIGITS and text.isdigit():
         return float(text)
@@ -110,5 +110,5 @@ def floating(text: bytes, error: CommandError = NOT_A_FLOAT) -> float:
         return parsed
     number = float_or_none(text)
     if number is None:
-        raise error
+        raise CommandError(error)
     return number

@@ -11,7 +11,7 @@ from pyredis_cluster.protocol.slots import SLOT_COUNT
 Ranges = Sequence[tuple[int, int]]
 """Pairs of a first and a last slot."""
 
-_INVALID_SLOT = CommandError("ERR Invalid or out of range slot")
+_INVALID_SLOT = "ERR Invalid or out of range slot"
 _MANY_RUNS = 24
 """After finding this many ranges of set bits, `runs` switches from integer arithmetic to text search.
 
@@ -77,7 +77,7 @@ def parse_ranges(words: Sequence[bytes]) -> Ranges:
     """The sorted and joined ranges in arguments such as `1 5 9 9`. Raises CommandError with Redis's texts."""
     numbers = [slot_number(word) for word in words]
     if not numbers or len(numbers) % 2:
-        raise _INVALID_SLOT
+        raise CommandError(_INVALID_SLOT)
     highest = -1
     pairs = sorted(zip(numbers[::2], numbers[1::2], strict=True))
     for first, last in pairs:

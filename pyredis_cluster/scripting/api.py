@@ -20,10 +20,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.protocol.reply import Reply
     from pyredis_cluster.scripting.random import Rand48
 
-NO_ARGUMENTS = CommandError("ERR Please specify at least one argument for this redis lib call")
-BAD_ARGUMENTS = CommandError("ERR Lua redis lib command arguments must be strings or integers")
-_BAD_COMMAND = CommandError("ERR Invalid command passed to redis.acl_check_cmd()")
-_INTERNAL = CommandError("ERR internal error")
+NO_ARGUMENTS = "ERR Please specify at least one argument for this redis lib call"
+BAD_ARGUMENTS = "ERR Lua redis lib command arguments must be strings or integers"
+_BAD_COMMAND = "ERR Invalid command passed to redis.acl_check_cmd()"
+_INTERNAL = "ERR internal error"
 OUT_OF_MEMORY = b"ERR not enough memory"
 SMALL_BYTES = 2048
 """Replies below this size skip the free-memory check; `LuaApi.check_room` runs periodically."""
@@ -149,9 +149,9 @@ class LuaApi:
     def _failed(self, values: tuple[Any, ...], failure: Exception) -> CommandError:
         """The error for a call that has raised `failure`, because of invalid arguments or a bug."""
         if isinstance(failure, NotAnArgument):
-            return self._refused(BAD_ARGUMENTS if values else NO_ARGUMENTS)
+            return self._refused(CommandError(BAD_ARGUMENTS if values else NO_ARGUMENTS))
         self.failure = failure
-        return _INTERNAL
+        return CommandError(_INTERNAL)
 
     def _converted(self, reply: Reply) -> Any:
         try:
@@ -161,7 +161,7 @@ class LuaApi:
             raise
         except Exception as failure:
             self.failure = failure
-        return self._raise(_INTERNAL.message)
+        return self._raise(_INTERNAL.encode())
 
     def _take_room_for(self, size_bytes: int) -> None:
         """Check that `size_bytes` more can be passed to the script within the memory limit.
@@ -249,19 +249,19 @@ class LuaApi:
         error = None
         may_run: bool | None = None
         if not values:
-            error = NO_ARGUMENTS
+            error = NO_ARGUMENTS.encode()
         else:
             try:
                 may_run = self._session.may_run(arguments_of(values))
                 if may_run is None:
-                    error = _BAD_COMMAND
+                    error = _BAD_COMMAND.encode()
             except CommandError as refusal:
-                error = CommandError(refusal.drop_frames().message)
+                error = refusal.message
             except NotAnArgument:
-                error = BAD_ARGUMENTS
+                error = BAD_ARGUMENTS.encode()
         del values
         if error is not None:
-            self._raise(self._session.server.worded(error.message))
+            self._raise(self._session.server.worded(error))
         return bool(may_run)
 
 

@@ -39,14 +39,12 @@ REPLICATE_TO_REPLICAS = 2
 REPLICATE_TO_ALL = REPLICATE_TO_FILE | REPLICATE_TO_REPLICAS
 """The values of `redis.set_repl`."""
 
-_WRONG_ARITY = CommandError("ERR Wrong number of args calling Redis command from script")
-_STALE = CommandError("ERR Can not execute the command on a stale replica")
-_READ_ONLY = CommandError("ERR Write commands are not allowed from read-only scripts.")
-_DOWN = CommandError("ERR Script attempted to execute a command while the cluster is down")
-_DOWN_FOR_WRITES = CommandError(
-    "ERR Script attempted to execute a write command while the cluster is down and readonly"
-)
-_NOT_LOCAL = CommandError("ERR Script attempted to access a non local key in a cluster node")
+_WRONG_ARITY = "ERR Wrong number of args calling Redis command from script"
+_STALE = "ERR Can not execute the command on a stale replica"
+_READ_ONLY = "ERR Write commands are not allowed from read-only scripts."
+_DOWN = "ERR Script attempted to execute a command while the cluster is down"
+_DOWN_FOR_WRITES = "ERR Script attempted to execute a write command while the cluster is down and readonly"
+_NOT_LOCAL = "ERR Script attempted to access a non local key in a cluster node"
 
 
 class ScriptRun:
@@ -236,19 +234,19 @@ class ScriptSession(Session):
 
     def _refusal(self, run: ScriptRun, entry: Entry | None, argv: Request) -> CommandError | None:
         if entry is None or _lacks_subcommand(entry, argv):
-            return UNKNOWN_IN_SCRIPT
+            return CommandError(UNKNOWN_IN_SCRIPT)
         if not entry.takes(len(argv)):
-            return _WRONG_ARITY
+            return CommandError(_WRONG_ARITY)
         server = self.server
         if entry.is_noscript and not server.debug.allows_all_in_scripts:
-            return NOT_FROM_SCRIPT
+            return CommandError(NOT_FROM_SCRIPT)
         obeys = run.caller.obeys
         routes_first = server.refusals.routes_script_calls_first and not obeys
         is_stale = server.gate & GATE_LINK_DOWN and STALE not in entry.command.flags and not obeys
         if is_stale and not routes_first:
-            return _STALE
+            return CommandError(_STALE)
         if routes_first and self._lacks_memory(run, entry):
-            return OUT_OF_MEMORY
+            return CommandError(OUT_OF_MEMORY)
         if not self.user.allows_everything:
             refusal = refusal_in_script(self, run.caller, entry.command, argv)
             if refusal is not None:
@@ -260,7 +258,7 @@ class ScriptSession(Session):
         refusal = self._write_refusal(run, entry) if entry.may_write else None
         if refusal is not None or is_stale:
             redirected = redirection(self, entry, argv) if routes_first and server.cluster else None
-            return self._not_local(entry, redirected) if redirected else refusal or _STALE
+            return self._not_local(entry, redirected) if redirected else refusal or CommandError(_STALE)
         run.has_written |= entry.is_write
         for interceptor in server.interceptors:
             interceptor.script_calls(run.caller, run.argv, entry, argv)
@@ -275,14 +273,14 @@ class ScriptSession(Session):
         """
         server = self.server
         if run.is_read_only:
-            return _READ_ONLY
+            return CommandError(_READ_ONLY)
         if not entry.is_write or run.has_written or run.caller.obeys:
             return None
         if server.gate & GATE_STOP_WRITES:
             stopped = server.write_stops.refusal_in_script()
             if stopped is not None:
                 return stopped
-        return OUT_OF_MEMORY if self._lacks_memory(run, entry) else None
+        return CommandError(OUT_OF_MEMORY) if self._lacks_memory(run, entry) else None
 
     def _lacks_memory(self, run: ScriptRun, entry: Entry) -> bool:
         is_full = self.server.maxmemory > 0 and self.server.is_out_of_memory
@@ -290,14 +288,15 @@ class ScriptSession(Session):
 
     def _not_local(self, entry: Entry, redirected: CommandError) -> CommandError:
         """The error that a script gets instead of a redirection."""
+        cause = str(redirected)
         for error, text in self.server.refusals.not_local_in_script:
-            if redirected is error:
+            if cause == error:
                 return CommandError("ERR " + text.replace("%s", entry.command.name))
-        if redirected is CLUSTER_DOWN:
-            return _DOWN
-        if redirected is CLUSTER_DOWN_FOR_WRITES:
-            return _DOWN_FOR_WRITES
-        return _NOT_LOCAL
+        if cause == CLUSTER_DOWN:
+            return CommandError(_DOWN)
+        if cause == CLUSTER_DOWN_FOR_WRITES:
+            return CommandError(_DOWN_FOR_WRITES)
+        return CommandError(_NOT_LOCAL)
 
     def _cluster_refusal(self, run: ScriptRun, entry: Entry, argv: Request) -> CommandError | None:
         redirected = redirection(self, entry, argv)
@@ -312,7 +311,7 @@ class ScriptSession(Session):
                 declares_keys = int(run.argv[2]) > 0
                 run.slot = key_slot(run.argv[3]) if declares_keys else slot
             if run.slot != slot:
-                return CROSS_SLOT_IN_SCRIPT
+                return CommandError(CROSS_SLOT_IN_SCRIPT)
         return None
 
 

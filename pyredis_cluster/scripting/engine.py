@@ -37,33 +37,27 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Request
     from pyredis_cluster.scripting.code import Code
 
-_BUSY_SCRIPT = CommandError(
-    "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
-)
-_BUSY_FUNCTION = CommandError(
-    "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."
-)
-_NOTHING_RUNS = CommandError("NOTBUSY No scripts in execution right now.")
-_OBEYED = CommandError(
+_BUSY_SCRIPT = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
+_BUSY_FUNCTION = "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."
+_NOTHING_RUNS = "NOTBUSY No scripts in execution right now."
+_OBEYED = (
     "UNKILLABLE The busy script was sent by a master instance in the context of "
     "replication and cannot be killed."
 )
-_HAS_WRITTEN = CommandError(
+_HAS_WRITTEN = (
     "UNKILLABLE Sorry the script already executed write commands against the dataset. "
     "You can either wait the "
     "script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command."
 )
-_NO_CLUSTER = CommandError("ERR Can not run script on cluster, 'no-cluster' flag is set.")
-_STALE = CommandError(
+_NO_CLUSTER = "ERR Can not run script on cluster, 'no-cluster' flag is set."
+_STALE = (
     "MASTERDOWN Link with MASTER is down, replica-serve-stale-data is set to 'no' "
     "and 'allow-stale' flag is not set "
     "on the script."
 )
-_LINK_DOWN = CommandError("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
-_WRITES_IN_RO = CommandError("ERR Can not execute a script with write flag using *_ro command.")
-_OUT_OF_MEMORY = CommandError(
-    "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
-)
+_LINK_DOWN = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
+_WRITES_IN_RO = "ERR Can not execute a script with write flag using *_ro command."
+_OUT_OF_MEMORY = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
 
 _NO_MEMORY = b"not enough memory"
 _NO_MEMORY_LEFT = (False, None, _NO_MEMORY)
@@ -195,13 +189,13 @@ class Engine:
         obeys = call.session.obeys
         is_stale = server.gate & GATE_LINK_DOWN and not obeys
         if code.is_compatible:
-            return _LINK_DOWN if is_stale else None
+            return CommandError(_LINK_DOWN) if is_stale else None
         if ScriptFlag.NO_CLUSTER in flags:
             if server.config.flag("cluster-enabled"):
-                return _NO_CLUSTER
+                return CommandError(_NO_CLUSTER)
             server.statistics.cluster_incompatible_ops += 1
         if is_stale and ScriptFlag.ALLOW_STALE not in flags:
-            return _STALE
+            return CommandError(_STALE)
         if code.is_read_only:
             return None
         if server.gate & GATE_STOP_WRITES and not obeys:
@@ -209,9 +203,9 @@ class Engine:
             if stopped is not None:
                 return stopped
         if is_read_only:
-            return _WRITES_IN_RO
+            return CommandError(_WRITES_IN_RO)
         is_short = server.gate & GATE_MAXMEMORY and server.is_out_of_memory and not obeys
-        return _OUT_OF_MEMORY if is_short and not code.allows_oom else None
+        return CommandError(_OUT_OF_MEMORY) if is_short and not code.allows_oom else None
 
     def _start(self, run: ScriptRun, arguments: Request, key_count: int) -> Any:
         """Run code that may take long or has many arguments. Returns its result, PAUSED if it is paused."""
@@ -298,7 +292,7 @@ class Engine:
                 return
             reply = self._end(result)
         except CommandError as error:
-            reply = error.drop_frames()
+            reply = error
         except Exception as failure:
             self._stop_being_busy()
             server.host.handler_failed(left.later.session, failure)
@@ -335,7 +329,7 @@ class Engine:
     def busy_refusal(self) -> CommandError:
         """The error reply for requests that are refused while a script runs."""
         is_eval = self.run is None or self.run.code.is_eval
-        return self._server.worded_error(_BUSY_SCRIPT if is_eval else _BUSY_FUNCTION)
+        return self._server.worded_error(CommandError(_BUSY_SCRIPT if is_eval else _BUSY_FUNCTION))
 
     def kill(self, *, is_eval: bool) -> None:
         """End the running script with an error, for SCRIPT KILL (`is_eval`) or FUNCTION KILL.
@@ -345,11 +339,11 @@ class Engine:
         """
         run = self.run
         if run is None:
-            raise _NOTHING_RUNS
+            raise CommandError(_NOTHING_RUNS)
         if run.caller.obeys:
-            raise _OBEYED
+            raise CommandError(_OBEYED)
         if run.has_written:
-            raise _HAS_WRITTEN
+            raise CommandError(_HAS_WRITTEN)
         if run.code.is_eval != is_eval:
             raise self.busy_refusal
         run.ends_with = _KILLED

@@ -26,13 +26,13 @@ if TYPE_CHECKING:
 
 _FUNCTION_BYTES = 136
 _is_name = re.compile(rb"[a-zA-Z0-9_]+").fullmatch
-_BAD_NAME = CommandError(
+_BAD_NAME = (
     "ERR Library names can only contain letters, numbers, or underscores(_) and must be at "
     "least one character long"
 )
-_NO_FUNCTIONS = CommandError("ERR No functions registered")
-_NOT_FOUND = CommandError("ERR Function not found")
-_NO_LIBRARY = CommandError("ERR Library not found")
+_NO_FUNCTIONS = "ERR No functions registered"
+_NOT_FOUND = "ERR Function not found"
+_NO_LIBRARY = "ERR Library not found"
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +79,7 @@ class Functions:
             try:
                 self._link([self._kept(code)])
             except CommandError as error:
-                self._server.host.log.warning(f"A library of functions cannot be used: {error.drop_frames()}")
+                self._server.host.log.warning(f"A library of functions cannot be used: {error}")
         self._compiled = sources
         self._memory.set(_FUNCTION_BYTES * len(self._functions))
 
@@ -105,7 +105,7 @@ class Functions:
         """Create a library by running its code, which registers its functions. Raises CommandError."""
         name, body = _split_metadata(code)
         if _is_name(name) is None:
-            raise _BAD_NAME
+            raise CommandError(_BAD_NAME)
         if self.interpreter is None:
             self.interpreter = self._engine.new_interpreter("functions.lua")
         registered = self._engine.load_library(self.interpreter, body, timeout_ms)
@@ -115,7 +115,7 @@ class Functions:
             # Refuse invalid and duplicate function names. In Redis, and in Valkey before 8.1,
             # `redis.register_function` has already refused them.
             if _is_name(function_name) is None:
-                raise CommandError(_BAD_NAME.message.replace(b"Library", b"Function"))
+                raise CommandError(_BAD_NAME.replace("Library", "Function"))
             if function_name in functions:
                 raise CommandError("ERR Function already exists in the library")
             names = each[b"flags"].split()
@@ -132,7 +132,7 @@ class Functions:
                 description=each[b"description"],
             )
         if not functions:
-            raise _NO_FUNCTIONS
+            raise CommandError(_NO_FUNCTIONS)
         return Library(name, code, functions)
 
     def _kept(self, code: bytes) -> Library:
@@ -143,9 +143,8 @@ class Functions:
         try:
             return self._made_of(code, timeout_ms=None)
         except CommandError as error:
-            if error is not NOT_INSTALLED:
+            if str(error) != NOT_INSTALLED:
                 raise
-            error.drop_frames()
             return Library(_split_metadata(code)[0], code)
 
     def load(self, code: bytes, *, may_replace: bool, timeout_ms: int | None) -> bytes:
@@ -156,7 +155,7 @@ class Functions:
         """
         name, _ = _split_metadata(code)
         if _is_name(name) is None:
-            raise _BAD_NAME
+            raise CommandError(_BAD_NAME)
         if name in self.libraries and not may_replace:
             raise CommandError(b"ERR Library '%b' already exists" % name)
         library = self._kept(code) if timeout_ms is None else self._made_of(code, timeout_ms)
@@ -204,7 +203,7 @@ class Functions:
     def delete(self, name: bytes) -> None:
         """FUNCTION DELETE: remove a library. Raises CommandError if there is no library with this name."""
         if name not in self.libraries:
-            raise _NO_LIBRARY
+            raise CommandError(_NO_LIBRARY)
         self._unlink([name])
         self._keep()
 
@@ -256,6 +255,6 @@ def _split_metadata(code: bytes) -> tuple[bytes, bytes]:
     engine = words[0][2:]
     if engine.lower() != b"lua":
         if _is_name(name) is None:
-            raise _BAD_NAME
+            raise CommandError(_BAD_NAME)
         raise CommandError(b"ERR Engine '%b' not found" % engine)
     return name, feed + rest

@@ -13,11 +13,11 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.scripting.api import LuaApi
 from pyredis_cluster.scripting.libraries import CHUNK_NAME, install
 
-NOT_INSTALLED = CommandError(
+NOT_INSTALLED = (
     "ERR Lua scripts need the Python package lupa: run 'pip install lupa', "
     "or without a C compiler use CPython 3.11 to 3.14, for which it has wheels"
 )
-_NO_MEMORY = CommandError("ERR not enough memory")
+_NO_MEMORY = "ERR not enough memory"
 _COMPILED_SIZE = 8
 """Memory needed to compile a script, as a multiple of the size of its source."""
 HAS_C_LIBRARY_OF_LINUX = (
@@ -72,7 +72,7 @@ class Interpreter:
         try:
             lua51 = import_module("lupa.lua51")
         except ImportError:
-            raise NOT_INSTALLED from None
+            raise CommandError(NOT_INSTALLED) from None
         runtime = self._runtime = lua51.LuaRuntime(
             encoding=None,
             source_encoding="latin-1",
@@ -120,7 +120,7 @@ class Interpreter:
         Raises CommandError if the script is invalid or memory is short.
         """
         if not self.make_room_for(_COMPILED_SIZE * len(source)):
-            raise _NO_MEMORY
+            raise CommandError(_NO_MEMORY)
         compiled = self._compile(source, b"@user_script")
         if type(compiled) is tuple:
             raise CommandError(b"ERR Error compiling script (new function): " + compiled[1])
@@ -132,7 +132,7 @@ class Interpreter:
         Raises CommandError if the code fails or memory is short.
         """
         if not self.make_room_for(_COMPILED_SIZE * len(code)):
-            raise _NO_MEMORY
+            raise CommandError(_NO_MEMORY)
         registered = self._load_library(code)
         if type(registered) is tuple:
             raise CommandError(b"ERR " + registered[1])

@@ -21,7 +21,7 @@ class RecentScripts(Scripts):
         super().__init__(engine, server.tally)
         self.use = self._use
         self._server = server
-        self._no_script = server.worded_error(self._no_script)
+        self._no_script = server.worded(self._no_script)
         if server.config.has("lua-enable-insecure-api"):
             server.config.on_change("lua-enable-insecure-api", self.flush)
         self._recent: dict[bytes, None] = {}

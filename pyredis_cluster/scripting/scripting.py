@@ -27,9 +27,7 @@ if TYPE_CHECKING:
 _LIBRARY_BYTES = 64
 _FUNCTION_BYTES = 88
 """What MEMORY STATS reports for a library and a function. Redis allocates more, and the tally counts that."""
-_NO_GREENLET = CommandError(
-    "ERR The debugger of scripts needs the Python package greenlet: run 'pip install greenlet'"
-)
+_NO_GREENLET = "ERR The debugger of scripts needs the Python package greenlet: run 'pip install greenlet'"
 
 
 def _scripts(server: ServerState, engine: Engine) -> Scripts:
@@ -104,7 +102,7 @@ class Scripting(interface.Scripting):
     def check_debugger(self) -> None:
         """Raise CommandError if scripts cannot be debugged, because the package greenlet is missing."""
         if not can_pause():
-            raise _NO_GREENLET
+            raise CommandError(_NO_GREENLET)
 
     def debug(self, call: Call, argv: list[bytes], evaluate: Evaluate, *, is_sync: bool) -> None:
         """Start a debugging session for `argv`, an EVAL request whose script `evaluate` runs.

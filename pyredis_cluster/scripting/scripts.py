@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.scripting.engine import Engine
     from pyredis_cluster.scripting.interpreter import Interpreter
 
-_NO_SCRIPT = CommandError("NOSCRIPT No matching script. Please use EVAL.")
+_NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL."
 _ENTRY_BYTES = 104
 _COMPILED_BYTES = 330
 """The size of an empty script in Lua. Its code and constants need about as much more as its source."""
@@ -33,7 +33,7 @@ class Scripts:
         self._engine = engine
         self._has_engines = has(engine.version, "valkey-8.1.0")
         self._has_flags = has(engine.version, "7.0.0")
-        self._no_script = _NO_SCRIPT
+        self._no_script = _NO_SCRIPT.encode()
         self.known: dict[bytes, Code] = {}
         self.cache_memory = Share(tally)
         """The memory of the sources of all known scripts, and of the table that holds them."""
@@ -83,7 +83,7 @@ class Scripts:
         """Look up a script to run by its SHA1, ignoring case. Raises NOSCRIPT if there is none."""
         script = self.use(sha) or self.use(sha.lower())
         if script is None:
-            raise self._no_script
+            raise CommandError(self._no_script)
         return script
 
     def flags_of(self, source: bytes, *, is_sha: bool) -> ScriptFlag | None:
@@ -98,6 +98,5 @@ class Scripts:
             return ScriptFlag.COMPATIBLE
         try:
             return self._split(source)[0]
-        except CommandError as error:
-            error.drop_frames()
+        except CommandError:
             return None

@@ -29,10 +29,10 @@ from pyredis_cluster.sentinel.state import (
 )
 from pyredis_cluster.version import has
 
-_INVALID_QUORUM: Final = CommandError("ERR Invalid quorum")
-_INVALID_PORT: Final = CommandError("ERR Invalid port")
-_NO_SUCH_MASTER: Final = CommandError("ERR No such master with that name")
-_NO_SCRIPTS: Final = CommandError(
+_INVALID_QUORUM: Final = "ERR Invalid quorum"
+_INVALID_PORT: Final = "ERR Invalid port"
+_NO_SUCH_MASTER: Final = "ERR No such master with that name"
+_NO_SCRIPTS: Final = (
     "ERR Reconfiguration of scripts path is denied for security reasons. Check the deny-scripts-reconfig "
     "configuration directive in your Sentinel configuration"
 )
@@ -42,7 +42,7 @@ def find_master(state: SentinelState, name: bytes) -> Master:
     """The master with that name. Raises CommandError if there is none."""
     master = state.masters.get(name)
     if master is None:
-        raise _NO_SUCH_MASTER
+        raise CommandError(_NO_SUCH_MASTER)
     return master
 
 
@@ -179,7 +179,7 @@ def _client_reconfig_script(state: SentinelState, master: Master, values: Sequen
 
 def _script(state: SentinelState, path: bytes, what: str) -> bytes | None:
     if state.deny_scripts_reconfig:
-        raise _NO_SCRIPTS
+        raise CommandError(_NO_SCRIPTS)
     if path and not state.is_executable(path):
         raise CommandError(f"ERR {what} seems non existing or non executable")
     return path or None

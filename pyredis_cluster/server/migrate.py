@@ -85,7 +85,7 @@ class Migrations:
             self._drop(place)
 
     async def _run(self, request: Migration, done: Callable[[Outcome], None]) -> None:
-        outcome = Outcome(failure=READING_FAILED)
+        outcome = Outcome(failure=CommandError(READING_FAILED))
         try:
             outcome = await self._exchange(request)
         except Exception as error:
@@ -153,7 +153,9 @@ def _failure_of(error: Exception) -> CommandError:
     # Redis notices a refused connection only when it writes, so it replies with a write error. An OSError
     # without an error number also means a refusal: asyncio raises it if several addresses have refused.
     is_refused = isinstance(error, OSError) and (isinstance(error, ConnectionError) or error.errno is None)
-    return WRITING_FAILED if is_refused and not isinstance(error, TimeoutError) else CONNECTING_FAILED
+    return CommandError(
+        WRITING_FAILED if is_refused and not isinstance(error, TimeoutError) else CONNECTING_FAILED
+    )
 
 
 class _Target(asyncio.Protocol):
@@ -219,9 +221,9 @@ class _Target(asyncio.Protocol):
         self._unsent = None
         self._database = _NO_DATABASE
         timeout_s = request.timeout_ms / 1000
-        outcome.failure = WRITING_FAILED
+        outcome.failure = CommandError(WRITING_FAILED)
         await self._send(data, timeout_s)
-        outcome.failure = READING_FAILED
+        outcome.failure = CommandError(READING_FAILED)
         for _ in preamble:
             line = await self._line(timeout_s)
             if line.startswith(b"-") and outcome.refusal is None:

@@ -8,6 +8,7 @@ import hiredis
 import pytest
 
 from pyredis_cluster.execution.interfaces.migration import READING_FAILED, Migration, Outcome
+from pyredis_cluster.protocol.errors import CommandError
 from tests.support.inprocess import Client, Harness
 
 OK = b"+OK"
@@ -99,19 +100,23 @@ def test_with_copy_nothing_is_deleted(harness: Harness) -> None:
     ("outcome", "told", "left"),
     [
         (
-            Outcome(replies=[OK], failure=READING_FAILED),
+            Outcome(replies=[OK], failure=CommandError(READING_FAILED)),
             "IOERR error or timeout reading to target instance",
             2,
         ),
-        (Outcome(failure=READING_FAILED), "IOERR error or timeout reading to target instance", 3),
+        (
+            Outcome(failure=CommandError(READING_FAILED)),
+            "IOERR error or timeout reading to target instance",
+            3,
+        ),
         (
             Outcome(refusal=b"-WRONGPASS no", replies=[OK, OK]),
             "ERR Target instance replied with error: WRONGPASS no",
             3,
         ),
-        (Outcome(refusal=b"-NOPE no", failure=READING_FAILED), READING_FAILED.message.decode(), 3),
+        (Outcome(refusal=b"-NOPE no", failure=CommandError(READING_FAILED)), READING_FAILED, 3),
         (
-            Outcome(replies=[b"-A b"], failure=READING_FAILED),
+            Outcome(replies=[b"-A b"], failure=CommandError(READING_FAILED)),
             "ERR Target instance replied with error: A b",
             3,
         ),
@@ -149,7 +154,7 @@ def test_a_client_that_is_gone_leaves_its_keys_moved(harness: Harness) -> None:
 def test_it_counts_one_call_with_all_its_time(harness: Harness) -> None:
     _, done = begin(harness, "MIGRATE h 70 a 0 100")
     harness.advance(70)
-    answer(harness, done, Outcome(failure=READING_FAILED))
+    answer(harness, done, Outcome(failure=CommandError(READING_FAILED)))
     entry = harness.state.table.entries[b"migrate"]
     assert (entry.calls, entry.failed_calls) == (1, 1)
     assert entry.elapsed_ns >= 70_000_000

@@ -6,7 +6,6 @@ import hiredis
 import pytest
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_ASKING
-from pyredis_cluster.protocol.errors import CommandError
 from tests.support.inprocess import Client, Harness
 
 
@@ -176,7 +175,7 @@ class TestRefusals:
         elif stopped == "replica":
             stops.set_read_only(True)
         else:
-            stops.set_snapshot_error(CommandError("MISCONF no"))
+            stops.set_snapshot_error("MISCONF no")
         code = {"replicas": "NOREPLICAS", "replica": "READONLY", "disk": "MISCONF"}[stopped]
         assert str(harness.run("EXEC")).startswith(f"EXECABORT Transaction discarded because of: {code}")
         assert str(harness.run("SET a 1")).startswith(code)

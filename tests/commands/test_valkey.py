@@ -69,7 +69,7 @@ def test_errors_have_the_name_that_the_server_shows(valkey):
     valkey.run("CONFIG SET extended-redis-compatibility yes")
     assert str(valkey.run("GET k")) == "LOADING Redis is loading the dataset in memory"
     assert valkey.run("HELLO")[:4] == [b"server", b"redis", b"version", b"7.2.4"]
-    assert b"Redis" not in valkey.state.worded(PROTECTED.message)
+    assert b"Redis" not in valkey.state.worded(PROTECTED.encode())
 
 
 def test_filters_by_time(valkey):

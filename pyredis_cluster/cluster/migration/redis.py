@@ -10,6 +10,7 @@ our own, which Redis refuses before anything has changed:
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
@@ -156,7 +157,7 @@ class RedisMigrations(Migrations):
         try:
             job.source = self._source_of(job.ranges)
         except CommandError as error:
-            job.end(Outcome.INTERRUPTED, error.drop_frames().message.decode().removeprefix("ERR "))
+            job.end(Outcome.INTERRUPTED, error.message.decode().removeprefix("ERR "))
             return
         job.dial(sync_request(b"EXPORT", encoded(job.name), encoded(job.target), *range_words(job.ranges)))
 
@@ -352,7 +353,7 @@ class RedisMigrations(Migrations):
         try:
             name, source, target, operation, state, slots = note.decode("latin-1").split(":")
         except ValueError:
-            raise SYNTAX_ERROR from None
+            raise CommandError(SYNTAX_ERROR) from None
         ranges = parse_ranges(encoded(slots).replace(b"-", b" ").split())
         self.end_tracked(Outcome.SUCCESS if state == "completed" else Outcome.REPORTED)
         if state not in ("completed", "failed", "canceled"):
@@ -378,10 +379,8 @@ class RedisMigrations(Migrations):
 
     def loaded(self, imports: Sequence[SlotImport], task: bytes) -> None:
         # `task` comes from an AUX field of the RDB file. Ignore it if it is missing or malformed.
-        try:
+        with suppress(CommandError):
             self._follow(task)
-        except CommandError as error:
-            error.drop_frames()
 
 
 def _operation(job: Job) -> str:

@@ -119,7 +119,7 @@ class ValkeyMigrations(Migrations):
         """Take `SLOTSRANGE first last … NODE id` from the arguments. Raises CommandError."""
         state = self._state
         if _take_keyword(rest) != b"SLOTSRANGE":
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         ranges = self._parse_ranges(rest)
         if state.slots[ranges[0][0]] is not state.myself:
             raise CommandError("ERR Slots are not served by this node.")
@@ -130,7 +130,7 @@ class ValkeyMigrations(Migrations):
         if not all(job.slots.isdisjoint(slots_in(ranges)) for job in earlier):
             raise CommandError("ERR Slot ranges in migrations overlap")
         if len(rest) < 2 or _take_keyword(rest) != b"NODE":
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         word = rest.popleft()
         target = state.lookup(word.decode("latin-1"))
         if target is None:
@@ -238,7 +238,7 @@ class ValkeyMigrations(Migrations):
             # early could make the keys of a partly imported slot visible.
             raise CommandError("ERR No such slot migration job")
         if message != "CAPA":
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         return None
 
     def _accept_import(self, words: Sequence[bytes]) -> Job:
@@ -266,12 +266,12 @@ class ValkeyMigrations(Migrations):
                 ranges = self._parse_ranges(rest, of_one_owner=is_checked)
                 continue
             if option not in {b"SOURCE", b"NAME"} - names.keys() or not rest or len(rest[0]) != _NAME_LENGTH:
-                raise SYNTAX_ERROR
+                raise CommandError(SYNTAX_ERROR)
             names[option] = rest.popleft().decode("latin-1")
             if option == b"SOURCE" and is_checked:
                 self._check_source(names[option])
         if len(names) < 2 or not ranges:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         return names[b"SOURCE"], names[b"NAME"], ranges
 
     def _check_source(self, node_id: str) -> None:
@@ -333,6 +333,6 @@ def _parse_finish(words: Sequence[bytes]) -> tuple[str, Outcome, str]:
     given = {option.upper(): value.decode("latin-1") for option, value in pairs}
     is_whole = 2 * len(given) == len(words) - 1 and given.keys() - {b"MESSAGE"} == {b"STATE", b"NAME"}
     if not is_whole or len(given[b"NAME"]) != _NAME_LENGTH:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     outcome = Outcome.SUCCESS if given[b"STATE"].upper() == "SUCCESS" else Outcome.REPORTED
     return given[b"NAME"], outcome, given.get(b"MESSAGE", "")

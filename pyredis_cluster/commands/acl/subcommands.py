@@ -34,17 +34,17 @@ _SHOWN_ENTRIES: Final = 10
 _FORMER_FIELDS: Final = 7
 """The number of fields that an entry of ACL LOG had before 7.2."""
 
-_BLANKS_IN_NAME = CommandError("ERR Usernames can't contain spaces or null characters")
-_DEFAULT_STAYS = CommandError("ERR The 'default' user cannot be removed")
-_NO_FILE = CommandError(
+_BLANKS_IN_NAME = "ERR Usernames can't contain spaces or null characters"
+_DEFAULT_STAYS = "ERR The 'default' user cannot be removed"
+_NO_FILE = (
     "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL "
     "SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in "
     "order to store users in the Redis configuration."
 )
-_NOT_SAVED = CommandError(
+_NOT_SAVED = (
     "ERR There was an error trying to save the ACLs. Please check the server logs for more information"
 )
-_BAD_PASSWORD_SIZE = CommandError(
+_BAD_PASSWORD_SIZE = (
     "ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to "
     f"{_MOST_PASSWORD_BITS}"
 )
@@ -79,7 +79,7 @@ def setuser(call: Call, argv: list[bytes]) -> Reply:
     invalid.
     """
     if has_blanks(argv[2]):
-        raise _BLANKS_IN_NAME
+        raise CommandError(_BLANKS_IN_NAME)
     try:
         call.server.users.set(argv[2], argv[3:])
     except RuleError as error:
@@ -104,7 +104,7 @@ def deluser(call: Call, argv: list[bytes]) -> Reply:
     """
     names = argv[2:]
     if DEFAULT_USER in names:
-        raise _DEFAULT_STAYS
+        raise CommandError(_DEFAULT_STAYS)
     return sum(call.server.users.delete(name) for name in names)
 
 
@@ -319,7 +319,7 @@ def genpass(call: Call, argv: list[bytes]) -> Reply:
         raise subcommand_syntax(argv)
     bits = integer(argv[2]) if len(argv) == 3 else 256
     if not 0 < bits <= _MOST_PASSWORD_BITS:
-        raise _BAD_PASSWORD_SIZE
+        raise CommandError(_BAD_PASSWORD_SIZE)
     digits = (bits + 3) // 4
     return b"%0*x" % (digits, call.server.host.secret_bits(4 * digits))
 
@@ -342,7 +342,7 @@ def load(call: Call, argv: list[bytes]) -> Reply:
     server = call.server
     path = server.config.text("aclfile")
     if not path:
-        raise _NO_FILE
+        raise CommandError(_NO_FILE)
     try:
         server.users.load_file(server.host.read_acl_file(), path)
     except OSError as error:
@@ -370,12 +370,12 @@ def save(call: Call, argv: list[bytes]) -> Reply:
     """
     server = call.server
     if not server.config.text("aclfile"):
-        raise _NO_FILE
+        raise CommandError(_NO_FILE)
     try:
         server.host.write_acl_file(b"".join(b"user %b\n" % line for line in server.users.describe()))
     except OSError as error:
         server.host.log.warning(f"Writing ACL file for ACL SAVE: {error.strerror or error}")
-        raise _NOT_SAVED from None
+        raise CommandError(_NOT_SAVED) from None
     return OK
 
 

@@ -9,7 +9,7 @@ from pyredis_cluster.protocol.numbers import integer
 
 INT32_MIN, INT32_MAX = -(2**31), 2**31 - 1
 
-NO_SUCH_DATABASE = CommandError("ERR DB index is out of range")
+NO_SUCH_DATABASE = "ERR DB index is out of range"
 _INDEX_OUT_OF_BOUNDS = out_of_bounds(INT32_MIN, INT32_MAX)
 
 
@@ -20,7 +20,7 @@ def database_index(text: bytes) -> int:
     """
     index = integer(text)
     if not INT32_MIN <= index <= INT32_MAX:
-        raise _INDEX_OUT_OF_BOUNDS
+        raise CommandError(_INDEX_OUT_OF_BOUNDS)
     return index
 
 
@@ -28,5 +28,5 @@ def database_at(keyspace: Keyspace, index: int) -> Database:
     """The database with the number `index`. Raises NO_SUCH_DATABASE."""
     databases = keyspace.databases
     if not 0 <= index < len(databases):
-        raise NO_SUCH_DATABASE
+        raise CommandError(NO_SUCH_DATABASE)
     return databases[index]

@@ -8,7 +8,7 @@ from pyredis_cluster.config.events import NOTIFY_EXPIRED, NOTIFY_GENERIC
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.wrappers import reworded
 from pyredis_cluster.keyspace.lazy_free import deletion
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR, invalid_expire_time
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, invalid_expire_time
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer
 
 DeleteOverdue = Callable[[Call, bytes], None]
@@ -57,10 +57,10 @@ def parse_options(
     while index <= last:
         flag, excluded = options.get(argv[index].lower(), (0, 0))
         if not flag or flags & excluded:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         if flag & TIMES:
             if index == last:
-                raise SYNTAX_ERROR
+                raise CommandError(SYNTAX_ERROR)
             index += 1
             time = argv[index]
         flags |= flag

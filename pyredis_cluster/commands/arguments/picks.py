@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.protocol.errors import OUT_OF_RANGE, out_of_bounds
+from pyredis_cluster.protocol.errors import OUT_OF_RANGE, CommandError, out_of_bounds
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer
 
 _COUNT_OUT_OF_RANGE = out_of_bounds(-INT64_MAX, INT64_MAX)
@@ -16,7 +16,7 @@ def pick_count(text: bytes) -> int:
     """Parse the argument `count`. Raises NOT_AN_INTEGER, and errors for a count out of range."""
     count = integer(text)
     if count < -INT64_MAX:
-        raise _COUNT_OUT_OF_RANGE
+        raise CommandError(_COUNT_OUT_OF_RANGE)
     return count
 
 
@@ -28,5 +28,5 @@ def repeated_count(call: Call, count: int) -> int:
     """
     if -count > _MAX_REPEATED_PICKS:
         call.session.connection.expect_output(-count * _LEAST_ELEMENT_BYTES)
-        raise OUT_OF_RANGE
+        raise CommandError(OUT_OF_RANGE)
     return -count

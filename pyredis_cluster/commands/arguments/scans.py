@@ -12,7 +12,7 @@ from pyredis_cluster.protocol.glob import Matcher, compile_glob
 from pyredis_cluster.protocol.numbers import integer, integer_or_none
 from pyredis_cluster.protocol.reply import Reply
 
-INVALID_CURSOR = CommandError("ERR invalid cursor")
+INVALID_CURSOR = "ERR invalid cursor"
 _DEFAULT_COUNT = 10
 _CURSOR = re.compile(rb"(?:([+-]?)([0-9]+))?(?:\0.*)?", re.DOTALL)
 _UINT64 = 1 << 64
@@ -32,11 +32,11 @@ def scan_cursor(text: bytes) -> int:
         return int(text)
     spelled = _CURSOR.fullmatch(text)
     if spelled is None:
-        raise INVALID_CURSOR
+        raise CommandError(INVALID_CURSOR)
     sign, digits = spelled.groups()
     number = int((digits or b"0")[:64])
     if number >= _UINT64:
-        raise INVALID_CURSOR
+        raise CommandError(INVALID_CURSOR)
     return -number % _UINT64 if sign == b"-" else number
 
 
@@ -54,18 +54,18 @@ def scan_options(
     for place in range(0, len(options), 2):
         name = options[place].lower()
         if place + 1 == len(options):
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         argument = options[place + 1]
         if name == b"count":
             count = integer(argument)
             if count < 1:
-                raise SYNTAX_ERROR
+                raise CommandError(SYNTAX_ERROR)
         elif name == b"match":
             matches = None if argument == b"*" else compile_glob(argument)
         elif name == b"type" and takes_type:
             type_name = argument.lower()
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     return count, matches, type_name
 
 
@@ -103,7 +103,7 @@ def with_strict_cursor(handler: Handler, cursor_at: int = 2) -> Handler:
         cursor = argv[cursor_at].lstrip()
         number = integer_or_none(argv[cursor_at])
         if not cursor or (number is not None and number < 0):
-            raise INVALID_CURSOR
+            raise CommandError(INVALID_CURSOR)
         return handler(call, [*argv[:cursor_at], cursor, *argv[cursor_at + 1 :]])
 
     return run
@@ -127,7 +127,7 @@ def refusing(handler: Handler, flag: bytes, cursor_at: int = 2) -> Handler:
         try:
             return handler(call, argv)
         except CommandError as error:
-            if error is SYNTAX_ERROR and (at := next(_places(flag, argv, cursor_at), None)):
+            if str(error) == SYNTAX_ERROR and (at := next(_places(flag, argv, cursor_at), None)):
                 # Parse the options before `flag` first, so that an error in them takes precedence.
                 scan_options(argv[cursor_at + 1 : at], takes_type=cursor_at == 1)
                 raise _misplaced(flag) from None

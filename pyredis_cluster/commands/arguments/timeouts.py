@@ -7,10 +7,10 @@ from math import ceil
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer
 
-_NOT_A_FLOAT = CommandError("ERR timeout is not a float or out of range")
-_NOT_AN_INTEGER = CommandError("ERR timeout is not an integer or out of range")
-_NEGATIVE = CommandError("ERR timeout is negative")
-_OUT_OF_RANGE = CommandError("ERR timeout is out of range")
+_NOT_A_FLOAT = "ERR timeout is not a float or out of range"
+_NOT_AN_INTEGER = "ERR timeout is not an integer or out of range"
+_NEGATIVE = "ERR timeout is negative"
+_OUT_OF_RANGE = "ERR timeout is out of range"
 
 
 def parse_seconds(text: bytes, now_ms: int) -> int:
@@ -25,15 +25,15 @@ def parse_seconds(text: bytes, now_ms: int) -> int:
 
     seconds = long_double(text, _NOT_A_FLOAT)
     if isinstance(seconds, float):
-        raise _OUT_OF_RANGE if seconds > 0 else _NEGATIVE
+        raise CommandError(_OUT_OF_RANGE if seconds > 0 else _NEGATIVE)
     exact = seconds * 1000
     # Redis multiplies with a precision of 64 bits, which turns a product just above an integer into that
     # integer. So do not round such a product up.
     milliseconds = ceil(exact - abs(exact) / 2**63)
     if milliseconds < 0:
-        raise _NEGATIVE
+        raise CommandError(_NEGATIVE)
     if milliseconds > INT64_MAX - now_ms:
-        raise _OUT_OF_RANGE
+        raise CommandError(_OUT_OF_RANGE)
     return milliseconds
 
 
@@ -45,7 +45,7 @@ def parse_milliseconds(text: bytes, now_ms: int) -> int:
     """
     milliseconds = integer(text, _NOT_AN_INTEGER)
     if milliseconds < 0:
-        raise _NEGATIVE
+        raise CommandError(_NEGATIVE)
     if milliseconds > INT64_MAX - now_ms:
-        raise _OUT_OF_RANGE
+        raise CommandError(_OUT_OF_RANGE)
     return milliseconds

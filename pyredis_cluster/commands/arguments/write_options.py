@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from pyredis_cluster.commands.arguments.expiry import PXAT, TIMES
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 
 # These flags use the bits after the ones defined in `expire_options`.
 FNX, FXX, IFEQ, IFNE, IFDEQ, IFDNE = (PXAT << shift for shift in range(1, 7))
@@ -35,10 +35,10 @@ class Options:
         while at < stop:
             flag, excluded = known.get(argv[at].lower(), (0, 0))
             if not flag or options.flags & excluded:
-                raise SYNTAX_ERROR
+                raise CommandError(SYNTAX_ERROR)
             at = options.add(flag, at)
         if at > stop:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         return options
 
     def add(self, flag: int, at: int) -> int:

@@ -22,10 +22,10 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, wrong_ar
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import Reply
 
-_CURSOR_OVERFLOW = CommandError("ERR insert index overflow")
-_BAD_SIZE = CommandError("ERR invalid size")
-_SIZE_NOT_POSITIVE = CommandError("ERR size must be positive")
-_BAD_COUNT = CommandError("ERR invalid COUNT")
+_CURSOR_OVERFLOW = "ERR insert index overflow"
+_BAD_SIZE = "ERR invalid size"
+_SIZE_NOT_POSITIVE = "ERR size must be positive"
+_BAD_COUNT = "ERR invalid COUNT"
 
 
 @arrays.command(
@@ -45,7 +45,7 @@ def arinsert(call: Call, argv: list[bytes]) -> Reply:
     """
     value, elements = array_to_write(call, argv[1]), argv[2:]
     if value.cursor + len(elements) - 1 > MAX_INDEX:
-        raise _CURSOR_OVERFLOW
+        raise CommandError(_CURSOR_OVERFLOW)
     for index, element in enumerate(elements, value.cursor):
         value.set(index, element, call.keyspace.limits)
     value.cursor += len(elements)
@@ -72,7 +72,7 @@ def arring(call: Call, argv: list[bytes]) -> Reply:
     """
     size = integer(argv[2], _BAD_SIZE)
     if size <= 0:
-        raise _SIZE_NOT_POSITIVE
+        raise CommandError(_SIZE_NOT_POSITIVE)
     value, limits = array_to_write(call, argv[1]), call.keyspace.limits
     span = value.span
     if size < span or 0 < value.cursor < span < size:
@@ -151,7 +151,7 @@ def arlastitems(call: Call, argv: list[bytes]) -> Reply:
     if len(argv) > 4:
         raise wrong_arity("arlastitems")
     if argv[3:] and argv[3].lower() != b"rev":
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     value = call.db.read(argv[1], Array)
     if value is None:
         return []

@@ -24,9 +24,9 @@ UPDATED_KEY: Final = KeyRange(1, flags=RW | UPDATE)
 _SHRUNK_KEY = KeyRange(1, flags=RW | DELETE)
 
 _MOST_IN_RANGE = 1_000_000
-_BAD_INDEX = CommandError("ERR invalid array index")
-_INDEX_OVERFLOW = CommandError("ERR array index overflow")
-_RANGE_TOO_LONG = CommandError(f"ERR range exceeds maximum of {_MOST_IN_RANGE} items")
+_BAD_INDEX = "ERR invalid array index"
+_INDEX_OVERFLOW = "ERR array index overflow"
+_RANGE_TOO_LONG = f"ERR range exceeds maximum of {_MOST_IN_RANGE} items"
 _LENIENT_INDEX = re.compile(rb"\s*(?:\+?0*([0-9]{1,20})|-0+)")
 
 
@@ -36,7 +36,7 @@ def parse_index(text: bytes, most: int = MAX_INDEX) -> int:
     if index is None and (match := _LENIENT_INDEX.fullmatch(text)):
         index = int(match[1] or 0)
     if index is None or not 0 <= index <= most:
-        raise _BAD_INDEX
+        raise CommandError(_BAD_INDEX)
     return index
 
 
@@ -71,7 +71,7 @@ def arset(call: Call, argv: list[bytes]) -> Reply:
     """
     first = parse_index(argv[2])
     if first + len(argv) - 4 > MAX_INDEX:
-        raise _INDEX_OVERFLOW
+        raise CommandError(_INDEX_OVERFLOW)
     return _set(call, argv[1], list(enumerate(argv[3:], first)), b"arset")
 
 
@@ -160,7 +160,7 @@ def argetrange(call: Call, argv: list[bytes]) -> Reply:
     first, last = parse_index(argv[2]), parse_index(argv[3])
     elements = _elements(call, argv[1])
     if abs(last - first) >= _MOST_IN_RANGE:
-        raise _RANGE_TOO_LONG
+        raise CommandError(_RANGE_TOO_LONG)
     step = 1 if first <= last else -1
     return list(map(elements.get, range(first, last + step, step)))
 
@@ -270,10 +270,10 @@ def arinfo(call: Call, argv: list[bytes]) -> Reply:
     A map of numbers. Raises an error if there is no array.
     """
     if [word.lower() for word in argv[2:]] not in ([], [b"full"]):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     value = call.db.read(argv[1], Array)
     if value is None:
-        raise NO_SUCH_KEY
+        raise CommandError(NO_SUCH_KEY)
     layout = value.layout
     facts: dict[str, Reply] = {
         "count": len(value),

@@ -12,9 +12,9 @@ from pyredis_cluster.protocol.errors import CommandError
 
 _MOST_BYTES = 2048
 _MOST_REPEATS = 255
-_EMPTY = CommandError("ERR regular expression is empty")
-_TOO_LONG = CommandError(f"ERR regular expression is too long, maximum is {_MOST_BYTES} bytes")
-_BACKREFERENCE = CommandError("ERR regular expression backreferences are not supported")
+_EMPTY = "ERR regular expression is empty"
+_TOO_LONG = f"ERR regular expression is too long, maximum is {_MOST_BYTES} bytes"
+_BACKREFERENCE = "ERR regular expression backreferences are not supported"
 
 _TOKEN = re.compile(
     rb"""\\Q(?P<quoted>.*?)(?:\\E|\Z)
@@ -61,9 +61,9 @@ def _invalid(reason: str) -> CommandError:
 def compile_expression(pattern: bytes, nocase: bool) -> re.Pattern[bytes]:
     """Compile a pattern. Raises CommandError with Redis's text if it is invalid."""
     if not pattern:
-        raise _EMPTY
+        raise CommandError(_EMPTY)
     if len(pattern) > _MOST_BYTES:
-        raise _TOO_LONG
+        raise CommandError(_TOO_LONG)
     try:
         text = _group(_TOKEN.finditer(pattern), is_nested=False)
         return re.compile(text, re.DOTALL | (re.IGNORECASE if nocase else 0))
@@ -122,7 +122,7 @@ def _atom(token: re.Match[bytes]) -> bytes:
     if text.startswith(b"(?"):
         raise _invalid("Invalid regexp")
     if text[1:].isdigit():
-        raise _BACKREFERENCE
+        raise CommandError(_BACKREFERENCE)
     return _SPECIAL.get(text) or b"\\x%02x" % text[-1]
 
 

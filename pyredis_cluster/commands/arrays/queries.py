@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial, reduce
 from itertools import islice
@@ -20,10 +21,10 @@ from pyredis_cluster.protocol.numbers import INT64_MAX, INT64_MIN, integer
 from pyredis_cluster.protocol.reply import Reply
 
 _MOST_PREDICATES = 250
-_LIMIT_NOT_POSITIVE = CommandError("ERR LIMIT must be positive")
-_TOO_MANY_PREDICATES = CommandError(f"ERR too many predicates, maximum is {_MOST_PREDICATES}")
-_UNKNOWN_OPERATION = CommandError("ERR unknown operation")
-_MATCH_WITHOUT_VALUE = CommandError("ERR MATCH requires a value argument")
+_LIMIT_NOT_POSITIVE = "ERR LIMIT must be positive"
+_TOO_MANY_PREDICATES = f"ERR too many predicates, maximum is {_MOST_PREDICATES}"
+_UNKNOWN_OPERATION = "ERR unknown operation"
+_MATCH_WITHOUT_VALUE = "ERR MATCH requires a value argument"
 _COMPLEXITY = (
     "O(P) where P is visited positions in touched slices (dense scanned slots + sparse entries), with "
     "worst-case O(|end-start|+1) and typical case close to O(N), where N is the number of existing elements "
@@ -34,7 +35,7 @@ _COMPLEXITY = (
 def _limit(text: bytes) -> int:
     limit = integer(text)
     if limit <= 0:
-        raise _LIMIT_NOT_POSITIVE
+        raise CommandError(_LIMIT_NOT_POSITIVE)
     return limit
 
 
@@ -65,7 +66,7 @@ def arscan(call: Call, argv: list[bytes]) -> Reply:
     if len(argv) not in (4, 6):
         raise wrong_arity("arscan")
     if argv[4:] and argv[4].lower() != b"limit":
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     limit = _limit(argv[5]) if argv[4:] else None
     return [[unsigned(index), each] for index, each in islice(_items(call, argv[1], first, last), limit)]
 
@@ -86,17 +87,17 @@ def _parse_search(options: list[bytes]) -> _Search:
         elif word in (b"withvalues", b"nocase"):
             search.flags.add(word)
         elif (argument := next(words, None)) is None:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         elif word == b"limit":
             search.limit = _limit(argument)
         elif word not in (b"exact", b"match", b"glob", b"re"):
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         elif len(search.predicates) == _MOST_PREDICATES:
-            raise _TOO_MANY_PREDICATES
+            raise CommandError(_TOO_MANY_PREDICATES)
         else:
             search.predicates.append((word, argument))
     if not search.predicates:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return search
 
 
@@ -146,10 +147,8 @@ def argrep(call: Call, argv: list[bytes]) -> Reply:
 def _numbers(elements: Iterable[bytes]) -> Iterator[tuple[LongDouble, bytes]]:
     """The elements that are numbers, each after its value."""
     for element in elements:
-        try:
+        with suppress(CommandError):
             yield long_double(element), element
-        except CommandError as error:
-            error.drop_frames()
 
 
 def _sum(elements: Iterable[bytes]) -> Reply:
@@ -209,10 +208,10 @@ def arop(call: Call, argv: list[bytes]) -> Reply:
     name = argv[4].lower()
     if name == b"match":
         if len(argv) != 6:
-            raise _MATCH_WITHOUT_VALUE
+            raise CommandError(_MATCH_WITHOUT_VALUE)
         return sum(element == argv[5] for _, element in _items(call, argv[1], first, last))
     if name not in _OPERATIONS:
-        raise _UNKNOWN_OPERATION
+        raise CommandError(_UNKNOWN_OPERATION)
     if len(argv) != 5:
         raise wrong_arity("arop")
     return _OPERATIONS[name](element for _, element in _items(call, argv[1], first, last))

@@ -24,11 +24,9 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import Reply
 
-_BAD_TYPE = CommandError(
-    "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
-)
-_BAD_OVERFLOW = CommandError("ERR Invalid OVERFLOW type specified")
-_ONLY_GET = CommandError("ERR BITFIELD_RO only supports the GET subcommand")
+_BAD_TYPE = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
+_BAD_OVERFLOW = "ERR Invalid OVERFLOW type specified"
+_ONLY_GET = "ERR BITFIELD_RO only supports the GET subcommand"
 
 _MOST_BITS = {b"i": 64, b"u": 63}
 _ARGUMENT_COUNTS = {b"get": 2, b"set": 3, b"incrby": 3, b"overflow": 1}
@@ -51,8 +49,7 @@ def _key_flags(argv: list[bytes]) -> KeyFlag:
     """The key flags of a BITFIELD request: read-only unless it has SET, INCRBY or an invalid subcommand."""
     try:
         is_reading = all(name in (b"get", b"overflow") for name, _ in _split(argv))
-    except CommandError as error:
-        error.drop_frames()
+    except CommandError:
         is_reading = False
     return RO | ACCESS if is_reading else RW | ACCESS | UPDATE
 
@@ -67,7 +64,7 @@ def _split(argv: list[bytes]) -> Iterator[tuple[bytes, list[bytes]]]:
         name = argv[at].lower()
         stop = at + 1 + _ARGUMENT_COUNTS.get(name, len(argv))
         if stop > len(argv):
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         yield name, argv[at + 1 : stop]
         at = stop
 
@@ -154,7 +151,7 @@ def bitfield_ro(call: Call, argv: list[bytes]) -> Reply:
     """
     operations = _parse(call, argv)
     if any(each.name != b"get" for each in operations):
-        raise _ONLY_GET
+        raise CommandError(_ONLY_GET)
     return _read(call, argv[1], operations)
 
 
@@ -171,7 +168,7 @@ def _parse(call: Call, argv: list[bytes]) -> list[_Operation]:
         if name == b"overflow":
             overflow = words[0].lower()
             if overflow not in _OVERFLOWS:
-                raise _BAD_OVERFLOW
+                raise CommandError(_BAD_OVERFLOW)
             continue
         sign, width = words[0][:1], _width(words[0])
         offset = _offset(call, words[1], width)
@@ -184,7 +181,7 @@ def _width(text: bytes) -> int:
     """The width in bits of a type such as `i16` or `u8`."""
     width = integer(text[1:].partition(b"\0")[0], _BAD_TYPE)
     if not 1 <= width <= _MOST_BITS.get(text[:1], 0):
-        raise _BAD_TYPE
+        raise CommandError(_BAD_TYPE)
     return width
 
 
@@ -200,7 +197,7 @@ def _offset(call: Call, text: bytes, width: int) -> int:
     else:
         offset = integer(text, BAD_OFFSET)
     if offset < 0 or (offset >> 3 >= call.server.max_bulk_bytes and not call.session.obeys):
-        raise BAD_OFFSET
+        raise CommandError(BAD_OFFSET)
     return offset
 
 

@@ -27,10 +27,10 @@ from pyredis_cluster.protocol.reply import Reply
 
 bitmaps = Group("bitmap", Category.BITMAP)
 
-BAD_OFFSET = CommandError("ERR bit offset is not an integer or out of range")
-_BAD_BIT = CommandError("ERR bit is not an integer or out of range")
-ZERO_OR_ONE = CommandError("ERR The bit argument must be 1 or 0.")
-_ONE_SOURCE = CommandError("ERR BITOP NOT must be called with a single source key.")
+BAD_OFFSET = "ERR bit offset is not an integer or out of range"
+_BAD_BIT = "ERR bit is not an integer or out of range"
+ZERO_OR_ONE = "ERR The bit argument must be 1 or 0."
+_ONE_SOURCE = "ERR BITOP NOT must be called with a single source key."
 
 _OPERATIONS = frozenset((b"and", b"or", b"xor", b"not"))
 _UNIT = "[BYTE | BIT]@7.0.0"
@@ -41,7 +41,7 @@ def _bit_offset(call: Call, text: bytes) -> int:
     """Parse a bit offset. Raises BAD_OFFSET if it is invalid or beyond the maximum length of a string."""
     offset = integer(text, BAD_OFFSET)
     if offset < 0 or (offset >> 3 >= call.server.max_bulk_bytes and not call.session.obeys):
-        raise BAD_OFFSET
+        raise CommandError(BAD_OFFSET)
     return offset
 
 
@@ -87,7 +87,7 @@ def setbit(call: Call, argv: list[bytes]) -> Reply:
     _, key, text, wanted = argv
     offset = _bit_offset(call, text)
     if wanted != b"0" and wanted != b"1":
-        raise _BAD_BIT
+        raise CommandError(_BAD_BIT)
     data, has_grown = reach(call, key, offset, only_last=True)
     old = read_field(data, offset, 1, signed=False)
     if old != int(wanted) or has_grown:
@@ -163,7 +163,7 @@ def bitcount(call: Call, argv: list[bytes]) -> Reply:
             return 0
         first, last = _bit_range(start, end, length, is_bits=len(argv) == 5 and counts_bits(argv[4]))
     else:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if first > last:
         return 0
     if len(value.data) >= COUNTED_BYTES and type(value.data) is not CountedBits:
@@ -191,12 +191,12 @@ def bitpos(call: Call, argv: list[bytes]) -> Reply:
     """
     bit = integer(argv[2])
     if bit not in (0, 1):
-        raise ZERO_OR_ONE
+        raise CommandError(ZERO_OR_ONE)
     value = call.db.read(argv[1], String)
     if value is None:
         return -1 if bit else 0
     if len(argv) > 6:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     length = 8 * len(value.data)
     start = integer(argv[3]) if len(argv) > 3 else 0
     is_bits = len(argv) == 6 and counts_bits(argv[5])
@@ -211,7 +211,7 @@ def bitpos(call: Call, argv: list[bytes]) -> Reply:
 def counts_bits(unit: bytes) -> bool:
     unit = unit.lower()
     if unit not in (b"bit", b"byte"):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return unit == b"bit"
 
 
@@ -244,9 +244,9 @@ def bitop(call: Call, argv: list[bytes]) -> Reply:
     """
     operation = argv[1].lower()
     if operation not in _OPERATIONS:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if operation == b"not" and len(argv) != 4:
-        raise _ONE_SOURCE
+        raise CommandError(_ONE_SOURCE)
     return store_combined(call, operation, argv)
 
 
@@ -271,7 +271,7 @@ def _without_unit(count: int) -> Callable[[Handler], Handler]:
                 return handler(call, argv)
             reply = handler(call, argv[:count])
             if call.db.peek(argv[1]) is not None:
-                raise SYNTAX_ERROR
+                raise CommandError(SYNTAX_ERROR)
             return reply
 
         return run
@@ -288,7 +288,7 @@ bitmaps.before("7.2.0", "BITOP", syntax="operation destkey key [key ...]")
 def _checked_bitcount(handler: Handler, call: Call, argv: list[bytes]) -> Reply:
     """Wrap BITCOUNT: an invalid range is an error even if the key does not exist, as in Redis 7.4."""
     if len(argv) not in (2, 4, 5):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     for position in argv[2:4]:
         integer(position)
     if len(argv) == 5:
@@ -300,9 +300,9 @@ def _checked_bitcount(handler: Handler, call: Call, argv: list[bytes]) -> Reply:
 def _checked_bitpos(handler: Handler, call: Call, argv: list[bytes]) -> Reply:
     """Wrap BITPOS: an invalid range is an error even if the key does not exist, as in Redis 7.4."""
     if integer(argv[2]) not in (0, 1):
-        raise ZERO_OR_ONE
+        raise CommandError(ZERO_OR_ONE)
     if len(argv) > 6:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if len(argv) > 3:
         integer(argv[3])
     if len(argv) == 6:
@@ -328,7 +328,7 @@ def bitcount_with_optional_end(call: Call, argv: list[bytes]) -> Reply:
     Without `end`, counts to the end of the string. An invalid range is an error even if there is no key.
     """
     if len(argv) > 5:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if len(argv) == 3:
         argv = [*argv, b"%d" % INT64_MAX]
     if len(argv) > 2:

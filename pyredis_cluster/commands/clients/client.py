@@ -24,7 +24,7 @@ clients = Group("connection")
 CONNECTION = Category.CONNECTION
 """The ACL category of the subcommands of CLIENT. The parent command CLIENT itself has none."""
 
-_NOT_IMPORTING = CommandError("ERR Server is not in import mode")
+_NOT_IMPORTING = "ERR Server is not in import mode"
 
 clients.container("CLIENT", since="2.4.0", summary="A container for commands about client connections.")
 
@@ -152,7 +152,7 @@ def client_reply(call: Call, argv: list[bytes]) -> Reply:
         if not session.reply_off:
             session.set_reply_mode(off=False, skip_next=True)
     else:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return NO_REPLY
 
 
@@ -199,7 +199,7 @@ def client_no_touch(call: Call, argv: list[bytes]) -> Reply:
 def _on_or_off(word: bytes) -> bool:
     mode = word.upper()
     if mode not in (b"ON", b"OFF"):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return mode == b"ON"
 
 
@@ -250,9 +250,9 @@ def client_import_source(call: Call, argv: list[bytes]) -> Reply:
     """
     mode = argv[2].upper()
     if mode != b"OFF" and not call.server.config.flag("import-mode"):
-        raise _NOT_IMPORTING
+        raise CommandError(_NOT_IMPORTING)
     if mode not in (b"ON", b"OFF"):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     call.session.set_gate(GATE_IMPORT_SOURCE, mode == b"ON")
     return OK
 

@@ -33,18 +33,18 @@ connection = Group("connection", Category.CONNECTION)
 
 RESET = Status(b"RESET")
 
-_BAD_VERSION = CommandError("ERR Protocol version is not an integer or out of range")
-_UNKNOWN_VERSION = CommandError("NOPROTO unsupported protocol version")
-_NO_PASSWORD = CommandError(
+_BAD_VERSION = "ERR Protocol version is not an integer or out of range"
+_UNKNOWN_VERSION = "NOPROTO unsupported protocol version"
+_NO_PASSWORD = (
     "ERR AUTH <password> called without any password configured for the default user. "
     "Are you sure your configuration is correct?"
 )
-_HELLO_WITHOUT_AUTH = CommandError(
+_HELLO_WITHOUT_AUTH = (
     "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH "
     "<user> <pass> option can be used to authenticate the client and select the RESP protocol version at "
     "the same time"
 )
-_BAD_NAME = CommandError("ERR Client names cannot contain spaces, newlines or special characters.")
+_BAD_NAME = "ERR Client names cannot contain spaces, newlines or special characters."
 
 
 INTERNAL_USER: Final = b"internal connection"
@@ -66,10 +66,10 @@ def auth(call: Call, argv: list[bytes]) -> Reply:
     WRONGPASS, and an error if only a password is given but the user `default` has none.
     """
     if len(argv) > 3:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     authentication = call.server.authentication
     if len(argv) == 2 and not authentication.default_user.needs_password:
-        raise _NO_PASSWORD
+        raise CommandError(_NO_PASSWORD)
     user = argv[1] if len(argv) == 3 else DEFAULT_USER
     authentication.log_in(call.session, user, argv[-1])
     return OK
@@ -94,12 +94,12 @@ def hello(call: Call, argv: list[bytes]) -> Reply:
     session = call.session
     version = integer(argv[1], _BAD_VERSION) if len(argv) > 1 else session.resp
     if version not in (2, 3):
-        raise _UNKNOWN_VERSION
+        raise CommandError(_UNKNOWN_VERSION)
     user, password, name = _hello_options(argv)
     if user is not None and password is not None:
         call.server.authentication.log_in(session, user, password)
     if not session.is_authenticated:
-        raise _HELLO_WITHOUT_AUTH
+        raise CommandError(_HELLO_WITHOUT_AUTH)
     if name is not None:
         session.name = name
     session.resp = version
@@ -140,7 +140,7 @@ def _hello_options(argv: list[bytes]) -> tuple[bytes | None, bytes | None, bytes
 def client_name(name: bytes) -> bytes:
     """Returns `name` if it is a valid name for a client. Raises CommandError otherwise."""
     if not is_plain_word(name):
-        raise _BAD_NAME
+        raise CommandError(_BAD_NAME)
     return name
 
 

@@ -25,14 +25,14 @@ KILL_FILTERS = (
     "[USER username] | [ADDR addr~ip:port] | [LADDR laddr~ip:port@6.2.0] | [SKIPME skipme=<YES | NO>]"
 )
 
-_BAD_ID = CommandError("ERR Invalid client ID")
-_ID_NOT_POSITIVE = CommandError("ERR client-id should be greater than 0")
-_NO_SUCH_CLIENT = CommandError("ERR No such client")
-_BAD_UNBLOCK_REASON = CommandError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
-_BAD_PAUSE_MODE = CommandError("ERR CLIENT PAUSE mode must be WRITE or ALL")
+_BAD_ID = "ERR Invalid client ID"
+_ID_NOT_POSITIVE = "ERR client-id should be greater than 0"
+_NO_SUCH_CLIENT = "ERR No such client"
+_BAD_UNBLOCK_REASON = "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"
+_BAD_PAUSE_MODE = "ERR CLIENT PAUSE mode must be WRITE or ALL"
 
-_BAD_AGE = CommandError("ERR maxage is not an integer or out of range")
-_AGE_NOT_POSITIVE = CommandError("ERR maxage should be greater than 0")
+_BAD_AGE = "ERR maxage is not an integer or out of range"
+_AGE_NOT_POSITIVE = "ERR maxage should be greater than 0"
 _FILTERS = f"{KILL_FILTERS} | [MAXAGE maxage:integer@7.4.0,valkey-8.0.0]"
 
 
@@ -70,7 +70,7 @@ def client_list(call: Call, argv: list[bytes]) -> Reply:
         ids = [integer(word, _BAD_ID) for word in argv[3:]]
         chosen = [sessions[number] for number in ids if number in sessions]
     elif len(argv) != 2:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return Verbatim(b"".join([client_line(session) + b"\n" for session in chosen]))
 
 
@@ -144,7 +144,7 @@ def kill_clients(call: Call, argv: list[bytes], filter_of: _FilterOf) -> Reply:
     if len(argv) > 3:
         return len(chosen)
     if not chosen:
-        raise _NO_SUCH_CLIENT
+        raise CommandError(_NO_SUCH_CLIENT)
     return OK
 
 
@@ -167,7 +167,7 @@ def client_kill_of_6_2(call: Call, argv: list[bytes]) -> Reply:
     error.
     """
     if len(argv) == 2:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     for name, value in zip(argv[2::2], argv[3::2], strict=False):
         if name.lower() == b"id" and integer(value) <= 0:
             return 0
@@ -184,11 +184,11 @@ def _parse_filters(call: Call, argv: list[bytes], filter_of: _FilterOf) -> tuple
     for index in range(2, len(argv), 2):
         option = argv[index].upper()
         if index + 1 == len(argv):
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         value = argv[index + 1]
         if option == b"SKIPME":
             if value.upper() not in (b"YES", b"NO"):
-                raise SYNTAX_ERROR
+                raise CommandError(SYNTAX_ERROR)
             skips_me = value.upper() == b"YES"
         else:
             filters[option] = filter_of(call, option, value)
@@ -213,7 +213,7 @@ def kill_filter(call: Call, option: bytes, value: bytes) -> ClientFilter:
         if user is None:
             raise CommandError(b"ERR No such user '%b'" % value.partition(b"\0")[0])
         return lambda session: session.user is user
-    raise SYNTAX_ERROR
+    raise CommandError(SYNTAX_ERROR)
 
 
 def _address_filter(address: bytes) -> ClientFilter:
@@ -240,7 +240,7 @@ def client_unblock(call: Call, argv: list[bytes]) -> Reply:
         raise subcommand_syntax(argv)
     reason = argv[3].upper() if len(argv) == 4 else b"TIMEOUT"
     if reason not in (b"TIMEOUT", b"ERROR"):
-        raise _BAD_UNBLOCK_REASON
+        raise CommandError(_BAD_UNBLOCK_REASON)
     session = call.server.sessions.get(integer(argv[2]))
     if session is None:
         return 0
@@ -267,7 +267,7 @@ def client_pause(call: Call, argv: list[bytes]) -> Reply:
         raise subcommand_syntax(argv)
     mode = argv[3].upper() if len(argv) == 4 else b"ALL"
     if mode not in (b"WRITE", b"ALL"):
-        raise _BAD_PAUSE_MODE
+        raise CommandError(_BAD_PAUSE_MODE)
     duration_ms = parse_milliseconds(argv[2], call.now_ms)
     if call.server.slot_migrations is not None:
         call.server.slot_migrations.interrupt("client pause requested")
@@ -310,6 +310,6 @@ def _filter_or_age(call: Call, option: bytes, value: bytes) -> ClientFilter:
         return kill_filter(call, option, value)
     age_s = integer(value, _BAD_AGE)
     if age_s <= 0:
-        raise _AGE_NOT_POSITIVE
+        raise CommandError(_AGE_NOT_POSITIVE)
     now_s = call.server.now_ms // 1000
     return lambda session: now_s - session.created_ms // 1000 >= age_s

@@ -17,7 +17,7 @@ MakeFilter = Callable[[Call, bytes, bytes], ClientFilter]
 """Makes a client filter from its upper-case name and its value. The caller negates `NOT-` filters."""
 
 _NOT = b"NOT-"
-_ID_NOT_POSITIVE = CommandError("ERR client-id should be greater than 0")
+_ID_NOT_POSITIVE = "ERR client-id should be greater than 0"
 
 
 def chosen_clients(
@@ -34,14 +34,14 @@ def chosen_clients(
     while rest:
         name = rest.pop().upper()
         if name not in makers:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         if name.removeprefix(_NOT) == b"ID":
             ids.setdefault(name, set()).update(_take_ids(rest))
             filters[name] = _has_id_in(ids[name])
         elif rest:
             filters[name] = makers[name](call, name, rest.pop())
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     return [
         session
         for session in call.server.sessions.values()
@@ -54,7 +54,7 @@ def _take_ids(rest: list[bytes]) -> set[int]:
     ids = set()
     while rest and (number := integer_or_none(rest[-1])) is not None:
         if number < 1:
-            raise _ID_NOT_POSITIVE
+            raise CommandError(_ID_NOT_POSITIVE)
         ids.add(number)
         rest.pop()
     return ids
@@ -76,14 +76,14 @@ def _as_in_redis(call: Call, name: bytes, value: bytes) -> ClientFilter:
 
 def _skip_me(call: Call, name: bytes, value: bytes) -> ClientFilter:
     if value.lower() not in (b"yes", b"no"):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     skipped = call.session if value.lower() == b"yes" else None
     return lambda session: session is not skipped
 
 
 def _seconds_since(time_ms_of: Callable[[Session], int]) -> MakeFilter:
     def make(call: Call, name: bytes, value: bytes) -> ClientFilter:
-        least_s = integer(value, CommandError(b"ERR %b is not an integer or out of range" % name.lower()))
+        least_s = integer(value, f"ERR {name.lower().decode()} is not an integer or out of range")
         if least_s <= 0:
             raise CommandError(b"ERR %b should be greater than 0" % name.lower())
         return lambda session: call.server.now_ms // 1000 - time_ms_of(session) // 1000 >= least_s
@@ -116,7 +116,7 @@ def _ip(session: Session) -> bytes:
 
 
 def _database(call: Call, name: bytes, value: bytes) -> ClientFilter:
-    not_a_number = CommandError(b"ERR %b is not an integer or out of range" % name)
+    not_a_number = f"ERR {name.decode()} is not an integer or out of range"
     index = integer_between(value, INT32_MIN, INT32_MAX, not_a_number)
     count = len(call.keyspace.databases)
     if not 0 <= index < count:

@@ -20,8 +20,8 @@ from pyredis_cluster.protocol.reply import OK, Replies, Reply, Status, encode
 maintenance = Additions("connection", Category.CONNECTION)
 
 _ALL_VERSIONS = "6.2.0"
-_NEEDS_RESP3 = CommandError("ERR maintenance notifications need RESP3, see HELLO")
-_BAD_ENDPOINT_TYPE = CommandError(f"ERR moving-endpoint-type is one of {b', '.join(ENDPOINT_TYPES).decode()}")
+_NEEDS_RESP3 = "ERR maintenance notifications need RESP3, see HELLO"
+_BAD_ENDPOINT_TYPE = f"ERR moving-endpoint-type is one of {b', '.join(ENDPOINT_TYPES).decode()}"
 _HELP = (
     Status(b"MAINT_NOTIFICATIONS (ON|OFF) [MOVING-ENDPOINT-TYPE <type>]"),
     Status(b"    Control notifications about maintenance for the current connection."),
@@ -48,9 +48,9 @@ def client_maint_notifications(call: Call, argv: list[bytes]) -> Reply:
         notifier.unsubscribe(session)
         return OK
     if switch != b"ON":
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if session.resp != 3:
-        raise _NEEDS_RESP3
+        raise CommandError(_NEEDS_RESP3)
     missed = notifier.subscribe(session, endpoint_type)
     if not session.is_running:
         return Replies([OK, *missed])
@@ -64,9 +64,9 @@ def _endpoint_type(options: list[bytes]) -> bytes:
     if not options:
         return NO_ENDPOINT
     if len(options) != 2 or options[0].upper() != b"MOVING-ENDPOINT-TYPE":
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if options[1].lower() not in ENDPOINT_TYPES:
-        raise _BAD_ENDPOINT_TYPE
+        raise CommandError(_BAD_ENDPOINT_TYPE)
     return options[1].lower()
 
 

@@ -15,29 +15,25 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import OK, Replies, Reply, SetReply
 
-_ONE_REDIRECTION = CommandError("ERR A client can only redirect to a single other client")
-_NO_SUCH_CLIENT = CommandError("ERR The client ID you want redirect to does not exist")
-_PREFIX_NEEDS_BCAST = CommandError("ERR PREFIX option requires BCAST mode to be enabled")
-_KEEPS_BCAST = CommandError(
+_ONE_REDIRECTION = "ERR A client can only redirect to a single other client"
+_NO_SUCH_CLIENT = "ERR The client ID you want redirect to does not exist"
+_PREFIX_NEEDS_BCAST = "ERR PREFIX option requires BCAST mode to be enabled"
+_KEEPS_BCAST = (
     "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling "
     "it with a different mode."
 )
-_OPT_WITH_BCAST = CommandError("ERR OPTIN and OPTOUT are not compatible with BCAST")
-_IN_AND_OUT = CommandError("ERR You can't specify both OPTIN mode and OPTOUT mode")
-_KEEPS_OPT = CommandError(
+_OPT_WITH_BCAST = "ERR OPTIN and OPTOUT are not compatible with BCAST"
+_IN_AND_OUT = "ERR You can't specify both OPTIN mode and OPTOUT mode"
+_KEEPS_OPT = (
     "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling "
     "it with a different mode."
 )
-_NOT_TRACKING = CommandError(
+_NOT_TRACKING = (
     "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode "
     "enabled"
 )
-_YES_NEEDS_OPTIN = CommandError(
-    "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
-)
-_NO_NEEDS_OPTOUT = CommandError(
-    "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."
-)
+_YES_NEEDS_OPTIN = "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
+_NO_NEEDS_OPTOUT = "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."
 
 
 @clients.command(
@@ -66,18 +62,18 @@ def client_tracking(call: Call, argv: list[bytes]) -> Reply:
             server.tracking.disable(session)
         return OK
     if mode != b"ON":
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if prefixes and not wanted.is_broadcast:
-        raise _PREFIX_NEEDS_BCAST
+        raise CommandError(_PREFIX_NEEDS_BCAST)
     before = session.tracking
     if before is not None and before.is_broadcast != wanted.is_broadcast:
-        raise _KEEPS_BCAST
+        raise CommandError(_KEEPS_BCAST)
     if wanted.is_broadcast and (wanted.opt_in or wanted.opt_out):
-        raise _OPT_WITH_BCAST
+        raise CommandError(_OPT_WITH_BCAST)
     if wanted.opt_in and wanted.opt_out:
-        raise _IN_AND_OUT
+        raise CommandError(_IN_AND_OUT)
     if before is not None and ((wanted.opt_in and before.opt_out) or (wanted.opt_out and before.opt_in)):
-        raise _KEEPS_OPT
+        raise CommandError(_KEEPS_OPT)
     error = _overlap(prefixes, before.prefixes if before is not None else {})
     if error is not None and not server.refusals.tracks_despite_overlap:
         raise error
@@ -107,12 +103,12 @@ def _parse_options(call: Call, argv: list[bytes]) -> tuple[ClientTracking, list[
                 prefixes.append(value)
                 continue
             if wanted.redirect:
-                raise _ONE_REDIRECTION
+                raise CommandError(_ONE_REDIRECTION)
             wanted.redirect = integer(value)
             if wanted.redirect not in call.server.sessions:
-                raise _NO_SUCH_CLIENT
+                raise CommandError(_NO_SUCH_CLIENT)
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     return wanted, prefixes
 
 
@@ -163,14 +159,14 @@ def client_caching(call: Call, argv: list[bytes]) -> Reply:
     """
     tracking = call.session.tracking
     if tracking is None:
-        raise _NOT_TRACKING
+        raise CommandError(_NOT_TRACKING)
     word = argv[2].upper()
     if word not in (b"YES", b"NO"):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if word == b"YES" and not tracking.opt_in:
-        raise _YES_NEEDS_OPTIN
+        raise CommandError(_YES_NEEDS_OPTIN)
     if word == b"NO" and not tracking.opt_out:
-        raise _NO_NEEDS_OPTOUT
+        raise CommandError(_NO_NEEDS_OPTOUT)
     tracking.caches_next = True
     return OK
 

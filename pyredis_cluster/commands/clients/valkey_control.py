@@ -18,7 +18,7 @@ from pyredis_cluster.execution.clients.line import client_line
 from pyredis_cluster.execution.declarations.command import Handler
 from pyredis_cluster.execution.declarations.group import Group
 from pyredis_cluster.execution.declarations.wrappers import around
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.reply import Reply, Verbatim
 
 clients = Group("connection")
@@ -61,7 +61,7 @@ def client_list(filters: Mapping[bytes, MakeFilter], call: Call, argv: list[byte
     A line of fields for each client that matches all filters. Raises an error for a wrong filter.
     """
     if len(argv) == 3:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     chosen = chosen_clients(call, argv[2:], filters, skips_me=False)
     return Verbatim(b"".join([client_line(session) + b"\n" for session in chosen]))
 

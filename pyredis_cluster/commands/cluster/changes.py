@@ -6,15 +6,20 @@ from pyredis_cluster.commands.cluster.container import as_text, cluster, cluster
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import ADMIN, NO_ASYNC_LOADING, NOSCRIPT, STALE
 from pyredis_cluster.execution.declarations.wrappers import reworded
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, subcommand_syntax, wrong_arity
+from pyredis_cluster.protocol.errors import (
+    SYNTAX_ERROR,
+    CommandError,
+    subcommand_syntax,
+    wrong_arity,
+)
 from pyredis_cluster.protocol.numbers import integer, integer_or_none
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.protocol.reply import OK, Reply, Status
 from pyredis_cluster.protocol.slot_ranges import slot_number
 
 _CHANGES = NO_ASYNC_LOADING | ADMIN | STALE
-SETSLOT_ON_REPLICA = CommandError("ERR Please use SETSLOT only with masters.")
-BAD_SETSLOT = CommandError("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
+SETSLOT_ON_REPLICA = "ERR Please use SETSLOT only with masters."
+BAD_SETSLOT = "ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP"
 
 
 @cluster.command(
@@ -249,7 +254,7 @@ def setslot(call: Call, argv: list[bytes]) -> Reply:
     """
     node = cluster_node(call)
     if node.is_replica:
-        raise SETSLOT_ON_REPLICA
+        raise CommandError(SETSLOT_ON_REPLICA)
     slot = slot_number(argv[2])
     match argv[3].lower(), [as_text(argument) for argument in argv[4:]]:
         case b"migrating", [node_id]:
@@ -261,7 +266,7 @@ def setslot(call: Call, argv: list[bytes]) -> Reply:
         case b"node", [node_id]:
             node.assign_slot(slot, node_id)
         case _:
-            raise BAD_SETSLOT
+            raise CommandError(BAD_SETSLOT)
     return OK
 
 
@@ -284,7 +289,7 @@ def failover(call: Call, argv: list[bytes]) -> Reply:
         raise subcommand_syntax(argv)
     option = argv[2].lower() if len(argv) == 3 else b""
     if option not in (b"", b"force", b"takeover") or (len(argv) == 3 and not option):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     node.fail_over(force=option == b"force", takeover=option == b"takeover")
     return OK
 
@@ -311,7 +316,7 @@ def reset(call: Call, argv: list[bytes]) -> Reply:
         raise subcommand_syntax(argv)
     mode = argv[2].lower() if len(argv) == 3 else b"soft"
     if mode not in (b"hard", b"soft"):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if not node.is_replica and call.keyspace.key_count():
         raise CommandError("ERR CLUSTER RESET can't be called with master nodes containing keys")
     node.reset(hard=mode == b"hard")

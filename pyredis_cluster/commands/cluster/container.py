@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.cluster import Cluster
 
 
-_DISABLED: Final = CommandError("ERR This instance has cluster support disabled")
+_DISABLED: Final = "ERR This instance has cluster support disabled"
 
 cluster = Group("cluster")
 cluster.container("CLUSTER", since="3.0.0", summary="A container for commands about the cluster.")
@@ -36,7 +36,7 @@ def cluster_node(call: Call) -> Cluster:
     """The cluster interface of this server. Raises CommandError if this server is not a cluster node."""
     node = call.server.cluster
     if node is None:
-        raise _DISABLED
+        raise CommandError(_DISABLED)
     return node
 
 

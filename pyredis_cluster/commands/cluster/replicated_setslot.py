@@ -15,7 +15,7 @@ from pyredis_cluster.protocol.reply import OK, Reply
 from pyredis_cluster.protocol.slot_ranges import slot_number
 
 _TIMEOUT_MS = 2000
-_NO_REPLICAS = CommandError("NOREPLICAS Not enough good replicas to write.")
+_NO_REPLICAS = "NOREPLICAS Not enough good replicas to write."
 
 cluster = Group("cluster")
 
@@ -37,7 +37,7 @@ def setslot(call: Call, argv: list[bytes]) -> Reply:
     """
     node, server = extended_node(call), call.server
     if node.is_replica and not call.session.obeys:
-        raise SETSLOT_ON_REPLICA
+        raise CommandError(SETSLOT_ON_REPLICA)
     change, options = _parse(argv)
     node.check_slot_change(change)
     timeout_ms = _timeout_ms(options, call.now_ms)
@@ -53,7 +53,7 @@ def setslot(call: Call, argv: list[bytes]) -> Reply:
         return apply()
     server.settle(call.db.index, argv)
     wish = Wish(server.write_offset_of(call.session), replicas, then=apply)
-    return server.waits.block(call.session, wish, timeout_ms, _NO_REPLICAS)
+    return server.waits.block(call.session, wish, timeout_ms, CommandError(_NO_REPLICAS))
 
 
 def _parse(argv: list[bytes]) -> tuple[SlotChange, list[bytes]]:
@@ -62,7 +62,7 @@ def _parse(argv: list[bytes]) -> tuple[SlotChange, list[bytes]]:
     if action == "stable":
         return SlotChange(slot, action), argv[4:]
     if action not in ("migrating", "importing", "node") or len(argv) < 5:
-        raise BAD_SETSLOT
+        raise CommandError(BAD_SETSLOT)
     return SlotChange(slot, action, as_text(argv[4])), argv[5:]
 
 

@@ -14,7 +14,7 @@ from pyredis_cluster.protocol.slot_ranges import slot_number
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 _SINCE = "8.2.0,valkey-8.0.0"
-_BAD_LIMIT = CommandError("ERR Limit has to lie in between 1 and 16384 (maximum number of slots).")
+_BAD_LIMIT = "ERR Limit has to lie in between 1 and 16384 (maximum number of slots)."
 
 cluster = Group("cluster")
 
@@ -66,7 +66,7 @@ def _order(options: list[bytes]) -> tuple[int, bool]:
         elif word == b"limit" and (limit := next(words, None)) is not None:
             limits.append(integer_between(limit, 1, SLOT_COUNT, _BAD_LIMIT))
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         if len(limits) > 1 or len(directions) > 1:
             raise CommandError("ERR Multiple filters of the same type are disallowed.")
     return limits[0] if limits else SLOT_COUNT, b"asc" not in directions

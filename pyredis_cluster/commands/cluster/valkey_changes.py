@@ -40,7 +40,7 @@ def flushslot(call: Call, argv: list[bytes]) -> Reply:
     slot = slot_number(argv[2])
     mode = argv[3].lower() if len(argv) == 4 else None
     if mode not in (None, b"async", b"sync"):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     is_lazy = mode == b"async" if mode else call.server.config.flag("lazyfree-lazy-user-flush")
     for db in call.keyspace.databases:
         for key in db.keys_in_slot(slot, len(db.values)):
@@ -106,7 +106,7 @@ def failover(call: Call, argv: list[bytes]) -> Reply:
         elif word == b"replicaid" and call.session.obeys and (node_id := next(words, None)):
             is_chosen = as_text(node_id) == node.my_id
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     if is_chosen:
         node.fail_over(
             force=b"force" in options, takeover=b"takeover" in options, by_primary=call.session.obeys

@@ -27,7 +27,12 @@ from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.persistence.rdb.arrays import encode_array
 from pyredis_cluster.persistence.rdb.modules import encode_module_value
-from pyredis_cluster.protocol.errors import MUST_BE_POSITIVE, NO_SUCH_KEY, CommandError, subcommand_syntax
+from pyredis_cluster.protocol.errors import (
+    MUST_BE_POSITIVE,
+    NO_SUCH_KEY,
+    CommandError,
+    subcommand_syntax,
+)
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
 from pyredis_cluster.protocol.reply import (
     FALSE,
@@ -51,7 +56,7 @@ _SLEEP_MAX_S = 2**63 / 1_000_000
 """Redis counts the microseconds of a sleep in 64 bits. It does not sleep at all if they do not fit."""
 _MAX_DELAY_MS = 2**32 // 1000
 """Redis counts the microseconds before a restart in 32 bits."""
-_NOT_RESTARTED = CommandError("ERR failed to restart the server. Check server logs.")
+_NOT_RESTARTED = "ERR failed to restart the server. Check server logs."
 _MAX_LONG = INT64_MAX
 _PROTOCOL_TYPES = "string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false"
 
@@ -171,9 +176,9 @@ def _restart(call: Call, argv: list[bytes]) -> Reply:
             host.write_config_file(rewritten(content, server.config, server.users.config_lines()))
     except OSError as error:
         host.log.warning(f"Can't restart: configuration rewrite process failed: {error.strerror}")
-        raise _NOT_RESTARTED from None
+        raise CommandError(_NOT_RESTARTED) from None
     if not host.restart(delay_ms, gracefully=gracefully):
-        raise _NOT_RESTARTED
+        raise CommandError(_NOT_RESTARTED)
     call.session.close(after_flush=False)
     return NO_REPLY
 
@@ -202,7 +207,7 @@ def _object(call: Call, argv: list[bytes]) -> Reply:
     """OBJECT key: a status that describes the value. Raises an error if the key does not exist."""
     value = call.db.values.get(argv[2])
     if value is None:
-        raise NO_SUCH_KEY
+        raise CommandError(NO_SUCH_KEY)
     idle_s = max(call.keyspace.lru_clock - value.lru, 0)
     text = (
         f"Value at:0x{id(value):012x} refcount:{refcount(call, value)} encoding:{value.encoding().decode()} "

@@ -25,11 +25,11 @@ from pyredis_cluster.protocol.reply import OK, Reply, Status, Verbatim
 
 _PEAK_RESET_WORDS = {b"never": -1, b"reset": PEAK_RESET_MS}
 _INTEGER_PREFIX = re.compile(rb"\s*[+-]?\d{1,100}")
-_NO_CHAINS = CommandError("ERR The hash tables of this server have no chains: FULL is not supported")
-_NO_CLIENT_LIMIT = CommandError("ERR maxmemory-clients is disabled.")
-_NO_TABLE = CommandError("ERR The value stored at the specified key is not represented using an hash table")
-_NO_LISTPACK = CommandError("ERR Not a listpack encoded object.")
-_NO_CLUSTER = CommandError("ERR Debug option only available for cluster mode enabled setup!")
+_NO_CHAINS = "ERR The hash tables of this server have no chains: FULL is not supported"
+_NO_CLIENT_LIMIT = "ERR maxmemory-clients is disabled."
+_NO_TABLE = "ERR The value stored at the specified key is not represented using an hash table"
+_NO_LISTPACK = "ERR Not a listpack encoded object."
+_NO_CLUSTER = "ERR Debug option only available for cluster mode enabled setup!"
 
 
 def is_on(word: bytes) -> bool:
@@ -82,7 +82,7 @@ def client_eviction(call: Call, argv: list[bytes]) -> Reply:
     """
     eviction = call.server.client_eviction
     if eviction is None:
-        raise _NO_CLIENT_LIMIT
+        raise CommandError(_NO_CLIENT_LIMIT)
     lines = []
     for number, (size, count) in enumerate(eviction.classes()):
         least = 1 << (number - 1 + LEAST_CLASS_BITS) if number else 0
@@ -142,15 +142,15 @@ def key_table_statistics(call: Call, argv: list[bytes]) -> Reply:
     _refuse_full(argv)
     value = call.db.values.get(argv[2])
     if value is None:
-        raise NO_SUCH_KEY
+        raise CommandError(NO_SUCH_KEY)
     if value.encoding() not in (b"hashtable", b"skiplist"):
-        raise _NO_TABLE
+        raise CommandError(_NO_TABLE)
     return Verbatim(_table(value))
 
 
 def _refuse_full(argv: list[bytes]) -> None:
     if len(argv) > 3 and argv[3].lower() == b"full":
-        raise _NO_CHAINS
+        raise CommandError(_NO_CHAINS)
 
 
 def _table(entries: Sized) -> str:
@@ -167,9 +167,9 @@ def listpack(call: Call, argv: list[bytes]) -> Reply:
     """
     value = call.db.values.get(argv[2])
     if value is None:
-        raise NO_SUCH_KEY
+        raise CommandError(NO_SUCH_KEY)
     if value.encoding() not in (b"listpack", b"listpackex"):
-        raise _NO_LISTPACK
+        raise CommandError(_NO_LISTPACK)
     elements = _elements(value)
     log = call.server.host.log
     log.warning(f"{{total bytes {value.memory_bytes()}}} {{num entries {len(elements)}}}")
@@ -212,7 +212,7 @@ def cluster_link(call: Call, argv: list[bytes]) -> Reply:
     if argv[2].lower() != b"kill":
         raise subcommand_syntax(argv)
     if cluster is None:
-        raise _NO_CLUSTER
+        raise CommandError(_NO_CLUSTER)
     direction = argv[3].lower()
     if direction not in (b"from", b"to", b"all"):
         raise CommandError(b"ERR Unknown direction %b" % argv[3])

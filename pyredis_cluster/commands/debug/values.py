@@ -21,9 +21,9 @@ from pyredis_cluster.protocol.reply import OK, Reply, Status
 _MAX_PLAIN_BYTES = (1 << 32) - (1 << 20)
 _TRIMMED_FROM_BYTES = 32 << 10
 """The string length from which Redis frees a new string's unused capacity, if that is over 10% of it."""
-_BAD_THRESHOLD = CommandError("ERR argument must be a memory value bigger than 1 and smaller than 4gb")
-_NO_QUICKLIST = CommandError("ERR Not a quicklist encoded object.")
-_NO_SDS = CommandError("ERR Not an sds encoded string.")
+_BAD_THRESHOLD = "ERR argument must be a memory value bigger than 1 and smaller than 4gb"
+_NO_QUICKLIST = "ERR Not a quicklist encoded object."
+_NO_SDS = "ERR Not an sds encoded string."
 
 
 def quicklist(call: Call, argv: list[bytes]) -> Reply:
@@ -33,9 +33,9 @@ def quicklist(call: Call, argv: list[bytes]) -> Reply:
     """
     value = call.db.values.get(argv[2])
     if value is None:
-        raise NO_SUCH_KEY
+        raise CommandError(NO_SUCH_KEY)
     if not isinstance(value, List) or value.quicklist is None:
-        raise _NO_QUICKLIST
+        raise CommandError(_NO_QUICKLIST)
     nodes = value.quicklist.nodes
     log = call.server.host.log
     log.warning(f"{{count : {len(value)}}} {{len : {len(nodes)}}} {{fill : {value.quicklist.fill}}}")
@@ -59,7 +59,7 @@ def packed_threshold(call: Call, argv: list[bytes]) -> Reply:
     """
     size = memory_or_none(argv[2])
     if size is None or size > _MAX_PLAIN_BYTES:
-        raise _BAD_THRESHOLD
+        raise CommandError(_BAD_THRESHOLD)
     limits = call.keyspace.limits
     limits.list_plain_bytes = size or DEFAULT_PLAIN_BYTES
     limits.set_list_fill(call.server.config.integer("list-max-listpack-size"))
@@ -80,9 +80,9 @@ def string_lengths(call: Call, argv: list[bytes]) -> Reply:
     key = argv[2]
     value = call.db.values.get(key)
     if value is None:
-        raise NO_SUCH_KEY
+        raise CommandError(NO_SUCH_KEY)
     if not isinstance(value, String) or value.encoding() == b"int":
-        raise _NO_SDS
+        raise CommandError(_NO_SDS)
     data = value.data
     if isinstance(data, bytearray):
         spare, allocated = data.__alloc__() - len(data) - 1, data.__alloc__()

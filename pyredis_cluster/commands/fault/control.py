@@ -13,8 +13,8 @@ from pyredis_cluster.protocol.slots import key_slot
 
 _WAIT_MS = 60_000
 _MOST_MS = 2**31
-_BAD_LIMIT = CommandError("ERR the time limit is a whole number of milliseconds, at least 0")
-_BAD_PART = CommandError("ERR PART takes a number from 0 to 1")
+_BAD_LIMIT = "ERR the time limit is a whole number of milliseconds, at least 0"
+_BAD_PART = "ERR PART takes a number from 0 to 1"
 
 
 @fault.command(
@@ -115,7 +115,7 @@ def fault_migrate(call: Call, argv: list[bytes]) -> Reply:
             part = 0.5
         elif option == b"PART":
             if not 0 <= (part := floating(words.take(), _BAD_PART)) <= 1:
-                raise _BAD_PART
+                raise CommandError(_BAD_PART)
         elif option == b"ATOMIC":
             atomic = True
         elif option == b"TO":

@@ -23,11 +23,11 @@ NODE_FAULTS: Final = (
 """The subcommands that concern only one node: the one that gets them, or the one that FAULT NODE names."""
 
 _MOST_MS = 2**31
-_BAD_DURATION = CommandError("ERR PAUSE takes milliseconds, above 0")
+_BAD_DURATION = "ERR PAUSE takes milliseconds, above 0"
 _MOST_ADVANCED_MS = 100 * 366 * 24 * 3_600_000
-_BAD_TIME = CommandError("ERR time is moved on by milliseconds, up to 100 years")
-_BAD_GRACE = CommandError("ERR GRACE takes whole seconds, above 0")
-_BOTH_SIDES = CommandError("ERR a node cannot be on both sides of a partition")
+_BAD_TIME = "ERR time is moved on by milliseconds, up to 100 years"
+_BAD_GRACE = "ERR GRACE takes whole seconds, above 0"
+_BOTH_SIDES = "ERR a node cannot be on both sides of a partition"
 _FOR_EVER_MS = float("inf")
 _PLAIN_ACTIONS: dict[bytes, Operation] = {b"KILL": "kill", b"RESUME": "resume", b"REMOVE": "remove"}
 _STARTS: dict[bytes, Operation] = {b"START": "start", b"RESTART": "kill_and_start", b"REBOOT": "restart"}
@@ -165,7 +165,7 @@ def _replace_itself(call: Call, argv: list[bytes], schedule: Schedule) -> Reply:
 def _duration_ms(word: bytes) -> float:
     duration_ms = floating(word, _BAD_DURATION)
     if not 0 < duration_ms < _MOST_MS:
-        raise _BAD_DURATION
+        raise CommandError(_BAD_DURATION)
     return duration_ms
 
 
@@ -227,7 +227,7 @@ def fault_partition(call: Call, argv: list[bytes]) -> Reply:
     one_way = words.skip(b"ONEWAY")
     words.end()
     if not set(some).isdisjoint(others):
-        raise _BOTH_SIDES
+        raise CommandError(_BOTH_SIDES)
     return perform(call, argv, "partition", some, others, one_way)
 
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
 
 _MOST_S = 2**31
-_BAD_SECONDS = CommandError("ERR the time is a whole number of seconds, at least 0")
+_BAD_SECONDS = "ERR the time is a whole number of seconds, at least 0"
 _GRAMMAR = (
     "MOVING seconds [address], MIGRATING [seconds], MIGRATED, FAILING_OVER [seconds],"
     " FAILED_OVER, SMIGRATING slots, or SMIGRATED source target slots [source target slots ...]"

@@ -10,15 +10,15 @@ from pyredis_cluster.execution.waiting.blocking import Blocked
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import NO_REPLY, Reply
 
-_BY_ITSELF = CommandError("ERR this server was started by itself: start it with `up`, `run` or in a test")
-_IN_TRANSACTION = CommandError("ERR this subcommand has to wait, which is not possible inside a transaction")
+_BY_ITSELF = "ERR this server was started by itself: start it with `up`, `run` or in a test"
+_IN_TRANSACTION = "ERR this subcommand has to wait, which is not possible inside a transaction"
 
 
 def perform(call: Call, argv: list[bytes], operation: Operation, *arguments: object) -> Reply:
     """The reply of an operation, now or later. Raises CommandError."""
     control = call.server.faults.control if call.server.faults is not None else None
     if control is None:
-        raise _BY_ITSELF
+        raise CommandError(_BY_ITSELF)
     if not control.is_immediate(call.session, operation, arguments):
         return reply_later(call, argv, lambda done: control.begin(call.session, operation, arguments, done))
     if isinstance(reply := control.perform(operation, arguments), CommandError):
@@ -34,7 +34,7 @@ def reply_later(call: Call, argv: list[bytes], begin: Callable[[Callable[[Reply]
     """
     server, session = call.server, call.session
     if session.deny_blocking:
-        raise _IN_TRANSACTION
+        raise CommandError(_IN_TRANSACTION)
 
     def finish(reply: Reply) -> None:
         if reply is NO_REPLY:

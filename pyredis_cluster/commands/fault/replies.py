@@ -37,14 +37,14 @@ fault = Group("server")
 FLAGS = ADMIN | NOSCRIPT | LOADING | STALE | PROTECTED
 SINCE = "6.2.0"
 _MOST = 2**31
-_BAD_SLOT = CommandError("ERR Invalid or out of range slot")
-_BAD_TIMES = CommandError("ERR TIMES takes a number from 1")
-_BAD_AFTER = CommandError("ERR AFTER takes a number from 0")
-_BAD_PROBABILITY = CommandError("ERR PROBABILITY takes a number above 0, at most 1")
-_BAD_AMOUNT = CommandError("ERR an amount is a number above 0")
-_BAD_DELAY = CommandError("ERR DELAY takes a number of milliseconds above 0")
-_BAD_DURATION = CommandError("ERR the duration is a whole number of milliseconds, or 0 for no end")
-_BAD_CLIENT = CommandError("ERR ID takes the number that CLIENT ID returns")
+_BAD_SLOT = "ERR Invalid or out of range slot"
+_BAD_TIMES = "ERR TIMES takes a number from 1"
+_BAD_AFTER = "ERR AFTER takes a number from 0"
+_BAD_PROBABILITY = "ERR PROBABILITY takes a number above 0, at most 1"
+_BAD_AMOUNT = "ERR an amount is a number above 0"
+_BAD_DELAY = "ERR DELAY takes a number of milliseconds above 0"
+_BAD_DURATION = "ERR the duration is a whole number of milliseconds, or 0 for no end"
+_BAD_CLIENT = "ERR ID takes the number that CLIENT ID returns"
 
 _ACTIONS = {action.name.encode(): action for action in Action}
 _AMOUNTS = {b"LATENCY": "latency_ms", b"JITTER": "jitter_ms", b"BANDWIDTH": "bytes_per_s"}
@@ -187,17 +187,17 @@ def fault_diskfull(call: Call, argv: list[bytes]) -> Reply:
     return faults_of(call).fill_disk()
 
 
-def _amount(word: bytes, error: CommandError = _BAD_AMOUNT) -> float:
+def _amount(word: bytes, error: str = _BAD_AMOUNT) -> float:
     amount = floating(word, error)
     if not 0 < amount < _MOST:
-        raise error
+        raise CommandError(error)
     return amount
 
 
 def _probability(word: bytes) -> float:
     probability = floating(word, _BAD_PROBABILITY)
     if not 0 < probability <= 1:
-        raise _BAD_PROBABILITY
+        raise CommandError(_BAD_PROBABILITY)
     return probability
 
 
@@ -218,7 +218,7 @@ def parse_slot_range(*words: bytes) -> tuple[int, int]:
     """Parse a first and a last slot. Raises CommandError."""
     first, last = (integer_between(word, 0, SLOT_COUNT - 1, _BAD_SLOT) for word in words)
     if first > last:
-        raise _BAD_SLOT
+        raise CommandError(_BAD_SLOT)
     return first, last
 
 
@@ -325,7 +325,7 @@ def fault_heal(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _fault_number(word: bytes) -> int:
-    return integer_between(word, 1, _MOST, CommandError(f"ERR no such fault: {quote(word)} is not an id"))
+    return integer_between(word, 1, _MOST, f"ERR no such fault: {quote(word)} is not an id")
 
 
 @fault.command("FAULT HELP", arity=2, flags=LOADING | STALE, since=SINCE, summary="Lists the subcommands.")

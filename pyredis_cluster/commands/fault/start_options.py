@@ -12,8 +12,8 @@ from pyredis_cluster.protocol.numbers import integer_between
 
 _LAST_PORT: Final = 65535
 _MOST_MS: Final = 2**31
-_BAD_PORT: Final = CommandError("ERR PORT takes a port, or 0 for a free one")
-_BAD_DURATION: Final = CommandError("ERR LOADING takes milliseconds")
+_BAD_PORT: Final = "ERR PORT takes a port, or 0 for a free one"
+_BAD_DURATION: Final = "ERR LOADING takes milliseconds"
 
 
 def parse_start_options(words: Words, *, is_new: bool = False) -> StartOptions | None:

@@ -20,7 +20,7 @@ _OF_OWN_CLIENT: Final = (
 )
 """The subcommands of CLIENT that libraries send for their own connection. All others are meant for a node."""
 _MAX_NAME_BYTES: Final = 128
-_NO_CLUSTER: Final = CommandError(
+_NO_CLUSTER: Final = (
     "ERR this is the control address, which is no cluster node. Connect to it with an ordinary client, and"
     " send CLUSTER to a node"
 )
@@ -43,7 +43,7 @@ def _with_handlers(container: Command, handlers: Mapping[bytes, Handler]) -> Com
 
 def misdirected_command(argv: list[bytes]) -> CommandError:
     """The error for a request that is meant for a node."""
-    return _NO_CLUSTER if argv[0].lower() == b"cluster" else _misdirected(argv[0])
+    return CommandError(_NO_CLUSTER) if argv[0].lower() == b"cluster" else _misdirected(argv[0])
 
 
 def _refuse_subcommand(call: Call, argv: list[bytes]) -> Reply:

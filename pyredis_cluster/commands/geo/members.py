@@ -33,7 +33,7 @@ from pyredis_cluster.protocol.reply import NULL_ARRAY, PlainDouble, Reply
 geo = Group("geo", Category.GEO)
 
 UNITS = "<M | KM | FT | MI>"
-_BAD_UNIT = CommandError("ERR unsupported unit provided. please use M, KM, FT, MI")
+_BAD_UNIT = "ERR unsupported unit provided. please use M, KM, FT, MI"
 _METRES = {b"m": 1.0, b"km": 1000.0, b"ft": 0.3048, b"mi": 1609.34}
 _OPTIONS = {b"nx": NX, b"xx": XX, b"ch": CH}
 
@@ -50,7 +50,7 @@ def metres(unit: bytes) -> float:
     """The length of a unit in metres. Raises an error for an unknown unit."""
     length = _METRES.get(unit.lower())
     if length is None:
-        raise _BAD_UNIT
+        raise CommandError(_BAD_UNIT)
     return length
 
 
@@ -107,7 +107,7 @@ def _parse_options(argv: list[bytes]) -> tuple[int, int]:
         options |= option
         at += 1
     if (len(argv) - at) % 3 or options & (NX | XX) == NX | XX or at == len(argv):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return at, options
 
 
@@ -167,7 +167,7 @@ def geodist(call: Call, argv: list[bytes]) -> Reply:
     The distance as a string, by default in metres; nil if a member does not exist.
     """
     if len(argv) > 5:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     unit_m = metres(argv[4]) if len(argv) == 5 else 1.0
     first, second = _scores(call, argv[1], argv[2:4])
     if first is None or second is None:

@@ -18,8 +18,8 @@ from pyredis_cluster.protocol.reply import Reply
 
 geo = Group("geo")
 
-_BAD_VERTEX_COUNT = CommandError("ERR invalid number of vertices")
-_TOO_FEW_VERTICES = CommandError("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices")
+_BAD_VERTEX_COUNT = "ERR invalid number of vertices"
+_TOO_FEW_VERTICES = "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices"
 _POLYGON_ADDED = "Added support for the BYPOLYGON option."
 _SEARCH = (
     "from=[FROMMEMBER member | FROMLONLAT longitude latitude] "
@@ -59,17 +59,17 @@ def _parse_query(options: list[bytes], destination: bytes | None) -> Query:
         elif word == b"storedist" and destination is not None:
             query.stores_distance = True
         elif not take_option(query, word, words):
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     check_storing(query, "GEOSEARCHSTORE")
     return query
 
 
 def _take_polygon(words: Words) -> Polygon:
     if words.remaining < 2:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     count = integer_between(words.take(1)[0], -(1 << 31), (1 << 31) - 1, _BAD_VERTEX_COUNT)
     if not 3 <= count <= words.remaining // 2:
-        raise _TOO_FEW_VERTICES
+        raise CommandError(_TOO_FEW_VERTICES)
     return Polygon.of([point(*words.take(2)) for _ in range(count)])
 
 

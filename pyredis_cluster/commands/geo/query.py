@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.keyspace.geo_area import Area
     from pyredis_cluster.keyspace.geo_search import Found
 
-_COUNT_NOT_POSITIVE = CommandError("ERR COUNT must be > 0")
-_ANY_WITHOUT_COUNT = CommandError("ERR the ANY argument requires COUNT argument")
+_COUNT_NOT_POSITIVE = "ERR COUNT must be > 0"
+_ANY_WITHOUT_COUNT = "ERR the ANY argument requires COUNT argument"
 STORE_AND_WITH = " is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
 
 
@@ -76,7 +76,7 @@ class Words:
         """Read the next `count` words. Raises SYNTAX_ERROR if there are fewer."""
         taken = self._words[self._at : self._at + count]
         if len(taken) < count:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         self._at += count
         return taken
 
@@ -96,7 +96,7 @@ def take_option(query: Query, word: bytes, words: Words) -> bool:
     elif word == b"count":
         query.count = integer(words.take(1)[0])
         if query.count <= 0:
-            raise _COUNT_NOT_POSITIVE
+            raise CommandError(_COUNT_NOT_POSITIVE)
     else:
         return False
     return True
@@ -118,7 +118,7 @@ def answer(call: Call, index: SortedSet | None, query: Query, event: bytes = b"g
     keyspace event `event`, and the reply is their number.
     """
     if query.any and query.count is None:
-        raise _ANY_WITHOUT_COUNT
+        raise CommandError(_ANY_WITHOUT_COUNT)
     found = [] if index is None else query.find(index)
     if query.destination is not None:
         return _store_found(call, query, found, event)

@@ -44,11 +44,11 @@ if TYPE_CHECKING:
     from pyredis_cluster.keyspace.geo_area import Area
 
 
-_BAD_RADIUS = CommandError("ERR need numeric radius")
-_NEGATIVE_RADIUS = CommandError("ERR radius cannot be negative")
-_BAD_WIDTH = CommandError("ERR need numeric width")
-_BAD_HEIGHT = CommandError("ERR need numeric height")
-_NEGATIVE_SIDE = CommandError("ERR height or width cannot be negative")
+_BAD_RADIUS = "ERR need numeric radius"
+_NEGATIVE_RADIUS = "ERR radius cannot be negative"
+_BAD_WIDTH = "ERR need numeric width"
+_BAD_HEIGHT = "ERR need numeric height"
+_NEGATIVE_SIDE = "ERR height or width cannot be negative"
 _STORE_AND_WITH_OF_6_2 = " is not compatible with WITHDIST, WITHHASH and WITHCOORDS options"
 
 _WITH = "[WITHCOORD] [WITHDIST] [WITHHASH]"
@@ -240,7 +240,7 @@ def _radius(text: bytes, unit: bytes) -> tuple[float, float]:
     """The radius, and the length of its unit in metres."""
     radius = floating(text, _BAD_RADIUS)
     if radius < 0:
-        raise _NEGATIVE_RADIUS
+        raise CommandError(_NEGATIVE_RADIUS)
     return radius, metres(unit)
 
 
@@ -255,7 +255,7 @@ def _parse_options(argv: list[bytes], *, may_store: bool) -> Query:
         if take_option(query, word, words):
             continue
         if not may_store or word not in (b"store", b"storedist"):
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         query.destination = words.take(1)[0]
         query.stores_distance = word == b"storedist"
     check_storing(query, "STORE option in GEORADIUS")
@@ -339,7 +339,7 @@ def _parse_search(index: SortedSet | None, argv: list[bytes], start: int) -> Que
             shape, unit_m = _box(*words.take(3))
             shaped_by = word
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     check_storing(query, "GEOSEARCHSTORE")
     command = argv[0].decode("utf-8", "surrogateescape")
     if not centred_by:
@@ -355,7 +355,7 @@ def _box(width_text: bytes, height_text: bytes, unit: bytes) -> tuple[dict[str, 
     """The sides of a box, and the length of their unit in metres."""
     width, height = floating(width_text, _BAD_WIDTH), floating(height_text, _BAD_HEIGHT)
     if width < 0 or height < 0:
-        raise _NEGATIVE_SIDE
+        raise CommandError(_NEGATIVE_SIDE)
     return {"width": width, "height": height}, metres(unit)
 
 

@@ -20,7 +20,12 @@ from pyredis_cluster.commands.arguments.expiry import (
 from pyredis_cluster.commands.arguments.write_options import FNX, FXX, Options
 from pyredis_cluster.commands.keys.expiry import CONDITIONS
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.protocol.errors import CommandError, c_string, invalid_expire_time, wrong_arity
+from pyredis_cluster.protocol.errors import (
+    CommandError,
+    c_string,
+    invalid_expire_time,
+    wrong_arity,
+)
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
 
 FIELDS_SYNTAX: Final = "FIELDS (numfields:integer field ...)"
@@ -35,20 +40,20 @@ _FLAGS: Final = {name: flag for name, (flag, _) in GETEX_OPTIONS.items()} | {
 _OF_HGETEX: Final = TIMES | PERSIST
 _OF_HSETEX: Final = TIMES | KEEPTTL | FNX | FXX
 
-_NEGATIVE = CommandError("ERR invalid expire time, must be >= 0")
-_NO_TIME = CommandError("ERR missing expire time")
-_FIELDS_MISPLACED = CommandError("ERR Mandatory argument FIELDS is missing or not at the right position")
-_FIELDS_MISSING = CommandError("ERR missing FIELDS argument")
-_FIELDS_TWICE = CommandError("ERR FIELDS keyword specified multiple times")
-_FIELDS_EMPTY = CommandError("ERR FIELDS requires at least numfields and one field argument")
-_BAD_COUNT = CommandError("ERR Number of fields must be a positive integer")
-_BAD_COUNT_TO_EXPIRE = CommandError("ERR Parameter `numFields` should be greater than 0")
-_BAD_COUNT_WITH_OPTIONS = CommandError("ERR invalid number of fields")
-_WRONG_COUNT = CommandError("ERR The `numfields` parameter must match the number of arguments")
-_TOO_FEW = CommandError("ERR wrong number of arguments")
-_TWO_CONDITIONS = CommandError("ERR Multiple condition flags specified")
-_TWO_FIELD_CONDITIONS = CommandError("ERR Only one of FXX or FNX arguments can be specified")
-_OF_OTHER_COMMAND = CommandError("ERR unknown argument")
+_NEGATIVE = "ERR invalid expire time, must be >= 0"
+_NO_TIME = "ERR missing expire time"
+_FIELDS_MISPLACED = "ERR Mandatory argument FIELDS is missing or not at the right position"
+_FIELDS_MISSING = "ERR missing FIELDS argument"
+_FIELDS_TWICE = "ERR FIELDS keyword specified multiple times"
+_FIELDS_EMPTY = "ERR FIELDS requires at least numfields and one field argument"
+_BAD_COUNT = "ERR Number of fields must be a positive integer"
+_BAD_COUNT_TO_EXPIRE = "ERR Parameter `numFields` should be greater than 0"
+_BAD_COUNT_WITH_OPTIONS = "ERR invalid number of fields"
+_WRONG_COUNT = "ERR The `numfields` parameter must match the number of arguments"
+_TOO_FEW = "ERR wrong number of arguments"
+_TWO_CONDITIONS = "ERR Multiple condition flags specified"
+_TWO_FIELD_CONDITIONS = "ERR Only one of FXX or FNX arguments can be specified"
+_OF_OTHER_COMMAND = "ERR unknown argument"
 
 
 @dataclass(slots=True)
@@ -72,20 +77,20 @@ def parse_time(call: Call, text: bytes, unit: int, command: str) -> int:
     """Parse an expiry argument as a Unix time in milliseconds. Raises an error if negative or too large."""
     amount = integer(text)
     if amount < 0:
-        raise _NEGATIVE
+        raise CommandError(_NEGATIVE)
     when_ms = unix_ms(call, amount, unit)
     if when_ms > _LATEST_MS:
         raise invalid_expire_time(command)
     return when_ms
 
 
-def last_fields(argv: list[bytes], at: int = 2, bad_count: CommandError = _BAD_COUNT) -> list[bytes]:
+def last_fields(argv: list[bytes], at: int = 2, bad_count: str = _BAD_COUNT) -> list[bytes]:
     """Parse the final `FIELDS numfields field ...` at index `at`; return the fields. Raises CommandError."""
     if argv[at].lower() != b"fields":
-        raise _FIELDS_MISPLACED
+        raise CommandError(_FIELDS_MISPLACED)
     fields = argv[at + 2 :]
     if integer_between(argv[at + 1], 1, INT64_MAX, bad_count) != len(fields):
-        raise _WRONG_COUNT
+        raise CommandError(_WRONG_COUNT)
     return fields
 
 
@@ -117,15 +122,15 @@ def parse_hexpire_in_any_order(argv: list[bytes]) -> tuple[int, slice]:
         if word != b"fields":
             raise _unknown(argv[at])
         if place is not None:
-            raise _FIELDS_TWICE
+            raise CommandError(_FIELDS_TWICE)
         if at + 2 >= len(argv):
-            raise _FIELDS_EMPTY
+            raise CommandError(_FIELDS_EMPTY)
         place = _place_of_fields(argv, at, _BAD_COUNT_TO_EXPIRE)
         at = place.stop
     if place is None:
-        raise _FIELDS_MISSING
+        raise CommandError(_FIELDS_MISSING)
     if conditions.bit_count() > 1:
-        raise _TWO_CONDITIONS
+        raise CommandError(_TWO_CONDITIONS)
     return conditions, place
 
 
@@ -174,23 +179,23 @@ def parse_in_any_order(command: str, call: Call, argv: list[bytes], *, is_strict
         if word != b"fields":
             raise _unknown(argv[at])
         if request.words:
-            raise _FIELDS_TWICE
+            raise CommandError(_FIELDS_TWICE)
         if at + 1 == len(argv):
             raise wrong_arity(command)
         place = _place_of_fields(argv, at, _BAD_COUNT_WITH_OPTIONS, width)
         request.words, at = argv[place], place.stop
     if not request.words:
-        raise _FIELDS_MISSING
+        raise CommandError(_FIELDS_MISSING)
     if request.options.flags & ~known:
-        raise _OF_OTHER_COMMAND
+        raise CommandError(_OF_OTHER_COMMAND)
     return request
 
 
-def _place_of_fields(argv: list[bytes], at: int, bad_count: CommandError, width: int = 1) -> slice:
+def _place_of_fields(argv: list[bytes], at: int, bad_count: str, width: int = 1) -> slice:
     """The slice of `argv` after the `FIELDS numfields` at index `at`, with `width` arguments per field."""
     stop = at + 2 + width * integer_between(argv[at + 1], 1, _MOST_FIELDS, bad_count)
     if stop > len(argv):
-        raise _TOO_FEW
+        raise CommandError(_TOO_FEW)
     return slice(at + 2, stop)
 
 
@@ -200,13 +205,13 @@ def _take_option(call: Call, request: Request, at: int, command: str) -> int:
     flag = _FLAGS[options.argv[at].lower()]
     if flag & (FNX | FXX):
         if options.flags & (FNX | FXX):
-            raise _TWO_FIELD_CONDITIONS
+            raise CommandError(_TWO_FIELD_CONDITIONS)
     elif options.flags & (TIMES | KEEPTTL | PERSIST if flag & TIMES else TIMES | flag):
         last = "KEEPTTL" if command == "hsetex" else "PERSIST"
         raise CommandError(f"ERR Only one of EX, PX, EXAT, PXAT or {last} arguments can be specified")
     elif flag & TIMES:
         if at + 1 == len(options.argv):
-            raise _NO_TIME
+            raise CommandError(_NO_TIME)
         request.when_ms = parse_time(call, options.argv[at + 1], flag, command)
     return options.add(flag, at)
 

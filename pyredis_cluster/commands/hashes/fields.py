@@ -20,10 +20,10 @@ from pyredis_cluster.protocol.reply import OK, Reply
 
 hashes = Group("hash", Category.HASH)
 
-_HASH_VALUE_NOT_AN_INTEGER = CommandError("ERR hash value is not an integer")
-_HASH_VALUE_NOT_A_FLOAT = CommandError("ERR hash value is not a float")
-_INCREMENT_NOT_FINITE = CommandError("ERR value is NaN or Infinity")
-_SUM_NOT_FINITE = CommandError("ERR increment would produce NaN or Infinity")
+_HASH_VALUE_NOT_AN_INTEGER = "ERR hash value is not an integer"
+_HASH_VALUE_NOT_A_FLOAT = "ERR hash value is not a float"
+_INCREMENT_NOT_FINITE = "ERR value is NaN or Infinity"
+_SUM_NOT_FINITE = "ERR increment would produce NaN or Infinity"
 _UNORDERED = ("nondeterministic_output_order",)
 
 
@@ -358,7 +358,7 @@ def hincrby(call: Call, argv: list[bytes]) -> int:
     if old is not None:
         number += integer(old, _HASH_VALUE_NOT_AN_INTEGER)
         if not INT64_MIN <= number <= INT64_MAX:
-            raise OVERFLOW
+            raise CommandError(OVERFLOW)
     if value is None:
         value = Hash()
         db.add(key, value)
@@ -395,14 +395,14 @@ def add_float(call: Call, argv: list[bytes]) -> bytes:
 
     increment = long_double(argv[3])
     if isinstance(increment, float):
-        raise _INCREMENT_NOT_FINITE
+        raise CommandError(_INCREMENT_NOT_FINITE)
     key, field = argv[1], argv[2]
     db = call.db
     value = db.write(key, Hash)
     old = None if value is None else value.fields.get(field)
     total = increment if old is None else add(long_double(old, _HASH_VALUE_NOT_A_FLOAT), increment)
     if total is None:
-        raise _SUM_NOT_FINITE
+        raise CommandError(_SUM_NOT_FINITE)
     if value is None:
         value = Hash()
         db.add(key, value)

@@ -19,9 +19,9 @@ from pyredis_cluster.protocol.reply import OK, Reply
 _SINCE = "8.10.0"
 _TO_ALL_SHARDS = ("request_policy:all_shards",)
 _OF_FIELDS = "O(N) where N is the number of fields."
-_DUPLICATE_FIELD = CommandError("ERR duplicate field name in fieldset")
-_NO_FIELDSET = CommandError("ERR no such fieldset")
-_WRONG_COUNT = CommandError("ERR value count does not match fieldset field count")
+_DUPLICATE_FIELD = "ERR duplicate field name in fieldset"
+_NO_FIELDSET = "ERR no such fieldset"
+_WRONG_COUNT = "ERR value count does not match fieldset field count"
 
 hashes.container(
     "HIMPORT", categories=Category.HASH, since=_SINCE, summary="A container for commands that import hashes."
@@ -45,7 +45,7 @@ def himport_prepare(call: Call, argv: list[bytes]) -> Reply:
     """
     fields = argv[3:]
     if len(set(fields)) < len(fields):
-        raise _DUPLICATE_FIELD
+        raise CommandError(_DUPLICATE_FIELD)
     call.session.fieldsets[argv[2]] = fields
     return OK
 
@@ -71,9 +71,9 @@ def himport_set(call: Call, argv: list[bytes]) -> Reply:
     old = db.write(key, Hash)
     fields = call.session.fieldsets.get(name)
     if fields is None:
-        raise _NO_FIELDSET
+        raise CommandError(_NO_FIELDSET)
     if len(values) != len(fields):
-        raise _WRONG_COUNT
+        raise CommandError(_WRONG_COUNT)
     pairs = sorted(zip(fields, values, strict=True), key=lambda pair: (len(pair[0]), pair[0]))
     made = Hash()
     for field, value in pairs:

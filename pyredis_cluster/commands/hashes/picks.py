@@ -17,7 +17,7 @@ from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import READONLY
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, RO, KeyRange
 from pyredis_cluster.keyspace.types.hash import Hash
-from pyredis_cluster.protocol.errors import OUT_OF_RANGE, SYNTAX_ERROR
+from pyredis_cluster.protocol.errors import OUT_OF_RANGE, SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX
 from pyredis_cluster.protocol.reply import Reply
 
@@ -50,9 +50,9 @@ def hrandfield(call: Call, argv: list[bytes], *, sees_expired: bool = False) -> 
     with_values = len(argv) > 3
     if with_values:
         if len(argv) > 4 or argv[3].lower() != b"withvalues":
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         if abs(count) > INT64_MAX // 2:
-            raise OUT_OF_RANGE
+            raise CommandError(OUT_OF_RANGE)
     value = _read(call, argv[1], sees_expired)
     if value is None or count == 0:
         return []

@@ -53,7 +53,7 @@ _HSETEX_OPTIONS: Final = {
 }
 _KEY_CONDITIONS: Final = {b"nx": (NX, XX), b"xx": (XX, NX)}
 
-_WRONG_COUNT = CommandError("ERR numfields should be greater than 0 and match the provided number of fields")
+_WRONG_COUNT = "ERR numfields should be greater than 0 and match the provided number of fields"
 
 
 def hexpire(command: str, unit: int, call: Call, argv: list[bytes]) -> Reply:
@@ -185,11 +185,11 @@ def _find_keyword(argv: list[bytes], start: int) -> int:
     for at in range(start, len(argv) - 1):
         if argv[at].lower() == b"fields":
             return at
-    raise _WRONG_COUNT
+    raise CommandError(_WRONG_COUNT)
 
 
 def _counted_words(
-    argv: list[bytes], at: int, width: int = 1, wrong_count: CommandError = _WRONG_COUNT
+    argv: list[bytes], at: int, width: int = 1, wrong_count: str = _WRONG_COUNT
 ) -> list[bytes]:
     """Return the arguments after `FIELDS numfields`, where `at` is the index of FIELDS.
 
@@ -197,7 +197,7 @@ def _counted_words(
     """
     words = argv[at + 2 :]
     if integer(argv[at + 1]) * width != len(words) or not words:
-        raise wrong_count
+        raise CommandError(wrong_count)
     return words
 
 
@@ -218,7 +218,7 @@ def _parse_time(call: Call, text: bytes, unit: int, command: str) -> int:
 def _with_checked_keyword(handler: Handler, call: Call, argv: list[bytes]) -> Reply:
     """Wrap `handler` to raise a syntax error unless FIELDS follows the key. Valkey 9.0 lacks this check."""
     if argv[2].lower() != b"fields":
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return handler(call, argv)
 
 

@@ -14,7 +14,7 @@ from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.clients.announced_addresses import replication_announced_to
 from pyredis_cluster.execution.declarations.command import LOADING, STALE, Category
 from pyredis_cluster.execution.declarations.group import Group
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.reply import Reply, Verbatim
 from pyredis_cluster.version import Version
 
@@ -72,7 +72,7 @@ def info_of_6_2(call: Call, argv: list[bytes]) -> Reply:
     named.
     """
     if len(argv) > 2:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     sections = [(title, lines_of(_scripts_last(fields))) for title, fields in _older(call, argv)]
     return _reply(call, argv, sections)
 

@@ -23,10 +23,10 @@ from pyredis_cluster.version import has
 
 internal = Group("server", Category.KEYSPACE | Category.DANGEROUS)
 
-_BUSY_KEY = CommandError("BUSYKEY Target key name already exists.")
-_INVALID_TTL = CommandError("ERR Invalid TTL value, must be >= 0")
-_INVALID_IDLE_TIME = CommandError("ERR Invalid IDLETIME value, must be >= 0")
-_INVALID_FREQUENCY = CommandError("ERR Invalid FREQ value, must be >= 0 and <= 255")
+_BUSY_KEY = "BUSYKEY Target key name already exists."
+_INVALID_TTL = "ERR Invalid TTL value, must be >= 0"
+_INVALID_IDLE_TIME = "ERR Invalid IDLETIME value, must be >= 0"
+_INVALID_FREQUENCY = "ERR Invalid FREQ value, must be >= 0 and <= 255"
 _MAX_FREQUENCY = 255
 _RESTORE_COMPLEXITY = (
     "O(1) to create the new key and additional O(N*M) to reconstruct the serialized value, where N is the "
@@ -95,14 +95,14 @@ def _parse(argv: list[bytes]) -> _Options:
             index += 1
             options.idle_s = integer(argv[index])
             if options.idle_s < 0:
-                raise _INVALID_IDLE_TIME
+                raise CommandError(_INVALID_IDLE_TIME)
         elif word == b"freq" and has_more and options.idle_s is None:
             index += 1
             options.frequency = integer(argv[index])
             if not 0 <= options.frequency <= _MAX_FREQUENCY:
-                raise _INVALID_FREQUENCY
+                raise CommandError(_INVALID_FREQUENCY)
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         index += 1
     return options
 
@@ -134,10 +134,10 @@ def _restore(call: Call, argv: list[bytes], *, is_import: bool) -> Reply:
     key = argv[1]
     db = call.db
     if not options.may_replace and db.write_any(key) is not None:
-        raise _BUSY_KEY
+        raise CommandError(_BUSY_KEY)
     ttl_ms = 0 if argv[2] == b"0" else integer(argv[2])
     if ttl_ms < 0:
-        raise _INVALID_TTL
+        raise CommandError(_INVALID_TTL)
     keyspace = call.keyspace
     # From 8.4 on, accept a checksum of 0 without verifying it. Redis sends such payloads in slot migrations,
     # and they also reach its replicas and its AOF.

@@ -23,8 +23,8 @@ _GT = 4
 _LT = 8
 CONDITIONS = {b"nx": _NX, b"xx": _XX, b"gt": _GT, b"lt": _LT}
 
-_NX_AND_OTHERS = CommandError("ERR NX and XX, GT or LT options at the same time are not compatible")
-_GT_AND_LT = CommandError("ERR GT and LT options at the same time are not compatible")
+_NX_AND_OTHERS = "ERR NX and XX, GT or LT options at the same time are not compatible"
+_GT_AND_LT = "ERR GT and LT options at the same time are not compatible"
 
 _KEY = KeyRange(1, flags=RW | UPDATE)
 _READ_KEY = KeyRange(1, flags=RO | ACCESS)
@@ -154,9 +154,9 @@ def parse_conditions(words: list[bytes]) -> int:
             raise CommandError(b"ERR Unsupported option " + word.partition(b"\0")[0])
         conditions |= condition
     if conditions & _NX and conditions != _NX:
-        raise _NX_AND_OTHERS
+        raise CommandError(_NX_AND_OTHERS)
     if conditions & _GT and conditions & _LT:
-        raise _GT_AND_LT
+        raise CommandError(_GT_AND_LT)
     return conditions
 
 

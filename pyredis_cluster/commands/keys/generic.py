@@ -26,10 +26,10 @@ from pyredis_cluster.protocol.reply import OK, Reply, Status
 
 generic = Group("generic", Category.KEYSPACE)
 
-_CANNOT_COPY = CommandError("ERR not supported for this module key")
-_SAME_OBJECT = CommandError("ERR source and destination objects are the same")
-_COPY_IN_CLUSTER = CommandError("ERR Copying to another database is not allowed in cluster mode")
-_MOVE_IN_CLUSTER = CommandError("ERR MOVE is not allowed in cluster mode")
+_CANNOT_COPY = "ERR not supported for this module key"
+_SAME_OBJECT = "ERR source and destination objects are the same"
+_COPY_IN_CLUSTER = "ERR Copying to another database is not allowed in cluster mode"
+_MOVE_IN_CLUSTER = "ERR MOVE is not allowed in cluster mode"
 _SUM_OVER_SHARDS = ("request_policy:multi_shard", "response_policy:agg_sum")
 _NO_TYPE = Status(b"none")
 
@@ -191,7 +191,7 @@ def renamenx(call: Call, argv: list[bytes]) -> Reply:
 def _source_of_rename(call: Call, argv: list[bytes]) -> Value:
     value = call.db.write_any(argv[1])
     if value is None:
-        raise NO_SUCH_KEY
+        raise CommandError(NO_SUCH_KEY)
     return value
 
 
@@ -224,7 +224,7 @@ def move(call: Call, argv: list[bytes]) -> Reply:
     `db` is unknown or is the selected database, and in cluster mode.
     """
     if call.server.cluster is not None:
-        raise _MOVE_IN_CLUSTER
+        raise CommandError(_MOVE_IN_CLUSTER)
     return move_in_any_mode(call, argv)
 
 
@@ -233,7 +233,7 @@ def move_in_any_mode(call: Call, argv: list[bytes]) -> Reply:
     target = database_at(call.keyspace, database_index(argv[2]))
     db = call.db
     if target is db:
-        raise _SAME_OBJECT
+        raise CommandError(_SAME_OBJECT)
     key = argv[1]
     value = db.write_any(key)
     if value is None or target.write_any(key) is not None:
@@ -276,17 +276,17 @@ def copy(call: Call, argv: list[bytes]) -> Reply:
             index += 1
             target = database_at(call.keyspace, database_index(argv[index]))
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         index += 1
     if (
         target is not db
         and call.server.cluster is not None
         and not call.server.config.has("cluster-databases")
     ):
-        raise _COPY_IN_CLUSTER
+        raise CommandError(_COPY_IN_CLUSTER)
     source, destination = argv[1], argv[2]
     if target is db and source == destination:
-        raise _SAME_OBJECT
+        raise CommandError(_SAME_OBJECT)
     value = db.read_any(source)
     if value is None:
         return 0
@@ -294,7 +294,7 @@ def copy(call: Call, argv: list[bytes]) -> Reply:
     if old is not None and not may_replace:
         return 0
     if isinstance(value, ModuleValue) and not value.allows_copy:
-        raise _CANNOT_COPY
+        raise CommandError(_CANNOT_COPY)
     target.add_replacing(destination, value.copy())
     when_ms = db.expires.get(source)
     if when_ms is not None:

@@ -62,8 +62,7 @@ def _with_room_for_imports(call: Call, argv: list[bytes]) -> list[bytes]:
         return argv
     try:
         count = scan_options(argv[2:], takes_type=True)[0]
-    except CommandError as error:
-        error.drop_frames()
+    except CommandError:
         return argv  # The handler reports the errors in their order.
     visible = total - hidden.count(call.db)
     if not visible:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -26,10 +27,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.keyspace.database import Database
 
 _NO_KEY = Status(b"NOKEY")
-_KEY_MUST_BE_EMPTY = CommandError(
-    "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"
-)
-_NOT_HERE = CommandError("ERR MIGRATE is not supported inside a script by this server")
+_KEY_MUST_BE_EMPTY = "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"
+_NOT_HERE = "ERR MIGRATE is not supported inside a script by this server"
 _DEFAULT_TIMEOUT_MS = 1000
 _OPTIONS_AT = 6
 _LEADING_INTEGER = re.compile(rb"\s*([+-]?[0-9]{1,9})")
@@ -61,11 +60,11 @@ def _parse(argv: list[bytes]) -> _Options:
             options.auth = (*(options.auth[:-1] if count == 1 else ()), *given)
         elif word == b"keys":
             if argv[3]:
-                raise _KEY_MUST_BE_EMPTY
+                raise CommandError(_KEY_MUST_BE_EMPTY)
             options.keys = argv[index + 1 :]
             break
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         index += 1 + count
     return options
 
@@ -129,7 +128,7 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
     session = call.session
     is_in_exec = session.transaction is not None and session.transaction.execution is not None
     if session.obeys or (session.deny_blocking and not is_in_exec):
-        raise _NOT_HERE
+        raise CommandError(_NOT_HERE)
     matched = _LEADING_INTEGER.match(argv[2])
     port = int(matched[1]) if matched else 0
     timeout_ms = timeout_ms if timeout_ms > 0 else _DEFAULT_TIMEOUT_MS
@@ -176,10 +175,8 @@ def delete_moved(server: ServerState, db: Database, keys: Iterable[bytes]) -> No
         db.discard_replaced(key)
         db.changed(key, NOTIFY_GENERIC, b"del")
         if server.log_moved_key is not None:
-            try:
+            with suppress(CommandError):  # The key has moved anyway. The failure is logged.
                 server.log_moved_key(db.index, key, 0, b"")
-            except CommandError as log_error:  # The key has moved anyway. The failure is logged.
-                log_error.drop_frames()
 
 
 class _Moving:

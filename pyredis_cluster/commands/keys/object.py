@@ -21,10 +21,8 @@ _SWITCHING = (
     "Please note that when switching between policies at runtime LRU and LFU data will take some time to "
     "adjust."
 )
-_IS_LFU = CommandError(f"ERR An LFU maxmemory policy is selected, idle time not tracked. {_SWITCHING}")
-_IS_NOT_LFU = CommandError(
-    f"ERR An LFU maxmemory policy is not selected, access frequency not tracked. {_SWITCHING}"
-)
+_IS_LFU = f"ERR An LFU maxmemory policy is selected, idle time not tracked. {_SWITCHING}"
+_IS_NOT_LFU = f"ERR An LFU maxmemory policy is not selected, access frequency not tracked. {_SWITCHING}"
 _KEY = KeyRange(2, flags=RO)
 _TIPS = ("nondeterministic_output",)
 
@@ -146,7 +144,7 @@ def object_idletime(call: Call, argv: list[bytes]) -> Reply:
     if value is None:
         return None
     if call.keyspace.is_lfu:
-        raise _IS_LFU
+        raise CommandError(_IS_LFU)
     return call.keyspace.idle_s(value)
 
 
@@ -170,7 +168,7 @@ def object_freq(call: Call, argv: list[bytes]) -> Reply:
     if value is None:
         return None
     if not call.keyspace.is_lfu:
-        raise _IS_NOT_LFU
+        raise CommandError(_IS_NOT_LFU)
     return call.keyspace.frequency.count(value.lru, call.now_ms // 1000)
 
 

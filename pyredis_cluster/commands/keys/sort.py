@@ -26,9 +26,9 @@ from pyredis_cluster.version import Version, has
 
 sort = Group("generic", Category.SET | Category.SORTEDSET | Category.LIST | Category.DANGEROUS)
 
-_NOT_A_SCORE = CommandError("ERR One or more scores can't be converted into double")
-_BY_WITHOUT_PERMISSION = CommandError("ERR BY option of SORT denied due to insufficient ACL permissions.")
-_GET_WITHOUT_PERMISSION = CommandError("ERR GET option of SORT denied due to insufficient ACL permissions.")
+_NOT_A_SCORE = "ERR One or more scores can't be converted into double"
+_BY_WITHOUT_PERMISSION = "ERR BY option of SORT denied due to insufficient ACL permissions."
+_GET_WITHOUT_PERMISSION = "ERR GET option of SORT denied due to insufficient ACL permissions."
 _LeavesSlot = Callable[[bytes, bytes], bool]
 """Takes a pattern and the key to sort. Returns whether the pattern may find keys in other slots."""
 _VALUE_COUNTS = {b"by": 1, b"get": 1, b"limit": 2, b"store": 1}
@@ -190,15 +190,15 @@ def _parse(call: Call, argv: list[bytes], leaves_slot: _LeavesSlot | None, *, ma
             else:
                 refuse_in_cluster(pattern, "BY")
                 if not may_read_all:
-                    raise _BY_WITHOUT_PERMISSION
+                    raise CommandError(_BY_WITHOUT_PERMISSION)
         elif word == b"get" and left >= 1:
             pattern = argv[next(words)]
             refuse_in_cluster(pattern, "GET")
             if not may_read_all:
-                raise _GET_WITHOUT_PERMISSION
+                raise CommandError(_GET_WITHOUT_PERMISSION)
             options.get.append(SortPattern(pattern))
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     return options
 
 
@@ -232,7 +232,7 @@ def _sorted(call: Call, key: bytes, options: _Options) -> list[bytes | None]:
     if value is None:
         return []
     if not isinstance(value, Set | List | SortedSet):
-        raise WRONG_TYPE
+        raise CommandError(WRONG_TYPE)
     length = len(value)
     start, stop = _bounds(options, length)
     if options.is_sorted:
@@ -268,7 +268,7 @@ def _in_order(db: Database, elements: list[bytes], options: _Options) -> list[by
     if not options.alpha:
         is_refused = _is_padded if options.allows_hexadecimal else is_hex_or_padded
         if options.plain_numbers_only and any(map(is_refused, filter(None, weights))):
-            raise _NOT_A_SCORE
+            raise CommandError(_NOT_A_SCORE)
         # Elements with equal numbers are ordered by their text, so that the result is always the same.
         scored = [(_score(weight), element) for weight, element in zip(weights, elements, strict=True)]
         scored.sort(reverse=options.descending)
@@ -292,7 +292,7 @@ def _score(text: bytes | None) -> float:
     text = text.partition(b"\0")[0]
     number = float_or_none(text.lstrip(_BLANKS)) if text else 0.0
     if number is None:
-        raise _NOT_A_SCORE
+        raise CommandError(_NOT_A_SCORE)
     return number
 
 

@@ -15,7 +15,7 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer_between
 from pyredis_cluster.protocol.reply import NULL_ARRAY, Reply
 
-_BAD_COUNT = CommandError("ERR count should be greater than 0")
+_BAD_COUNT = "ERR count should be greater than 0"
 _ENDS = "source destination wherefrom=<LEFT | RIGHT> whereto=<LEFT | RIGHT>"
 _HOW_MANY = "how-many=[selector=<COUNT count | EXACTLY exactly:integer> ordering=<OBO | BULK>]"
 _COMPLEXITY = "O(N) where N is the number of elements moved."
@@ -34,10 +34,10 @@ def _parse(ends: list[bytes], how_many: list[bytes]) -> _Move:
     if not how_many:
         return _Move(from_head, to_head)
     if len(how_many) != 3:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     selector, number, ordering = (word.lower() for word in how_many)
     if selector not in (b"count", b"exactly") or ordering not in (b"obo", b"bulk"):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     count = integer_between(number, 1, INT64_MAX, _BAD_COUNT)
     least = count if selector == b"exactly" else 1
     return _Move(from_head, to_head, count, least, keeps_order=ordering == b"bulk")

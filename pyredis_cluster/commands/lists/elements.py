@@ -25,14 +25,14 @@ from pyredis_cluster.protocol.numbers import INT64_MAX, INT64_MIN, integer, inte
 from pyredis_cluster.protocol.reply import OK, Reply
 
 _RANK_OUT_OF_RANGE = out_of_bounds(-INT64_MAX, INT64_MAX)
-_RANK_ZERO = CommandError(
+_RANK_ZERO = (
     "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to "
     "start from the end of the list"
 )
-_COUNT_NEGATIVE = CommandError("ERR COUNT can't be negative")
-_MAXLEN_NEGATIVE = CommandError("ERR MAXLEN can't be negative")
+_COUNT_NEGATIVE = "ERR COUNT can't be negative"
+_MAXLEN_NEGATIVE = "ERR MAXLEN can't be negative"
 
-_LREM_COUNT = CommandError(f"ERR value is out of range, value must between {-INT64_MAX} and {INT64_MAX}")
+_LREM_COUNT = out_of_bounds(-INT64_MAX, INT64_MAX)
 
 
 @lists.command(
@@ -125,7 +125,7 @@ def lset(call: Call, argv: list[bytes], *, truncates_index: bool = True) -> Repl
     db = call.db
     value = db.write(argv[1], List)
     if value is None:
-        raise NO_SUCH_KEY
+        raise CommandError(NO_SUCH_KEY)
     index = integer(argv[2])
     fill = db.keyspace.limits.list_max_listpack_size
     value.make_room(argv[3:], fill)
@@ -136,7 +136,7 @@ def lset(call: Call, argv: list[bytes], *, truncates_index: bool = True) -> Repl
         index += length
     if not 0 <= index < length:
         db.resized(argv[1])
-        raise INDEX_OUT_OF_RANGE
+        raise CommandError(INDEX_OUT_OF_RANGE)
     value.set(index, argv[3])
     value.shrink(fill)
     db.changed(argv[1], NOTIFY_LIST, b"lset")
@@ -167,7 +167,7 @@ def linsert(call: Call, argv: list[bytes]) -> Reply:
     """
     where = argv[2].lower()
     if where not in (b"before", b"after"):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     db = call.db
     value = db.write(argv[1], List)
     if value is None:
@@ -270,20 +270,20 @@ def _lpos_options(argv: list[bytes]) -> tuple[int, int | None, int]:
     for place in range(3, len(argv), 2):
         option = argv[place].lower()
         if place + 1 == len(argv):
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         argument = argv[place + 1]
         if option == b"rank":
             rank = integer(argument)
             if rank < -INT64_MAX:
-                raise _RANK_OUT_OF_RANGE
+                raise CommandError(_RANK_OUT_OF_RANGE)
             if rank == 0:
-                raise _RANK_ZERO
+                raise CommandError(_RANK_ZERO)
         elif option == b"count":
             count = integer_between(argument, 0, INT64_MAX, _COUNT_NEGATIVE)
         elif option == b"maxlen":
             max_length = integer_between(argument, 0, INT64_MAX, _MAXLEN_NEGATIVE)
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     return rank, count, max_length
 
 
@@ -328,5 +328,5 @@ lists.before(
 def checked_lrem(call: Call, argv: list[bytes]) -> Reply:
     """LREM, which refuses the count -2**63."""
     if integer(argv[2]) == INT64_MIN:
-        raise _LREM_COUNT
+        raise CommandError(_LREM_COUNT)
     return lrem(call, argv)

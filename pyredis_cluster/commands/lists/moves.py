@@ -16,7 +16,7 @@ from pyredis_cluster.execution.declarations.command import (
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, DELETE, INSERT, RW, KeyCount, KeyRange
 from pyredis_cluster.execution.declarations.wrappers import reworded
 from pyredis_cluster.keyspace.types.list import List
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.reply import NULL_ARRAY, Reply
 
 _ENDS = (b"left", b"right")
@@ -70,7 +70,7 @@ def is_left(word: bytes) -> bool:
     if word == b"left":
         return True
     if word != b"right":
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return False
 
 

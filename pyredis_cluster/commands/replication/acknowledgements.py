@@ -22,12 +22,12 @@ acknowledgements = Group("generic", Category.CONNECTION)
 
 _TIPS = ("request_policy:all_shards", "response_policy:agg_min")
 _LOCAL_OUT_OF_RANGE = out_of_bounds(0, 1)
-_WAIT_ON_REPLICA = CommandError(
+_WAIT_ON_REPLICA = (
     "ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is "
     "configured to be writable (which is not the default) writes to replicas are just local and are not "
     "propagated."
 )
-_WAITAOF_ON_REPLICA = CommandError(
+_WAITAOF_ON_REPLICA = (
     "ERR WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just "
     "local and are not propagated."
 )
@@ -55,7 +55,7 @@ def wait(call: Call, argv: list[bytes]) -> Reply:
     """
     server = call.server
     if is_replica(server):
-        raise _WAIT_ON_REPLICA
+        raise CommandError(_WAIT_ON_REPLICA)
     wanted = integer(argv[1])
     timeout_ms = parse_milliseconds(argv[2], call.now_ms)
     return server.waits.wait(call.session, Wish(_awaited_offset(call), wanted), timeout_ms)
@@ -79,14 +79,14 @@ def waitaof(call: Call, argv: list[bytes]) -> Reply:
     """
     local = integer(argv[1])
     if local not in (0, 1):
-        raise _LOCAL_OUT_OF_RANGE
+        raise CommandError(_LOCAL_OUT_OF_RANGE)
     wanted = integer_between(argv[2], 0, INT64_MAX, MUST_BE_POSITIVE)
     timeout_ms = parse_milliseconds(argv[3], call.now_ms)
     server = call.server
     if is_replica(server):
-        raise _WAITAOF_ON_REPLICA
+        raise CommandError(_WAITAOF_ON_REPLICA)
     if local and (server.append_only is None or not server.append_only.is_enabled):
-        raise NO_AOF
+        raise CommandError(NO_AOF)
     wish = Wish(_awaited_offset(call), wanted, on_disk=True, locally=bool(local))
     return server.waits.wait(call.session, wish, timeout_ms)
 

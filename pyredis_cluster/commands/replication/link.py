@@ -37,8 +37,8 @@ Option = Callable[[Call, Replica, bytes], None]
 
 _HOST_MAX_CHARACTERS = 255
 _NOT_ZERO_OR_ONE = out_of_bounds(0, 1)
-_NOT_HERE = CommandError("ERR this server does not replicate")
-_NO_FILTER = CommandError("ERR Missing rdb-filter-only values")
+_NOT_HERE = "ERR this server does not replicate"
+_NO_FILTER = "ERR Missing rdb-filter-only values"
 
 _RELEASE = re.compile(rb"(\d{0,9})\.(\d{0,9})\.(\d{0,9})")
 _MAX_PART = 255
@@ -83,7 +83,7 @@ def sync(call: Call, argv: list[bytes]) -> Reply:
 def _synchronise(call: Call, argv: list[bytes]) -> Reply:
     replicas = call.server.replicas
     if replicas is None:
-        raise _NOT_HERE
+        raise CommandError(_NOT_HERE)
     return replicas.synchronise(call.session, argv)
 
 
@@ -104,10 +104,10 @@ def replconf(call: Call, argv: list[bytes], newer: Mapping[bytes, Option] | None
     of later versions.
     """
     if not len(argv) % 2:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     replicas = call.server.replicas
     if replicas is None:
-        raise _NOT_HERE
+        raise CommandError(_NOT_HERE)
     for index in range(1, len(argv), 2):
         option = argv[index].lower()
         if option == b"ack":
@@ -136,8 +136,7 @@ def _acknowledge(call: Call, words: list[bytes]) -> None:
         offset = integer(words[0])
         if len(words) > 2 and words[1].lower() == b"fack":
             aof_offset = integer(words[2])
-    except CommandError as error:
-        error.drop_frames()
+    except CommandError:
         return
     if call.server.replicas is not None:
         call.server.replicas.acknowledged(call.session, offset, aof_offset)
@@ -173,7 +172,7 @@ def zero_or_one(value: bytes) -> bool:
     """Parse the value of an option that is on or off. Raises CommandError."""
     number = integer(value)
     if number not in (0, 1):
-        raise _NOT_ZERO_OR_ONE
+        raise CommandError(_NOT_ZERO_OR_ONE)
     return bool(number)
 
 
@@ -185,7 +184,7 @@ def _parts(value: bytes) -> frozenset[bytes]:
     try:
         parts = split_words(value)
     except UnbalancedQuotes:
-        raise _NO_FILTER from None
+        raise CommandError(_NO_FILTER) from None
     for part in parts:
         if part.lower() != b"functions":
             raise CommandError(b"ERR Unsupported rdb-filter-only option: %b" % part)

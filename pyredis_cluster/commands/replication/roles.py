@@ -17,32 +17,28 @@ from pyredis_cluster.replication.failover import find_replica
 _MAX_PORT = 65535
 _PRIMARY = "args=<host-port=<host port:integer> | no-one=<NO ONE>>"
 
-_NOT_HERE = CommandError("ERR this server does not replicate")
-_IN_CLUSTER = CommandError("ERR REPLICAOF not allowed in cluster mode.")
-_FAILING_OVER = CommandError("ERR REPLICAOF not allowed while failing over.")
-_FROM_REPLICA = CommandError("ERR Command is not valid when client is a replica.")
-_BAD_PORT = CommandError("ERR Invalid master port")
+_NOT_HERE = "ERR this server does not replicate"
+_IN_CLUSTER = "ERR REPLICAOF not allowed in cluster mode."
+_FAILING_OVER = "ERR REPLICAOF not allowed while failing over."
+_FROM_REPLICA = "ERR Command is not valid when client is a replica."
+_BAD_PORT = "ERR Invalid master port"
 _ALREADY_CONNECTED = Status(b"OK Already connected to specified master")
 
-_FAILOVER_IN_CLUSTER = CommandError(
-    "ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead."
-)
-_NO_FAILOVER = CommandError("ERR No failover in progress.")
-_BAD_TIMEOUT = CommandError("ERR FAILOVER timeout must be greater than 0")
-_IN_PROGRESS = CommandError("ERR FAILOVER already in progress.")
-_IS_REPLICA = CommandError("ERR FAILOVER is not valid when server is a replica.")
-_NO_REPLICAS = CommandError("ERR FAILOVER requires connected replicas.")
-_INCOMPLETE_FORCE = CommandError(
-    "ERR FAILOVER with force option requires both a timeout and target HOST and IP."
-)
-_NO_SUCH_REPLICA = CommandError("ERR FAILOVER target HOST and PORT is not a replica.")
-_NOT_ONLINE = CommandError("ERR FAILOVER target replica is not online.")
+_FAILOVER_IN_CLUSTER = "ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead."
+_NO_FAILOVER = "ERR No failover in progress."
+_BAD_TIMEOUT = "ERR FAILOVER timeout must be greater than 0"
+_IN_PROGRESS = "ERR FAILOVER already in progress."
+_IS_REPLICA = "ERR FAILOVER is not valid when server is a replica."
+_NO_REPLICAS = "ERR FAILOVER requires connected replicas."
+_INCOMPLETE_FORCE = "ERR FAILOVER with force option requires both a timeout and target HOST and IP."
+_NO_SUCH_REPLICA = "ERR FAILOVER target HOST and PORT is not a replica."
+_NOT_ONLINE = "ERR FAILOVER target replica is not online."
 
 
 def _roles(call: Call) -> ReplicationRoles:
     roles = call.server.replication_roles
     if roles is None:
-        raise _NOT_HERE
+        raise CommandError(_NOT_HERE)
     return roles
 
 
@@ -64,9 +60,9 @@ def replicaof(call: Call, argv: list[bytes]) -> Reply:
     """
     roles = _roles(call)
     if call.server.config.flag("cluster-enabled"):
-        raise _IN_CLUSTER
+        raise CommandError(_IN_CLUSTER)
     if roles.failover_state != NO_FAILOVER:
-        raise _FAILING_OVER
+        raise CommandError(_FAILING_OVER)
     log = call.server.host.log
     client = client_line(call.session).decode("utf-8", "replace")
     if argv[1].lower() == b"no" and argv[2].lower() == b"one":
@@ -75,7 +71,7 @@ def replicaof(call: Call, argv: list[bytes]) -> Reply:
             log.notice(f"MASTER MODE enabled (user request from '{client}')")
         return OK
     if call.session.gate & GATE_REPLICA:
-        raise _FROM_REPLICA
+        raise CommandError(_FROM_REPLICA)
     port = integer_between(argv[2], 0, _MAX_PORT, _BAD_PORT)
     host = argv[1].partition(b"\0")[0].decode("utf-8", "surrogateescape")
     if roles.primary is not None and (roles.primary[0].lower(), roles.primary[1]) == (host.lower(), port):
@@ -125,28 +121,28 @@ def failover(call: Call, argv: list[bytes]) -> Reply:
     """
     roles = _roles(call)
     if call.server.config.flag("cluster-enabled"):
-        raise _FAILOVER_IN_CLUSTER
+        raise CommandError(_FAILOVER_IN_CLUSTER)
     if len(argv) == 2 and argv[1].lower() == b"abort":
         if roles.failover_state == NO_FAILOVER:
-            raise _NO_FAILOVER
+            raise CommandError(_NO_FAILOVER)
         roles.abort_failover("Failover manually aborted")
         return OK
     timeout_ms, host, port, force = _failover_options(argv)
     if roles.failover_state != NO_FAILOVER:
-        raise _IN_PROGRESS
+        raise CommandError(_IN_PROGRESS)
     if roles.primary is not None:
-        raise _IS_REPLICA
+        raise CommandError(_IS_REPLICA)
     replicas = call.server.replicas
     if not replicas:
-        raise _NO_REPLICAS
+        raise CommandError(_NO_REPLICAS)
     if force and not (timeout_ms and host):
-        raise _INCOMPLETE_FORCE
+        raise CommandError(_INCOMPLETE_FORCE)
     if host:
         target = find_replica(replicas, host, port)
         if target is None:
-            raise _NO_SUCH_REPLICA
+            raise CommandError(_NO_SUCH_REPLICA)
         if not target.is_online:
-            raise _NOT_ONLINE
+            raise CommandError(_NOT_ONLINE)
     roles.fail_over(host, port, timeout_ms=timeout_ms, force=force)
     return OK
 
@@ -163,7 +159,7 @@ def _failover_options(argv: list[bytes]) -> tuple[int, str, int, bool]:
         if word == b"timeout" and left and not timeout_ms:
             timeout_ms = integer(argv[index + 1])
             if timeout_ms <= 0:
-                raise _BAD_TIMEOUT
+                raise CommandError(_BAD_TIMEOUT)
             index += 2
         elif word == b"to" and left >= 2 and not host:
             port = integer(argv[index + 2])
@@ -173,7 +169,7 @@ def _failover_options(argv: list[bytes]) -> tuple[int, str, int, bool]:
             force = True
             index += 1
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     return timeout_ms, host, port, force
 
 

@@ -37,10 +37,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.scripting.code import Code
 
 
-_NOT_FOUND = CommandError("ERR Function not found")
-_BAD_KEY_COUNT = CommandError("ERR Bad number of keys provided")
-_NO_PATTERN = CommandError("ERR library name argument was not given")
-_BAD_POLICY = CommandError("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
+_NOT_FOUND = "ERR Function not found"
+_BAD_KEY_COUNT = "ERR Bad number of keys provided"
+_NO_PATTERN = "ERR library name argument was not given"
+_BAD_POLICY = "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."
 _LOAD_TIMEOUT_MS = 500
 
 
@@ -49,7 +49,7 @@ def _fcall(call: Call, argv: list[bytes], *, is_read_only: bool) -> Reply:
     scripting_ = scripting_of(call.server)
     function = scripting_.functions.find(argv[1])
     if function is None:
-        raise _NOT_FOUND
+        raise CommandError(_NOT_FOUND)
     count = key_count(argv, _BAD_KEY_COUNT)
     return scripting_.engine.execute(call, argv, function, count, is_read_only=is_read_only)
 
@@ -147,7 +147,7 @@ def function_list(call: Call, argv: list[bytes]) -> Reply:
         elif pattern is None and word.lower() == b"libraryname":
             pattern = next(words, None)
             if pattern is None:
-                raise _NO_PATTERN
+                raise CommandError(_NO_PATTERN)
         else:
             raise CommandError(b"ERR Unknown argument " + word)
     libraries = list(scripting_of(call.server).functions.libraries.values())
@@ -229,7 +229,7 @@ def function_restore(call: Call, argv: list[bytes]) -> Reply:
         raise subcommand_syntax(argv)
     policy = argv[3].lower() if len(argv) == 4 else b"append"
     if policy not in (b"append", b"replace", b"flush"):
-        raise _BAD_POLICY
+        raise CommandError(_BAD_POLICY)
     codes = restore_functions(argv[2], restorable_versions(call, argv[2]))
     warn_if_too_new(call.server, argv[2])
     scripting_of(call.server).functions.restore(codes, policy=policy)

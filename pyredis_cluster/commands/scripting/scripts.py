@@ -23,7 +23,12 @@ from pyredis_cluster.execution.declarations.command import (
 from pyredis_cluster.execution.declarations.group import Group
 from pyredis_cluster.execution.declarations.help import help_lines, with_help, with_help_changed
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, RO, RW, UPDATE, KeyCount
-from pyredis_cluster.protocol.errors import CommandError, c_string, subcommand_syntax
+from pyredis_cluster.protocol.errors import (
+    NOT_AN_INTEGER,
+    CommandError,
+    c_string,
+    subcommand_syntax,
+)
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
 
@@ -43,16 +48,16 @@ RW_KEYS_NOTE = "We cannot tell how the keys will be used so we assume the worst,
 RO_KEYS_NOTE = "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS"
 
 _SHA1_LENGTH = 40
-_NO_SCRIPT = CommandError("NOSCRIPT No matching script. Please use EVAL.")
-_TOO_MANY_KEYS = CommandError("ERR Number of keys can't be greater than number of args")
+_NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL."
+_TOO_MANY_KEYS = "ERR Number of keys can't be greater than number of args"
 _DEBUGS = GATE_DEBUG_COPY | GATE_DEBUG_SYNC
-_DEBUG_BY_NAME = CommandError("ERR Please use EVAL instead of EVALSHA for debugging")
-_DEBUG_IN_PIPELINE = CommandError("ERR SCRIPT DEBUG must be called outside a pipeline")
+_DEBUG_BY_NAME = "ERR Please use EVAL instead of EVALSHA for debugging"
+_DEBUG_IN_PIPELINE = "ERR SCRIPT DEBUG must be called outside a pipeline"
 _DEBUG_MODES = {b"no": 0, b"yes": GATE_DEBUG_COPY, b"sync": GATE_DEBUG_SYNC}
-_NO_DEBUG_MODE = CommandError("ERR Use SCRIPT DEBUG YES/SYNC/NO")
-_DEBUG_IN_TRANSACTION = CommandError("ERR A script cannot be debugged inside of a transaction")
-_NEGATIVE_KEYS = CommandError("ERR Number of keys can't be negative")
-_NOT_SHOWN = CommandError("NOSCRIPT No matching script.")
+_NO_DEBUG_MODE = "ERR Use SCRIPT DEBUG YES/SYNC/NO"
+_DEBUG_IN_TRANSACTION = "ERR A script cannot be debugged inside of a transaction"
+_NEGATIVE_KEYS = "ERR Number of keys can't be negative"
+_NOT_SHOWN = "NOSCRIPT No matching script."
 
 
 def scripting_of(server: ServerState) -> Scripting:
@@ -73,17 +78,17 @@ def flags_of_run(server: ServerState, command: Command, argv: list[bytes]) -> Co
     return scripting_of(server).flags_of(command, argv)
 
 
-def key_count(argv: list[bytes], error: CommandError | None = None) -> int:
+def key_count(argv: list[bytes], error: str = NOT_AN_INTEGER) -> int:
     """The argument `numkeys` of EVAL or a similar command: how many of the next arguments are keys.
 
-    Raises `error` (None: the usual one) if `numkeys` is not an integer, and other errors if it is negative or
+    Raises `error` if `numkeys` is not an integer, and other errors if it is negative or
     greater than the number of arguments that follow.
     """
-    count = integer(argv[2]) if error is None else integer(argv[2], error)
+    count = integer(argv[2], error)
     if count > len(argv) - 3:
-        raise _TOO_MANY_KEYS
+        raise CommandError(_TOO_MANY_KEYS)
     if count < 0:
-        raise _NEGATIVE_KEYS
+        raise CommandError(_NEGATIVE_KEYS)
     return count
 
 
@@ -104,7 +109,7 @@ def _eval(call: Call, argv: list[bytes], *, is_read_only: bool = False) -> Reply
     if not session.gate & _DEBUGS:
         return _evaluate(argv, is_read_only, call, scripting.scripts, scripting.engine)
     if session.transaction is not None:
-        raise _DEBUG_IN_TRANSACTION
+        raise CommandError(_DEBUG_IN_TRANSACTION)
     is_sync = bool(session.gate & GATE_DEBUG_SYNC)
     scripting.debug(call, argv, partial(_evaluate, argv, is_read_only), is_sync=is_sync)
     return NO_REPLY
@@ -119,9 +124,9 @@ def _evaluate(argv: list[bytes], is_read_only: bool, call: Call, scripts: Script
 def _evalsha(call: Call, argv: list[bytes], *, is_read_only: bool = False) -> Reply:
     show_to_monitors(call, argv)
     if len(argv[1]) != _SHA1_LENGTH:
-        raise call.server.worded_error(_NO_SCRIPT)
+        raise call.server.worded_error(CommandError(_NO_SCRIPT))
     if call.session.gate & _DEBUGS:
-        raise _DEBUG_BY_NAME
+        raise CommandError(_DEBUG_BY_NAME)
     count = key_count(argv)
     scripting = scripting_of(call.server)
     script = scripting.scripts.find(argv[1])
@@ -233,10 +238,10 @@ def script_debug(call: Call, argv: list[bytes]) -> Reply:
     """
     session = call.session
     if session.out:
-        raise _DEBUG_IN_PIPELINE
+        raise CommandError(_DEBUG_IN_PIPELINE)
     mode = _DEBUG_MODES.get(argv[2].lower())
     if mode is None:
-        raise _NO_DEBUG_MODE
+        raise CommandError(_NO_DEBUG_MODE)
     if mode:
         scripting_of(call.server).check_debugger()
     session.set_gate(_DEBUGS, False)
@@ -366,7 +371,7 @@ def script_show(call: Call, argv: list[bytes]) -> Reply:
     """
     script = scripting_of(call.server).scripts.known.get(argv[2].lower())
     if script is None:
-        raise _NOT_SHOWN
+        raise CommandError(_NOT_SHOWN)
     return script.source
 
 

@@ -12,7 +12,7 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
 
 _OF_MASTER: Final = "master-name"
-_NOT_A_CONFIG_SUBCOMMAND: Final = CommandError(
+_NOT_A_CONFIG_SUBCOMMAND: Final = (
     "ERR Only SENTINEL CONFIG GET <param> [<param> <param> ...]/ SET <param> <value> [<param> <value> ...] "
     "are supported."
 )
@@ -129,7 +129,7 @@ def config(call: Call, argv: list[bytes]) -> Reply:
         return sentinel_of(call.server).config_set(argv[3:])
     if action == b"get":
         return sentinel_of(call.server).config_get(argv[3:])
-    raise _NOT_A_CONFIG_SUBCOMMAND
+    raise CommandError(_NOT_A_CONFIG_SUBCOMMAND)
 
 
 @sentinel.command(

@@ -39,7 +39,7 @@ _ONLY_WITH_DATA: Final = (b"no-touch", b"capa", b"import-source")
 _SECTIONS: Final = ("Server", "Clients", "Stats", "CPU")
 _ALL_SECTIONS: Final = frozenset((*(title.lower() for title in _SECTIONS), "sentinel"))
 _GROUPS: Final = frozenset(("default", "all", "everything"))
-_ONLY_HELLO: Final = CommandError("ERR Only HELLO messages are accepted by Sentinel instances.")
+_ONLY_HELLO: Final = "ERR Only HELLO messages are accepted by Sentinel instances."
 
 
 def info(call: Call, argv: list[bytes]) -> Reply:
@@ -83,7 +83,7 @@ def publish(call: Call, argv: list[bytes]) -> Reply:
     Raises an error for any channel except `__sentinel__:hello`.
     """
     if argv[1] != HELLO_CHANNEL:
-        raise _ONLY_HELLO
+        raise CommandError(_ONLY_HELLO)
     sentinel_of(call.server).hello_received(argv[2])
     return 1
 

@@ -16,7 +16,7 @@ commandlog = Group("server")
 _SINCE = "valkey-8.1.0"
 _TYPE = "type=<slow | large-request | large-reply>"
 _TYPE_AS_TOKEN = "type=<SLOW | LARGE-REQUEST | LARGE-REPLY>"
-_UNKNOWN_TYPE = CommandError("ERR type should be one of the following: slow, large-request, large-reply")
+_UNKNOWN_TYPE = "ERR type should be one of the following: slow, large-request, large-reply"
 
 commandlog.container("COMMANDLOG", since=_SINCE, summary="A container for logs of slow and large requests.")
 
@@ -31,7 +31,7 @@ def _log(call: Call, name: bytes) -> RequestLog:
             return valkey.large_requests
         case b"large-reply":
             return valkey.large_replies
-    raise _UNKNOWN_TYPE
+    raise CommandError(_UNKNOWN_TYPE)
 
 
 @commandlog.command(

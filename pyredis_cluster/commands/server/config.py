@@ -96,7 +96,7 @@ def _set(call: Call, argv: list[bytes]) -> Reply:
     Raises SYNTAX_ERROR if the last directive has no value, and RefusedSettingError for a refused value.
     """
     if len(argv) % 2:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     call.server.config.set_many(
         list(zip(argv[2::2], argv[3::2], strict=True)),
         is_local=is_local(call.session),

@@ -119,7 +119,7 @@ def _is_async(call: Call, argv: list[bytes]) -> bool:
         return call.server.config.flag("lazyfree-lazy-user-flush")
     word = argv[1].lower()
     if len(argv) > 2 or word not in (b"sync", b"async"):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return word == b"async"
 
 
@@ -142,7 +142,7 @@ def _flush(call: Call, argv: list[bytes], indexes: range | list[int]) -> None:
 
 
 def _database_index(text: bytes, which: str) -> int:
-    error = CommandError(f"ERR invalid {which} DB index")
+    error = f"ERR invalid {which} DB index"
     return integer_between(text, INT32_MIN, INT32_MAX, error)
 
 

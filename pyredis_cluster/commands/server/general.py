@@ -26,7 +26,7 @@ from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import OK, Reply, Verbatim
 from pyredis_cluster.version import FORKED_RELEASE
 
-_SHUTDOWN_FAILED = CommandError("ERR Errors trying to SHUTDOWN. Check logs.")
+_SHUTDOWN_FAILED = "ERR Errors trying to SHUTDOWN. Check logs."
 
 _MODIFIERS = (b"safe", b"failover")
 
@@ -100,10 +100,10 @@ def shutdown(call: Call, argv: list[bytes]) -> Reply:
     words = {word.lower() for word in argv[1:]}
     abort = b"abort" in words
     if words - {b"nosave", b"save", b"now", b"force", b"abort"} or {b"save", b"nosave"} <= words:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if abort:
         if len(words) > 1:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         if not call.server.host.abort_shutdown():
             raise CommandError("ERR No shutdown in progress.")
         return OK
@@ -117,10 +117,10 @@ def shutdown(call: Call, argv: list[bytes]) -> Reply:
         # down, except with NOSAVE.
         raise scripting.busy_refusal
     if not call.server.host.shutdown(save=save, now=is_busy or b"now" in words, force=b"force" in words):
-        raise _SHUTDOWN_FAILED
+        raise CommandError(_SHUTDOWN_FAILED)
     # The server may first wait for its replicas. If the shutdown is aborted meanwhile, this client gets an
     # error.
-    return call.block([], 0, _SHUTDOWN_FAILED)
+    return call.block([], 0, CommandError(_SHUTDOWN_FAILED))
 
 
 @server.before("7.0.0", "SHUTDOWN")
@@ -130,7 +130,7 @@ def shutdown_of_6_2(call: Call, argv: list[bytes]) -> Reply:
     No reply: the connection ends. Raises an error if data should be saved but could not be.
     """
     if len(argv) > 2 or any(word.lower() not in (b"save", b"nosave") for word in argv[1:]):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return shutdown(call, argv)
 
 
@@ -151,7 +151,7 @@ def shutdown_of_node(call: Call, argv: list[bytes]) -> Reply:
     modifiers = [word.decode() for word in words if word in _MODIFIERS]
     others = [word for word in words if word not in _MODIFIERS]
     if modifiers and b"abort" in others:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if call.server.cluster is None:
         if "failover" in modifiers:
             raise CommandError("ERR SHUTDOWN FAILOVER is only supported in cluster mode.")

@@ -74,7 +74,7 @@ def start(call: Call, argv: list[bytes]) -> Reply:
     while words:
         option = words.popleft()
         if not words:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         if option == b"COUNT":
             options.count = _take_number(words, 64, "COUNT must be between 1 and 64")
         elif option == b"DURATION":
@@ -82,7 +82,7 @@ def start(call: Call, argv: list[bytes]) -> Reply:
         elif option == b"SAMPLE":
             options.sample = _take_number(words, INT_MAX, "SAMPLE ratio must be positive")
         elif option != b"SLOTS":
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         elif options.slots:
             raise CommandError("ERR SLOTS parameter already specified")
         else:

@@ -19,7 +19,7 @@ from pyredis_cluster.execution.declarations.keyspec import RO, KeyRange
 from pyredis_cluster.execution.declarations.wrappers import around, inserted, with_worded_report
 from pyredis_cluster.execution.interfaces.scripting import ScriptingFigures
 from pyredis_cluster.execution.memory.report import MemoryReport, key_bytes, look
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import OK, Reply, Verbatim
 
@@ -60,10 +60,10 @@ def memory_usage(call: Call, argv: list[bytes]) -> Reply:
     samples = _DEFAULT_SAMPLES
     for at in range(3, len(argv), 2):
         if argv[at].lower() != b"samples" or at + 1 == len(argv):
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         samples = integer(argv[at + 1])
         if samples < 0:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     return key_bytes(call.db, argv[2], samples)
 
 

@@ -19,9 +19,9 @@ from pyredis_cluster.protocol.reply import Reply
 
 module = Group("server")
 
-_NOT_LOADED = CommandError("ERR Error loading the extension. Please check the server logs.")
-_NO_SUCH_MODULE = CommandError("ERR Error unloading module: no such module with that name")
-_CANNOT_UNLOAD = CommandError("ERR Error unloading module: the module can't be unloaded")
+_NOT_LOADED = "ERR Error loading the extension. Please check the server logs."
+_NO_SUCH_MODULE = "ERR Error unloading module: no such module with that name"
+_CANNOT_UNLOAD = "ERR Error unloading module: the module can't be unloaded"
 _CHANGES = NO_ASYNC_LOADING | ADMIN | NOSCRIPT | PROTECTED
 
 module.container("MODULE", since="4.0.0", summary="A container for commands about modules.")
@@ -59,7 +59,7 @@ def module_load(call: Call, argv: list[bytes]) -> Reply:
     """
     name = argv[2].decode("utf-8", "replace")
     call.server.host.log.warning(f"Module {name} failed to load: this server does not load modules")
-    raise _NOT_LOADED
+    raise CommandError(_NOT_LOADED)
 
 
 @module.command(
@@ -93,9 +93,9 @@ def module_unload(call: Call, argv: list[bytes]) -> Reply:
     """
     name = argv[2].decode("utf-8", "replace")
     if name.lower() in map(str.lower, call.server.modules.loaded):
-        raise _CANNOT_UNLOAD
+        raise CommandError(_CANNOT_UNLOAD)
     call.server.host.log.warning(f"Error unloading module {name}: no such module with that name")
-    raise _NO_SUCH_MODULE
+    raise CommandError(_NO_SUCH_MODULE)
 
 
 @module.command(

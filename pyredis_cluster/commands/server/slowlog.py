@@ -22,7 +22,7 @@ from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
 
 slowlog = Group("server")
 
-_BAD_COUNT = CommandError("ERR count should be greater than or equal to -1")
+_BAD_COUNT = "ERR count should be greater than or equal to -1"
 
 slowlog.container("SLOWLOG", since="2.2.12", summary="A container for commands about slow requests.")
 slowlog.before(

@@ -19,7 +19,7 @@ from pyredis_cluster.protocol.numbers import INT64_MAX, integer_between, integer
 from pyredis_cluster.protocol.reply import Reply, SetReply
 
 _UNORDERED = ("nondeterministic_output_order",)
-_TOO_MANY_KEYS = CommandError("ERR Number of keys can't be greater than number of args")
+_TOO_MANY_KEYS = "ERR Number of keys can't be greater than number of args"
 
 OF_ALL_ELEMENTS = "O(N) where N is the total number of elements in all given sets."
 _OF_SMALLEST_SET = (
@@ -93,7 +93,7 @@ def keys_and_options(argv: list[bytes]) -> tuple[list[bytes], list[bytes]]:
     """Split the arguments `numkeys key [key ...] [option ...]`. Raises an error for a wrong `numkeys`."""
     count = integer_between(argv[1], 1, INT64_MAX, NUMKEYS_NOT_POSITIVE)
     if count > len(argv) - 2:
-        raise _TOO_MANY_KEYS
+        raise CommandError(_TOO_MANY_KEYS)
     return argv[2 : 2 + count], argv[2 + count :]
 
 

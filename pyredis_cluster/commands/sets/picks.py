@@ -13,7 +13,7 @@ from pyredis_cluster.execution.declarations.command import FAST, READONLY, WRITE
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, DELETE, RO, RW, KeyRange
 from pyredis_cluster.keyspace.lazy_free import deletion
 from pyredis_cluster.keyspace.types.set import Set
-from pyredis_cluster.protocol.errors import MUST_BE_POSITIVE, SYNTAX_ERROR
+from pyredis_cluster.protocol.errors import MUST_BE_POSITIVE, SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer_between
 from pyredis_cluster.protocol.reply import Reply, SetReply
 
@@ -56,7 +56,7 @@ def spop(call: Call, argv: list[bytes]) -> Reply:
 
 def _spop_count(call: Call, argv: list[bytes]) -> Reply:
     if len(argv) > 3:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     count = integer_between(argv[2], 0, INT64_MAX, MUST_BE_POSITIVE)
     key = argv[1]
     db = call.db
@@ -110,7 +110,7 @@ def srandmember(call: Call, argv: list[bytes]) -> Reply:
         value = call.db.read(argv[1], Set)
         return None if value is None else value.random_member(random)
     if len(argv) > 3:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     count = pick_count(argv[2])
     value = call.db.read(argv[1], Set)
     if value is None or count == 0:

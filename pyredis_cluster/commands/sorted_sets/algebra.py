@@ -30,7 +30,7 @@ from pyredis_cluster.protocol.reply import Reply
 Scores = dict[bytes, float]
 _Aggregate = Callable[[float, float], float]
 
-_WEIGHT_NOT_A_FLOAT = CommandError("ERR weight value is not a float")
+_WEIGHT_NOT_A_FLOAT = "ERR weight value is not a float"
 
 _SOURCES = KeyCount(1, flags=RO | ACCESS)
 _STORED = (KeyRange(1, flags=OW | UPDATE), KeyCount(2, flags=RO | ACCESS))
@@ -117,7 +117,7 @@ def _operands(call: Call, argv: list[bytes], at: int) -> _Operands:
         raise CommandError(f"ERR at least 1 input key is needed for '{name}' command")
     end = at + 1 + number
     if end > len(argv):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return _Operands([_source(call, key) for key in argv[at + 1 : end]], options=argv[end:])
 
 
@@ -129,7 +129,7 @@ def _source(call: Call, key: bytes) -> _Source:
         return _Source(value.scores, value)
     if isinstance(value, Set):
         return _Source(_UnitScores(value.members), value)
-    raise WRONG_TYPE
+    raise CommandError(WRONG_TYPE)
 
 
 def _read_options(operands: _Operands, *, weighs: bool, stores: bool, may_count: bool = False) -> _Operands:
@@ -154,14 +154,14 @@ def _read_options(operands: _Operands, *, weighs: bool, stores: bool, may_count:
             is_counting = may_count and name == b"count"
             aggregate = _sum if is_counting else _AGGREGATES.get(name)
             if aggregate is None:
-                raise SYNTAX_ERROR
+                raise CommandError(SYNTAX_ERROR)
             operands.aggregate = aggregate
             place += 2
         elif option == b"withscores" and not stores:
             operands.shows_scores = True
             place += 1
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     if is_counting:
         for source in operands.sources:
             source.scores = _UnitScores(source.scores)

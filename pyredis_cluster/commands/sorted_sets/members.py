@@ -33,10 +33,10 @@ sorted_sets = Group("sorted-set", Category.SORTEDSET)
 NX, XX, _GT, _LT, CH, _INCR = (1 << bit for bit in range(6))
 _ZADD_OPTIONS = {b"nx": NX, b"xx": XX, b"gt": _GT, b"lt": _LT, b"ch": CH, b"incr": _INCR}
 
-_NX_AND_XX = CommandError("ERR XX and NX options at the same time are not compatible")
-_GT_LT_NX = CommandError("ERR GT, LT, and/or NX options at the same time are not compatible")
-_ONE_INCREMENT = CommandError("ERR INCR option supports a single increment-element pair")
-_NOT_A_NUMBER = CommandError("ERR resulting score is not a number (NaN)")
+_NX_AND_XX = "ERR XX and NX options at the same time are not compatible"
+_GT_LT_NX = "ERR GT, LT, and/or NX options at the same time are not compatible"
+_ONE_INCREMENT = "ERR INCR option supports a single increment-element pair"
+_NOT_A_NUMBER = "ERR resulting score is not a number (NaN)"
 
 
 def with_scores(entries: list[Entry], resp: int) -> list[Reply]:
@@ -79,7 +79,7 @@ def zadd(call: Call, argv: list[bytes]) -> Reply:
         at += 1
     count = len(argv) - at
     if count % 2 or not count:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if options:
         _check_zadd_options(options, count // 2)
     return add_members(call, argv[1], [floating(text) for text in argv[at::2]], argv[at + 1 :: 2], options)
@@ -87,11 +87,11 @@ def zadd(call: Call, argv: list[bytes]) -> Reply:
 
 def _check_zadd_options(options: int, count: int) -> None:
     if options & NX and options & XX:
-        raise _NX_AND_XX
+        raise CommandError(_NX_AND_XX)
     if (options & NX and options & (_GT | _LT)) or options & (_GT | _LT) == _GT | _LT:
-        raise _GT_LT_NX
+        raise CommandError(_GT_LT_NX)
     if options & _INCR and count > 1:
-        raise _ONE_INCREMENT
+        raise CommandError(_ONE_INCREMENT)
 
 
 def add_member(call: Call, key: bytes, score: float, member: bytes) -> int:
@@ -162,7 +162,7 @@ def _changed_score(current: float, score: float, options: int) -> float | None:
     if options & _INCR:
         score += current
         if score != score:
-            raise _NOT_A_NUMBER
+            raise CommandError(_NOT_A_NUMBER)
     if (options & _LT and score >= current) or (options & _GT and score <= current):
         return None
     return score
@@ -318,7 +318,7 @@ def _rank(call: Call, argv: list[bytes], *, reverse: bool) -> Reply:
         raise wrong_arity("zrevrank" if reverse else "zrank")
     shows_score = len(argv) == 4
     if shows_score and argv[3].lower() != b"withscore":
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     value = call.db.read(argv[1], SortedSet)
     rank = None if value is None else value.rank(argv[2])
     if value is None or rank is None:
@@ -387,9 +387,9 @@ def zrandmember(call: Call, argv: list[bytes]) -> Reply:
         return None if value is None else _pick(call, value)[1]
     count = pick_count(argv[2])
     if len(argv) > 4 or (len(argv) == 4 and argv[3].lower() != b"withscores"):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if len(argv) == 4 and abs(count) > INT64_MAX // 2:
-        raise OUT_OF_RANGE
+        raise CommandError(OUT_OF_RANGE)
     value = call.db.read(argv[1], SortedSet)
     if value is None or count == 0:
         return []

@@ -11,7 +11,7 @@ from pyredis_cluster.execution.declarations.command import BLOCKING, FAST, NOSCR
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, DELETE, RW, KeyCount, KeyRange
 from pyredis_cluster.execution.declarations.wrappers import around, reworded, with_full_doubles
 from pyredis_cluster.keyspace.types.sorted_set import Entry, SortedSet
-from pyredis_cluster.protocol.errors import MUST_BE_POSITIVE, SYNTAX_ERROR
+from pyredis_cluster.protocol.errors import MUST_BE_POSITIVE, SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
 from pyredis_cluster.protocol.reply import NULL_ARRAY, Reply
 
@@ -67,7 +67,7 @@ def zpopmax(call: Call, argv: list[bytes]) -> Reply:
 
 def _pop_one_key(call: Call, argv: list[bytes], *, lowest: bool) -> Reply:
     if len(argv) > 3:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     count = 1 if len(argv) == 2 else integer_between(argv[2], 0, INT64_MAX, MUST_BE_POSITIVE)
     value = call.db.write(argv[1], SortedSet)
     if value is None or count == 0:

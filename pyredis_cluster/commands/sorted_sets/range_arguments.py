@@ -10,8 +10,8 @@ from pyredis_cluster.keyspace.types.sorted_set import SortedSet
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import float_of_any_size, integer
 
-_NOT_A_SCORE = CommandError("ERR min or max is not a float")
-_NOT_A_LEX_BOUND = CommandError("ERR min or max not valid string range item")
+_NOT_A_SCORE = "ERR min or max is not a float"
+_NOT_A_LEX_BOUND = "ERR min or max not valid string range item"
 
 
 @dataclass(slots=True)
@@ -93,7 +93,7 @@ def _score_bound(text: bytes) -> tuple[float, bool]:
     spelled = text[is_excluded:].partition(b"\0")[0]
     score = 0.0 if not spelled else float_of_any_size(spelled.lstrip(b" \t\n\v\f\r"))
     if score is None:
-        raise _NOT_A_SCORE
+        raise CommandError(_NOT_A_SCORE)
     return score, is_excluded
 
 
@@ -112,4 +112,4 @@ def _lex_bound(text: bytes) -> tuple[bytes | None, bool]:
         return text[1:], kind == b"("
     if kind in (b"-", b"+") and text[1:2] in (b"", b"\0"):
         return None, False
-    raise _NOT_A_LEX_BOUND
+    raise CommandError(_NOT_A_LEX_BOUND)

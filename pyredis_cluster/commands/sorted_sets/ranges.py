@@ -27,10 +27,8 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import Reply
 
-_LIMIT_OF_RANKS = CommandError(
-    "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX"
-)
-_SCORES_OF_LEX = CommandError("ERR syntax error, WITHSCORES not supported in combination with BYLEX")
+_LIMIT_OF_RANKS = "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX"
+_SCORES_OF_LEX = "ERR syntax error, WITHSCORES not supported in combination with BYLEX"
 
 _READ = KeyRange(1, flags=RO | ACCESS)
 _RANGE_COMPLEXITY = (
@@ -103,13 +101,13 @@ def _query(
         elif option in (b"bylex", b"byscore") and not kind:
             kind = option
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         place += 1
     kind = kind or b"rank"
     if limit != -1 and kind == b"rank":
-        raise _LIMIT_OF_RANKS
+        raise CommandError(_LIMIT_OF_RANKS)
     if shows_scores and kind == b"bylex":
-        raise _SCORES_OF_LEX
+        raise CommandError(_SCORES_OF_LEX)
     low, high = argv[at], argv[at + 1]
     if reverse and kind != b"rank":
         low, high = high, low

@@ -24,8 +24,8 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, c_string
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
 from pyredis_cluster.protocol.reply import NULL_ARRAY, Raw, Reply
 
-_COUNT_NOT_POSITIVE = CommandError("ERR COUNT must be > 0")
-_COUNT_TOO_HIGH = CommandError("ERR Insufficient memory, failed allocating transient memory, COUNT too high.")
+_COUNT_NOT_POSITIVE = "ERR COUNT must be > 0"
+_COUNT_TOO_HIGH = "ERR Insufficient memory, failed allocating transient memory, COUNT too high."
 _DEFAULT_COUNT = 100
 _MAX_COUNT = INT64_MAX // 16
 _MOST_ALLOCATED = 1 << 43
@@ -36,8 +36,8 @@ Redis allocates 16 bytes times COUNT in advance, which fails on any machine abov
 _LOOKED_AT_PER_CLAIM = 10
 
 
-def _bad_number(option: str, command: str) -> CommandError:
-    return CommandError(f"ERR Invalid {option} argument for {command}")
+def _bad_number(option: str, command: str) -> str:
+    return f"ERR Invalid {option} argument for {command}"
 
 
 def _no_group(key: bytes, name: bytes) -> CommandError:
@@ -83,13 +83,13 @@ def xpending(call: Call, argv: list[bytes]) -> Reply:
         _, group = group_of(call.db.read(argv[1], Stream), argv)
         return _summary(group)
     if not 6 <= len(argv) <= 9:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     at = 3
     min_idle_ms = 0
     if argv[3].lower() == b"idle":
         min_idle_ms = integer(argv[4])
         if len(argv) < 8:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         at = 5
     count = integer(argv[at + 2])
     start = parse_start(argv[at])
@@ -192,8 +192,7 @@ def xclaim(call: Call, argv: list[bytes]) -> Reply:
     for text in argv[5:]:
         try:
             ids.append((parse_id(text), text))
-        except CommandError as error:
-            error.drop_frames()
+        except CommandError:
             break
     options = _claim_options(call, argv, 5 + len(ids))
     is_last_id_new = options.last_id > group.last_id
@@ -295,11 +294,11 @@ def xautoclaim(call: Call, argv: list[bytes]) -> Reply:
         elif option == b"justid":
             returns_ids = True
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         at += 1
     stream, group = group_of(call.db.read_to_change(key, Stream), argv)
     if count > _MOST_ALLOCATED:
-        raise _COUNT_TOO_HIGH
+        raise CommandError(_COUNT_TOO_HIGH)
     consumer = consumer_of(call, key, group, argv[3])
     now_ms = call.now_ms
     found: list[Reply] = []

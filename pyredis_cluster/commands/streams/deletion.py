@@ -23,8 +23,8 @@ from pyredis_cluster.protocol.reply import Reply
 
 streams = Group("stream", Category.STREAM)
 
-_BAD_COUNT = CommandError("ERR Number of IDs must be a positive integer")
-_TOO_FEW_IDS = CommandError("ERR The `numids` parameter must match the number of arguments")
+_BAD_COUNT = "ERR Number of IDs must be a positive integer"
+_TOO_FEW_IDS = "ERR The `numids` parameter must match the number of arguments"
 _SYNTAX = f"{POLICY_SYNTAX} (ids=IDS numids:integer id:string ...)"
 
 _MISSING, _DELETED, _REFERENCED = -1, 1, 2
@@ -46,10 +46,10 @@ def _parse(argv: list[bytes], at: int) -> tuple[Policy, list[bytes]]:
             count = integer_between(argv[at + 1], 1, INT64_MAX, _BAD_COUNT)
             ids = argv[at + 2 : at + 2 + count]
             if len(ids) < count:
-                raise _TOO_FEW_IDS
+                raise CommandError(_TOO_FEW_IDS)
             at += 2 + count
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     return policy or Policy.KEEPREF, ids
 
 

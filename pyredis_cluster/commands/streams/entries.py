@@ -31,20 +31,14 @@ The items are: fields and values, the id (None for `*`), whether the server choo
 whether a missing stream is created.
 """
 
-_ZERO_ID = CommandError("ERR The ID specified in XADD must be greater than 0-0")
-_NO_ID_LEFT = CommandError("ERR The stream has exhausted the last possible ID, unable to add more items")
-_ID_TOO_SMALL = CommandError(
-    "ERR The ID specified in XADD is equal or smaller than the target stream top item"
-)
-_ADDED_NEGATIVE = CommandError("ERR entries_added must be positive")
-_BELOW_GIVEN_DELETED = CommandError(
-    "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"
-)
-_BELOW_DELETED = CommandError("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
-_BELOW_NEWEST = CommandError("ERR The ID specified in XSETID is smaller than the target stream top item")
-_ADDED_BELOW_LENGTH = CommandError(
-    "ERR The entries_added specified in XSETID is smaller than the target stream length"
-)
+_ZERO_ID = "ERR The ID specified in XADD must be greater than 0-0"
+_NO_ID_LEFT = "ERR The stream has exhausted the last possible ID, unable to add more items"
+_ID_TOO_SMALL = "ERR The ID specified in XADD is equal or smaller than the target stream top item"
+_ADDED_NEGATIVE = "ERR entries_added must be positive"
+_BELOW_GIVEN_DELETED = "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"
+_BELOW_DELETED = "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id"
+_BELOW_NEWEST = "ERR The ID specified in XSETID is smaller than the target stream top item"
+_ADDED_BELOW_LENGTH = "ERR The entries_added specified in XSETID is smaller than the target stream length"
 
 _KEY_OF_XADD = KeyRange(
     1, flags=RW | UPDATE, notes="UPDATE instead of INSERT because of the optional trimming feature"
@@ -105,7 +99,7 @@ def _next_id(call: Call, stream: Stream) -> StreamId:
     if last_seq < HIGHEST:
         return last_ms, last_seq + 1
     if last_ms == HIGHEST:
-        raise _NO_ID_LEFT
+        raise CommandError(_NO_ID_LEFT)
     return last_ms + 1, 0
 
 
@@ -140,7 +134,7 @@ def parse_add(call: Call, argv: list[bytes], trimming: TrimOptions) -> NewEntry:
     if len(item) < 2 or len(item) % 2:
         raise wrong_arity("xadd")
     if given == MIN_ID and not is_partial:
-        raise _ZERO_ID
+        raise CommandError(_ZERO_ID)
     return item, given, is_partial, makes_stream
 
 
@@ -173,13 +167,13 @@ def _checked_id(call: Call, stream: Stream, given: StreamId | None, *, is_partia
     """
     last_ms, last_seq = last_id = stream.last_id
     if last_id == MAX_ID:
-        raise _NO_ID_LEFT
+        raise CommandError(_NO_ID_LEFT)
     if given is None:
         return _next_id(call, stream)
     if is_partial and given[0] == last_ms and last_seq < HIGHEST:
         return last_ms, last_seq + 1
     if given <= last_id:
-        raise _ID_TOO_SMALL
+        raise CommandError(_ID_TOO_SMALL)
     return given
 
 
@@ -188,7 +182,7 @@ class _OptionsOf62(TrimOptions):
 
     def take(self, argv: list[bytes], at: int) -> int:
         if argv[at].endswith(b"-*"):
-            raise INVALID_ID
+            raise CommandError(INVALID_ID)
         return super().take(argv, at)
 
 
@@ -225,7 +219,7 @@ def xtrim(call: Call, argv: list[bytes], options_type: type[TrimOptions] = TrimO
     while at < len(argv):
         following = trimming.take(argv, at)
         if following == at:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         at = following
     trimming.check(call, must_trim=True)
     key = argv[1]
@@ -337,7 +331,7 @@ def _range(call: Call, argv: list[bytes], start_text: bytes, end_text: bytes, *,
     count: int | None = None
     for at in range(4, len(argv), 2):
         if argv[at].lower() != b"count" or at + 1 == len(argv):
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         count = max(integer(argv[at + 1]), 0)
     stream = call.db.read(argv[1], Stream)
     if stream is None:
@@ -373,25 +367,25 @@ def xsetid(call: Call, argv: list[bytes]) -> Reply:
     for at in range(3, len(argv), 2):
         option = argv[at].lower()
         if at + 1 == len(argv) or option not in (b"entriesadded", b"maxdeletedid"):
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         if option == b"entriesadded":
             entries_added = integer(argv[at + 1])
             if entries_added < 0:
-                raise _ADDED_NEGATIVE
+                raise CommandError(_ADDED_NEGATIVE)
         else:
             max_deleted_id = parse_id(argv[at + 1])
             if last_id < max_deleted_id:
-                raise _BELOW_GIVEN_DELETED
+                raise CommandError(_BELOW_GIVEN_DELETED)
     stream = call.db.write(argv[1], Stream)
     if stream is None:
-        raise NO_SUCH_KEY
+        raise CommandError(NO_SUCH_KEY)
     if last_id < stream.max_deleted_id:
-        raise _BELOW_DELETED
+        raise CommandError(_BELOW_DELETED)
     if stream.length:
         if last_id < stream.newest_id():
-            raise _BELOW_NEWEST
+            raise CommandError(_BELOW_NEWEST)
         if entries_added is not None and entries_added < stream.length:
-            raise _ADDED_BELOW_LENGTH
+            raise CommandError(_ADDED_BELOW_LENGTH)
     stream.set_last_id(last_id)
     if entries_added is not None:
         stream.entries_added = entries_added

@@ -18,12 +18,12 @@ from pyredis_cluster.protocol.reply import OK, Reply
 GROUP_EVENT = NOTIFY_STREAM | NOTIFY_UNTOUCHED
 """The keyspace event class for changes to consumer groups. Such changes do not trigger WATCH."""
 
-_NO_KEY = CommandError(
+_NO_KEY = (
     "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the "
     "MKSTREAM option to create an empty stream automatically."
 )
-_ENTRIES_READ_NEGATIVE = CommandError("ERR value for ENTRIESREAD must be positive or -1")
-_GROUP_EXISTS = CommandError("BUSYGROUP Consumer Group name already exists")
+_ENTRIES_READ_NEGATIVE = "ERR value for ENTRIESREAD must be positive or -1"
+_GROUP_EXISTS = "BUSYGROUP Consumer Group name already exists"
 
 
 def no_group_of_key(key: bytes, name: bytes) -> CommandError:
@@ -58,7 +58,7 @@ streams.before(
 def _stream(call: Call, key: bytes) -> Stream:
     stream = call.db.write(key, Stream)
     if stream is None:
-        raise _NO_KEY
+        raise CommandError(_NO_KEY)
     return stream
 
 
@@ -86,7 +86,7 @@ def _options(argv: list[bytes], *, may_make_stream: bool) -> tuple[bool, int | N
         elif option == b"entriesread" and at + 1 < len(argv):
             entries_read = integer(argv[at + 1])
             if entries_read < -1:
-                raise _ENTRIES_READ_NEGATIVE
+                raise CommandError(_ENTRIES_READ_NEGATIVE)
             at += 2
         else:
             raise subcommand_syntax(argv)
@@ -113,7 +113,7 @@ def xgroup_create(call: Call, argv: list[bytes]) -> Reply:
     key, name = argv[2], argv[3]
     stream = call.db.write(key, Stream)
     if stream is None and not makes_stream:
-        raise _NO_KEY
+        raise CommandError(_NO_KEY)
     if len(argv) > 8:
         raise subcommand_syntax(argv)
     newest_id = MIN_ID if stream is None else stream.last_id
@@ -123,7 +123,7 @@ def xgroup_create(call: Call, argv: list[bytes]) -> Reply:
         call.db.add(key, stream)
         call.server.watches.touch(call.db.index, key)
     if name in stream.groups:
-        raise _GROUP_EXISTS
+        raise CommandError(_GROUP_EXISTS)
     stream.add_group(name, StreamGroup(last_id, entries_read))
     call.db.changed(key, GROUP_EVENT, b"xgroup-create")
     return OK

@@ -30,11 +30,11 @@ from pyredis_cluster.protocol.reply import OK, Reply
 
 streams = Group("stream", Category.STREAM)
 
-_TWICE = CommandError("ERR syntax error, IDMP/IDMPAUTO specified multiple times")
-_OWN_ID = CommandError("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
-_NO_SETTING = CommandError("ERR At least one parameter must be specified")
-_NO_ENTRY = CommandError("ERR No such message in stream")
-_OTHER_ENTRY = CommandError("ERR IID already exists for this producer with a different stream ID")
+_TWICE = "ERR syntax error, IDMP/IDMPAUTO specified multiple times"
+_OWN_ID = "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs"
+_NO_SETTING = "ERR At least one parameter must be specified"
+_NO_ENTRY = "ERR No such message in stream"
+_OTHER_ENTRY = "ERR IID already exists for this producer with a different stream ID"
 
 _ID_NAMES: Final = ("producer ID", "idempotent ID")
 _ARGUMENT_COUNTS: Final = {b"IDMPAUTO": 1, b"IDMP": 2}
@@ -58,7 +58,7 @@ class _AddOptions(PolicyOptions):
         if count is None or at + count >= len(argv):
             return super().take(argv, at)
         if self.producer:
-            raise _TWICE
+            raise CommandError(_TWICE)
         for name, value in zip(_ID_NAMES, argv[at + 1 : at + 1 + count], strict=False):
             if not value:
                 raise CommandError(f"ERR syntax error, {option.decode()} requires a non-empty {name}")
@@ -113,7 +113,7 @@ def xadd_once(call: Call, argv: list[bytes]) -> Reply:
     if not options.producer:
         return add_entry(call, argv, options, entry)
     if given is not None and not call.session.obeys:
-        raise _OWN_ID
+        raise CommandError(_OWN_ID)
     message = options.message or _message_id(item)
     stream = call.db.write(argv[1], Stream)
     if stream is not None:
@@ -138,7 +138,7 @@ def xadd_once(call: Call, argv: list[bytes]) -> Reply:
 def _existing(call: Call, key: bytes) -> Stream:
     stream = call.db.write(key, Stream)
     if stream is None:
-        raise NO_SUCH_KEY
+        raise CommandError(NO_SUCH_KEY)
     return stream
 
 
@@ -177,7 +177,7 @@ def _parse_settings(argv: list[bytes]) -> dict[bytes, int]:
     for at in range(2, len(argv), 2):
         option = argv[at].upper()
         if option not in _SETTINGS or at + 1 == len(argv):
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         if option in given:
             raise CommandError(b"ERR %b specified multiple times" % option)
         highest, unit = _SETTINGS[option]
@@ -185,7 +185,7 @@ def _parse_settings(argv: list[bytes]) -> dict[bytes, int]:
         if not 1 <= given[option] <= highest:
             raise CommandError(b"ERR %b must be between 1 and %d %b" % (option, highest, unit))
     if not given:
-        raise _NO_SETTING
+        raise CommandError(_NO_SETTING)
     return given
 
 
@@ -212,7 +212,7 @@ def xidmprecord(call: Call, argv: list[bytes]) -> Reply:
             raise CommandError(f"ERR {name} must be non-empty")
     stream = _existing(call, key)
     if entry_id not in stream:
-        raise _NO_ENTRY
+        raise CommandError(_NO_ENTRY)
     producers = _producers(stream)
     known = producers.find(producer, message, call.now_ms)
     if known is None:
@@ -220,7 +220,7 @@ def xidmprecord(call: Call, argv: list[bytes]) -> Reply:
         call.keyspace.dirty += 1
     call.db.resized(key)
     if known not in (None, entry_id):
-        raise _OTHER_ENTRY
+        raise CommandError(_OTHER_ENTRY)
     return OK
 
 

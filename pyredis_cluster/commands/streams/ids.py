@@ -7,9 +7,9 @@ import re
 from pyredis_cluster.keyspace.types.stream_id import HIGHEST, MAX_ID, MIN_ID, StreamId, next_id, previous_id
 from pyredis_cluster.protocol.errors import CommandError, c_string
 
-INVALID_ID = CommandError("ERR Invalid stream ID specified as stream command argument")
-_INVALID_START = CommandError("ERR invalid start ID for the interval")
-_INVALID_END = CommandError("ERR invalid end ID for the interval")
+INVALID_ID = "ERR Invalid stream ID specified as stream command argument"
+_INVALID_START = "ERR invalid start ID for the interval"
+_INVALID_END = "ERR invalid end ID for the interval"
 
 _MAX_TEXT_BYTES = 127
 _SURELY_SMALL_DIGITS = 18
@@ -29,7 +29,7 @@ def parse_id(text: bytes, missing_sequence: int = 0) -> StreamId:
         if not dash:
             return int(ms), missing_sequence
     if len(text) > _MAX_TEXT_BYTES:
-        raise INVALID_ID
+        raise CommandError(INVALID_ID)
     ms, dash, seq = c_string(text).partition(b"-")
     return _number(ms), _number(seq) if dash else missing_sequence
 
@@ -38,11 +38,11 @@ def _number(text: bytes) -> int:
     """Parse an unsigned 64-bit integer. Like Redis, accept blanks, a sign and zeros before it."""
     match = _NUMBER.fullmatch(text)
     if match is None:
-        raise INVALID_ID
+        raise CommandError(INVALID_ID)
     number = int(match[2])
     # Like Redis, refuse `-5`, but let `-05` wrap around to a very large number.
     if number > HIGHEST or (_NEGATIVE.fullmatch(text) and number <= 1 << 63):
-        raise INVALID_ID
+        raise CommandError(INVALID_ID)
     return -number & HIGHEST if match[1] == b"-" else number
 
 
@@ -72,7 +72,7 @@ def parse_start(text: bytes) -> StreamId:
         return parse_bound(text)
     excluded = parse_id(text[1:])
     if excluded == MAX_ID:
-        raise _INVALID_START
+        raise CommandError(_INVALID_START)
     return next_id(excluded)
 
 
@@ -85,5 +85,5 @@ def parse_end(text: bytes) -> StreamId:
         return parse_bound(text, HIGHEST)
     excluded = parse_id(text[1:], HIGHEST)
     if excluded == MIN_ID:
-        raise _INVALID_END
+        raise CommandError(_INVALID_END)
     return previous_id(excluded)

@@ -16,7 +16,7 @@ from pyredis_cluster.execution.declarations.keyspec import ACCESS, RO, KeyRange
 from pyredis_cluster.execution.declarations.wrappers import without_fields
 from pyredis_cluster.keyspace.types.stream import Stream, StreamConsumer, StreamGroup
 from pyredis_cluster.keyspace.types.stream_id import StreamId, id_text
-from pyredis_cluster.protocol.errors import NO_SUCH_KEY, subcommand_syntax
+from pyredis_cluster.protocol.errors import NO_SUCH_KEY, CommandError, subcommand_syntax
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import Raw, Reply
 
@@ -40,7 +40,7 @@ streams.before(
 def _stream(call: Call, key: bytes) -> Stream:
     stream = call.db.read(key, Stream)
     if stream is None:
-        raise NO_SUCH_KEY
+        raise CommandError(NO_SUCH_KEY)
     return stream
 
 

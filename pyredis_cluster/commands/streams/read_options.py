@@ -9,10 +9,10 @@ from pyredis_cluster.commands.streams.read_caps import Caps
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, c_string
 from pyredis_cluster.protocol.numbers import integer
 
-_BAD_IDLE_TIME = CommandError("ERR min-idle-time is not an integer or out of range")
-_NEGATIVE_IDLE_TIME = CommandError("ERR min-idle-time must be a positive integer")
-_COUNT_ABOVE_CAP = CommandError("ERR MAXCOUNT must be greater than or equal to COUNT")
-_NO_GROUP_OPTION = CommandError("ERR Missing GROUP option for XREADGROUP")
+_BAD_IDLE_TIME = "ERR min-idle-time is not an integer or out of range"
+_NEGATIVE_IDLE_TIME = "ERR min-idle-time must be a positive integer"
+_COUNT_ABOVE_CAP = "ERR MAXCOUNT must be greater than or equal to COUNT"
+_NO_GROUP_OPTION = "ERR Missing GROUP option for XREADGROUP"
 
 _ARGUMENT_COUNTS = {
     b"noack": 0,
@@ -103,13 +103,13 @@ def read_options(
             _set_cap(options, option, integer(argv[at + 1]))
             at += 2
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     if not options.keys:
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     if is_group and not has_group:
-        raise _NO_GROUP_OPTION
+        raise CommandError(_NO_GROUP_OPTION)
     if options.caps is not None and options.count > options.caps.max_count:
-        raise _COUNT_ABOVE_CAP
+        raise CommandError(_COUNT_ABOVE_CAP)
     return options
 
 
@@ -139,7 +139,7 @@ def _min_idle_ms(text: bytes, *, is_group: bool) -> int:
         raise _not_in_xread("CLAIM")
     min_idle_ms = integer(text, _BAD_IDLE_TIME)
     if min_idle_ms < 0:
-        raise _NEGATIVE_IDLE_TIME
+        raise CommandError(_NEGATIVE_IDLE_TIME)
     return min_idle_ms
 
 

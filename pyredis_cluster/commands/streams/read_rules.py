@@ -29,7 +29,7 @@ from pyredis_cluster.protocol.reply import Reply
 
 streams = Group("stream")
 
-_LAST_IN_GROUP = CommandError(NEWEST_IN_GROUP.message.replace(b"$", b"+"))
+_LAST_IN_GROUP = NEWEST_IN_GROUP.replace("$", "+")
 
 _VALKEY_8_1 = ReadRules(scripts_may_block=True, propagates_counter=True)
 _VALKEY_8_0 = replace(_VALKEY_8_1, count_as_read=Stream.count_as_read)
@@ -78,11 +78,11 @@ def _xreadgroup(rules: ReadRules, call: Call, argv: list[bytes]) -> Reply:
             return read_and_claim(call, argv, rules, options)
         return xreadgroup(call, argv, rules)
     except CommandError as error:
-        if error is INVALID_ID:
+        if str(error) == INVALID_ID:
             # Find the first invalid id. If it is `+`, raise the special error for `+` instead.
             for text in options.ids:
                 if text == b"+":
-                    raise _LAST_IN_GROUP from None
+                    raise CommandError(_LAST_IN_GROUP) from None
                 if text != b">":
                     parse_id(text)
         raise

@@ -22,12 +22,12 @@ from pyredis_cluster.keyspace.types.stream_id import MAX_ID, MIN_ID, StreamId, i
 from pyredis_cluster.protocol.errors import CommandError, c_string
 from pyredis_cluster.protocol.reply import NULL_ARRAY, Raw, Reply
 
-NEWEST_IN_GROUP = CommandError(
+NEWEST_IN_GROUP = (
     "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this "
     "consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return "
     "an empty result set."
 )
-_NEW_IN_XREAD = CommandError(
+_NEW_IN_XREAD = (
     "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
 )
 
@@ -96,7 +96,7 @@ def xread(call: Call, argv: list[bytes], rules: ReadRules = _RULES) -> Reply:
         if text == b"$":
             ids.append(MIN_ID if stream is None else stream.last_id)
         elif text == b">":
-            raise _NEW_IN_XREAD
+            raise CommandError(_NEW_IN_XREAD)
         else:
             ids.append(parse_id(text))
     found: list[tuple[bytes, bytes]] = []
@@ -244,7 +244,7 @@ def _source(
     if text == b">":
         return key, stream, group, None
     if text == b"$":
-        raise NEWEST_IN_GROUP
+        raise CommandError(NEWEST_IN_GROUP)
     after = parse_id(text)
     # Redis treats the highest possible id like `>`.
     return key, stream, group, None if after == MAX_ID else after

@@ -17,11 +17,11 @@ from pyredis_cluster.protocol.errors import CommandError, c_string
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
 from pyredis_cluster.protocol.reply import Reply
 
-_BAD_MODE = CommandError("ERR mode must be SILENT, FAIL, or FATAL")
-_BAD_NUMBER = CommandError("ERR numids must be a positive integer")
-_TOO_FEW_IDS = CommandError("ERR number of IDs doesn't match numids")
-_NO_IDS = CommandError("ERR syntax error, expected IDS keyword")
-_NEGATIVE_COUNT = CommandError("ERR Invalid RETRYCOUNT value, must be >= 0")
+_BAD_MODE = "ERR mode must be SILENT, FAIL, or FATAL"
+_BAD_NUMBER = "ERR numids must be a positive integer"
+_TOO_FEW_IDS = "ERR number of IDs doesn't match numids"
+_NO_IDS = "ERR syntax error, expected IDS keyword"
+_NEGATIVE_COUNT = "ERR Invalid RETRYCOUNT value, must be >= 0"
 
 _COUNT_CHANGES = {b"silent": -1, b"fail": 0, b"fatal": INT64_MAX}
 """What each mode adds to the delivery count, which stays between 0 and INT64_MAX."""
@@ -44,18 +44,18 @@ def _parse_options(argv: list[bytes]) -> _Options:
             count = integer_between(argv[at + 1], 1, INT64_MAX, _BAD_NUMBER)
             options.ids = argv[at + 2 : at + 2 + count]
             if len(options.ids) < count:
-                raise _TOO_FEW_IDS
+                raise CommandError(_TOO_FEW_IDS)
             at += 1 + count
         elif option == b"retrycount" and has_argument:
             at += 1
             options.delivery_count = integer(argv[at])
             if options.delivery_count < 0:
-                raise _NEGATIVE_COUNT
+                raise CommandError(_NEGATIVE_COUNT)
         else:
             raise CommandError(b"ERR Unrecognized XNACK option '%b'" % c_string(argv[at]))
         at += 1
     if not options.ids:
-        raise _NO_IDS
+        raise CommandError(_NO_IDS)
     return options
 
 
@@ -79,7 +79,7 @@ def xnack(call: Call, argv: list[bytes]) -> Reply:
     stream, group = group_of(call.db.read_to_change(argv[1], Stream), argv)
     change = _COUNT_CHANGES.get(argv[3].lower())
     if change is None:
-        raise _BAD_MODE
+        raise CommandError(_BAD_MODE)
     options = _parse_options(argv)
     released = 0
     for entry_id in list(map(parse_id, options.ids)):

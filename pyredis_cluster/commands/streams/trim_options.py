@@ -10,16 +10,12 @@ from pyredis_cluster.keyspace.types.stream_id import StreamId, id_text
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer
 
-_BOTH_STRATEGIES = CommandError(
-    "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
-)
-_NEGATIVE_LENGTH = CommandError("ERR The MAXLEN argument must be >= 0.")
-_NEGATIVE_LIMIT = CommandError("ERR The LIMIT argument must be >= 0.")
-_LIMIT_WITHOUT_STRATEGY = CommandError(
-    "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
-)
-_LIMIT_WHEN_EXACT = CommandError("ERR syntax error, LIMIT cannot be used without the special ~ option")
-_NO_STRATEGY = CommandError("ERR syntax error, XTRIM must be called with a trimming strategy")
+_BOTH_STRATEGIES = "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
+_NEGATIVE_LENGTH = "ERR The MAXLEN argument must be >= 0."
+_NEGATIVE_LIMIT = "ERR The LIMIT argument must be >= 0."
+_LIMIT_WITHOUT_STRATEGY = "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
+_LIMIT_WHEN_EXACT = "ERR syntax error, LIMIT cannot be used without the special ~ option"
+_NO_STRATEGY = "ERR syntax error, XTRIM must be called with a trimming strategy"
 
 _NODES_AT_ONCE = 100
 _DEFAULT_LIMIT = 10_000
@@ -51,10 +47,10 @@ class TrimOptions:
         if name == b"limit":
             self._limit = integer(argv[at + 1])
             if self._limit < 0:
-                raise _NEGATIVE_LIMIT
+                raise CommandError(_NEGATIVE_LIMIT)
             return at + 2
         if self.threshold_at:
-            raise _BOTH_STRATEGIES
+            raise CommandError(_BOTH_STRATEGIES)
         at += 1
         if following >= 2 and argv[at] in (b"~", b"="):
             self.is_approximate = argv[at] == b"~"
@@ -62,7 +58,7 @@ class TrimOptions:
         if name == b"maxlen":
             self.length = integer(argv[at])
             if self.length < 0:
-                raise _NEGATIVE_LENGTH
+                raise CommandError(_NEGATIVE_LENGTH)
         else:
             self.min_id = parse_id(argv[at])
         self.threshold_at = at
@@ -75,16 +71,16 @@ class TrimOptions:
         set.
         """
         if self._limit and not self.threshold_at:
-            raise _LIMIT_WITHOUT_STRATEGY
+            raise CommandError(_LIMIT_WITHOUT_STRATEGY)
         if must_trim and not self.threshold_at:
-            raise _NO_STRATEGY
+            raise CommandError(_NO_STRATEGY)
         if call.session.obeys:
             # The request comes from the primary. Its threshold says exactly which entries were removed there.
             # Ignore LIMIT, so that all of them are removed here, too.
             self._limit = 0
         elif self._limit is not None:
             if not self.is_approximate:
-                raise _LIMIT_WHEN_EXACT
+                raise CommandError(_LIMIT_WHEN_EXACT)
         elif self.is_approximate:
             limit = _NODES_AT_ONCE * call.keyspace.limits.stream_node_max_entries
             self._limit = min(limit, _MOST_AT_ONCE) or _DEFAULT_LIMIT

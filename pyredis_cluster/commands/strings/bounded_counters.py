@@ -34,12 +34,12 @@ _FLAGS = (b"saturate", b"persist", b"enx")
 _WITH_ARGUMENT = (b"byint", b"byfloat", b"lbound", b"ubound", *_TIMES)
 _EXCLUSIVE = ({b"byint", b"byfloat"}, {b"persist", *_TIMES}, {b"persist", b"enx"})
 
-_ENX_WITHOUT_TIME = CommandError("ERR ENX flag requires an expiration")
-_CROSSED_BOUNDS = CommandError("ERR LBOUND can't be greater than UBOUND")
-_INFINITE_INCREMENT = CommandError("ERR BYFLOAT increment cannot be Infinity")
-_INFINITE_VALUE = CommandError("ERR value cannot be Infinity")
-_INTEGER_OVERFLOW = CommandError("ERR applied increment would overflow")
-_FLOAT_OVERFLOW = CommandError("ERR applied increment would be Infinity")
+_ENX_WITHOUT_TIME = "ERR ENX flag requires an expiration"
+_CROSSED_BOUNDS = "ERR LBOUND can't be greater than UBOUND"
+_INFINITE_INCREMENT = "ERR BYFLOAT increment cannot be Infinity"
+_INFINITE_VALUE = "ERR value cannot be Infinity"
+_INTEGER_OVERFLOW = "ERR applied increment would overflow"
+_FLOAT_OVERFLOW = "ERR applied increment would be Infinity"
 
 
 class _Outcome(NamedTuple):
@@ -55,25 +55,25 @@ def _parse_options(arguments: list[bytes]) -> _Options:
     for word in map(bytes.lower, words):
         argument = b"" if word in _FLAGS else next(words, None) if word in _WITH_ARGUMENT else None
         if argument is None or word in options:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         options[word] = argument
     if any(len(options.keys() & each) > 1 for each in _EXCLUSIVE):
-        raise SYNTAX_ERROR
+        raise CommandError(SYNTAX_ERROR)
     return options
 
 
 def _operands(
-    options: _Options, parse: Callable[[bytes, CommandError], _Number], kind: str, defaults: list[_Number]
+    options: _Options, parse: Callable[[bytes, str], _Number], kind: str, defaults: list[_Number]
 ) -> list[_Number]:
     """The increment, and the lower and the upper bound."""
     names = {b"byfloat" if b"byfloat" in options else b"byint": "Increment"}
     names |= {b"lbound": "LBOUND", b"ubound": "UBOUND"}
     found = [
-        parse(options[option], CommandError(f"ERR {name} is not {kind}")) if option in options else default
+        parse(options[option], f"ERR {name} is not {kind}") if option in options else default
         for (option, name), default in zip(names.items(), defaults, strict=True)
     ]
     if found[1] > found[2]:
-        raise _CROSSED_BOUNDS
+        raise CommandError(_CROSSED_BOUNDS)
     return found
 
 
@@ -88,7 +88,7 @@ def _integer_adder(options: _Options) -> Callable[[bytes], _Outcome]:
         if new != old + increment and b"saturate" not in options:
             return _Outcome(None, [old, 0])
         if not INT64_MIN <= new - old <= INT64_MAX:
-            raise _INTEGER_OVERFLOW
+            raise CommandError(_INTEGER_OVERFLOW)
         return _Outcome(b"%d" % new, [new, new - old])
 
     return add_to
@@ -98,7 +98,7 @@ def _float_adder(options: _Options, resp: int) -> Callable[[bytes], _Outcome]:
     defaults: list[LongDouble] = [Fraction(1), -LARGEST, LARGEST]
     increment, low, high = _operands(options, long_double, "a valid float", defaults)
     if isinstance(increment, float):
-        raise _INFINITE_INCREMENT
+        raise CommandError(_INFINITE_INCREMENT)
 
     def reply(*numbers: Fraction) -> Reply:
         return [Raw(b",%b\r\n" % text) if resp >= 3 else text for text in map(format_long_double, numbers)]
@@ -106,14 +106,14 @@ def _float_adder(options: _Options, resp: int) -> Callable[[bytes], _Outcome]:
     def add_to(data: bytes) -> _Outcome:
         old = long_double(data)
         if isinstance(old, float):
-            raise _INFINITE_VALUE
+            raise CommandError(_INFINITE_VALUE)
         total = rounded_sum(old, increment)
         new = min(max(total, low), high)
         if (new != total or isinstance(total, float)) and b"saturate" not in options:
             return _Outcome(None, reply(old, Fraction(0)))
         applied = add(new, -old)
         if applied is None or isinstance(new, float):
-            raise _FLOAT_OVERFLOW
+            raise CommandError(_FLOAT_OVERFLOW)
         return _Outcome(PlainText(format_long_double(new)), reply(new, applied))
 
     return add_to
@@ -143,7 +143,7 @@ def increx(call: Call, argv: list[bytes]) -> Reply:
     times = (deadline_ms(call, options[name], _TIMES[name], "increx") for name in options if name in _TIMES)
     when_ms = next(times, None)
     if b"enx" in options and when_ms is None:
-        raise _ENX_WITHOUT_TIME
+        raise CommandError(_ENX_WITHOUT_TIME)
     value = db.write(key, String)
     data, reply = add_to(b"0" if value is None else bytes(value.data))
     if data is None:

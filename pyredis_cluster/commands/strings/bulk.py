@@ -23,9 +23,9 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, wrong_ar
 from pyredis_cluster.protocol.numbers import integer_between
 from pyredis_cluster.protocol.reply import OK, Reply
 
-_BAD_COUNT = CommandError("ERR invalid numkeys value")
-_BAD_COUNT_OF_VALKEY = CommandError("ERR invalid numkeys value or out of range")
-_MISSING_PAIRS = CommandError("ERR wrong number of key-value pairs")
+_BAD_COUNT = "ERR invalid numkeys value"
+_BAD_COUNT_OF_VALKEY = "ERR invalid numkeys value or out of range"
+_MISSING_PAIRS = "ERR wrong number of key-value pairs"
 _OPTIONS = {name: option for name, option in SET_OPTIONS.items() if name != b"get"}
 _MOST_KEYS = (1 << 31) - 1
 
@@ -156,12 +156,12 @@ def msetex_of_valkey(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _parse(
-    call: Call, argv: list[bytes], bad_count: CommandError, missing_pairs: CommandError
+    call: Call, argv: list[bytes], bad_count: str, missing_pairs: str
 ) -> tuple[_Pairs, Options, int | None]:
     """The keys with their values, the options, and the expiry time as a Unix time in milliseconds."""
     end = 2 + 2 * integer_between(argv[1], 1, _MOST_KEYS, bad_count)
     if end > len(argv):
-        raise missing_pairs
+        raise CommandError(missing_pairs)
     options = Options.parse(argv, _OPTIONS, end, len(argv))
     flags = options.flags
     when_ms = deadline_ms(call, options.argument(TIMES), flags, "msetex") if flags & TIMES else None

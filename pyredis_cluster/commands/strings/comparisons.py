@@ -49,9 +49,9 @@ from pyredis_cluster.protocol.reply import OK, Reply
 strings = Group("string", Category.STRING)
 
 _DIGEST_LENGTH = 16
-_BAD_DIGEST = CommandError(f"ERR must be exactly {_DIGEST_LENGTH} hexadecimal characters")
-_BAD_CONDITION = CommandError("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
-_NOT_A_STRING = CommandError("ERR Key should be of string type if conditions are specified")
+_BAD_DIGEST = f"ERR must be exactly {_DIGEST_LENGTH} hexadecimal characters"
+_BAD_CONDITION = "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE"
+_NOT_A_STRING = "ERR Key should be of string type if conditions are specified"
 
 _COMPARISONS = {b"ifeq": IFEQ, b"ifne": IFNE, b"ifdeq": IFDEQ, b"ifdne": IFDNE}
 _REDIS_OPTIONS = SET_OPTIONS | {
@@ -105,7 +105,7 @@ def _compare(value: String | None, comparison: int, operand: bytes) -> bool:
     elif len(operand) == _DIGEST_LENGTH:
         is_equal = _digest(value) == operand.lower()
     else:
-        raise _BAD_DIGEST
+        raise CommandError(_BAD_DIGEST)
     return is_equal == bool(comparison & (IFEQ | IFDEQ))
 
 
@@ -139,10 +139,10 @@ def delex(call: Call, argv: list[bytes]) -> Reply:
     if value is None:
         return 0
     if not isinstance(value, String):
-        raise _NOT_A_STRING
+        raise CommandError(_NOT_A_STRING)
     comparison = _COMPARISONS.get(name.lower())
     if comparison is None:
-        raise _BAD_CONDITION
+        raise CommandError(_BAD_CONDITION)
     return _delete(call, key) if _compare(value, comparison, operand) else 0
 
 

@@ -12,8 +12,8 @@ from pyredis_cluster.protocol.errors import NOT_AN_INTEGER, OVERFLOW, CommandErr
 from pyredis_cluster.protocol.numbers import INT64_MAX, INT64_MIN, integer
 from pyredis_cluster.protocol.reply import Reply
 
-_DECREMENT_OVERFLOW = CommandError("ERR decrement would overflow")
-_NOT_FINITE = CommandError("ERR increment would produce NaN or Infinity")
+_DECREMENT_OVERFLOW = "ERR decrement would overflow"
+_NOT_FINITE = "ERR increment would produce NaN or Infinity"
 _ZERO_DIGIT = ord("0")
 _KEY = KeyRange(1, flags=RW | ACCESS | UPDATE)
 _FLAGS = WRITE | DENYOOM | FAST
@@ -83,7 +83,7 @@ def decrby(call: Call, argv: list[bytes]) -> Reply:
     """
     decrement = integer(argv[2])
     if decrement == INT64_MIN:
-        raise _DECREMENT_OVERFLOW
+        raise CommandError(_DECREMENT_OVERFLOW)
     return _add(call, argv[1], -decrement)
 
 
@@ -102,7 +102,7 @@ def _add(call: Call, key: bytes, increment: int) -> int:
     else:
         number = integer(bytes(data), NOT_AN_INTEGER) + increment
     if not INT64_MIN <= number <= INT64_MAX:
-        raise OVERFLOW
+        raise CommandError(OVERFLOW)
     value.data = b"%d" % number
     db.changed(key, NOTIFY_STRING, b"incrby")
     return number
@@ -133,7 +133,7 @@ def incrbyfloat(call: Call, argv: list[bytes]) -> Reply:
     increment = long_double(argv[2])
     total = add_long_doubles(old, increment)
     if total is None:
-        raise _NOT_FINITE
+        raise CommandError(_NOT_FINITE)
     data = PlainText(format_long_double(total))
     if value is None:
         db.add(key, String(data))

@@ -13,9 +13,9 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import Reply
 
-_NOT_STRINGS = CommandError("ERR The specified keys must contain string values")
-_LENGTH_AND_INDEXES = CommandError("ERR If you want both the length and indexes, please just use IDX.")
-_TOO_LARGE = CommandError("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
+_NOT_STRINGS = "ERR The specified keys must contain string values"
+_LENGTH_AND_INDEXES = "ERR If you want both the length and indexes, please just use IDX."
+_TOO_LARGE = "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"
 _CELL_BYTES = 4
 """The size of a cell in Redis's LCS table, which has one cell for each pair of positions in the strings.
 
@@ -58,12 +58,12 @@ def lcs(call: Call, argv: list[bytes]) -> Reply:
             index += 1
             least_length = integer(argv[index])
         else:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         index += 1
     if wants_length and wants_indexes:
-        raise _LENGTH_AND_INDEXES
+        raise CommandError(_LENGTH_AND_INDEXES)
     if (len(left) + 1) * (len(right) + 1) * _CELL_BYTES > call.server.max_bulk_bytes:
-        raise _TOO_LARGE
+        raise CommandError(_TOO_LARGE)
     if wants_length:
         return common_length(left, right)
     found, matches = common_subsequence(left, right)
@@ -81,5 +81,5 @@ def _data(value: Value | None) -> bytes:
     if value is None:
         return b""
     if not isinstance(value, String):
-        raise _NOT_STRINGS
+        raise CommandError(_NOT_STRINGS)
     return bytes(value.data)

@@ -12,7 +12,7 @@ from pyredis_cluster.protocol.errors import STRING_TOO_LONG, CommandError
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import Reply
 
-_OFFSET_OUT_OF_RANGE = CommandError("ERR offset is out of range")
+_OFFSET_OUT_OF_RANGE = "ERR offset is out of range"
 _RANGE_COMPLEXITY = (
     "O(N) where N is the length of the returned string. The complexity is ultimately determined by the "
     "returned length, but because creating a substring from an existing string is very cheap, it can be "
@@ -89,7 +89,7 @@ def setrange(call: Call, argv: list[bytes]) -> Reply:
     key, part = argv[1], argv[3]
     offset = integer(argv[2])
     if offset < 0:
-        raise _OFFSET_OUT_OF_RANGE
+        raise CommandError(_OFFSET_OUT_OF_RANGE)
     db = call.db
     value = db.write(key, String)
     if not part:
@@ -108,7 +108,7 @@ def setrange(call: Call, argv: list[bytes]) -> Reply:
 
 def _check_length(call: Call, length: int, addition: int) -> None:
     if length + addition > call.server.max_bulk_bytes:
-        raise STRING_TOO_LONG
+        raise CommandError(STRING_TOO_LONG)
 
 
 @strings.command(

@@ -43,7 +43,7 @@ from pyredis_cluster.execution.declarations.keyspec import (
 )
 from pyredis_cluster.execution.declarations.wrappers import around
 from pyredis_cluster.keyspace.types.string import String
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.reply import OK, Reply
 
 strings = Group("string", Category.STRING)
@@ -320,7 +320,7 @@ def _without_nx_get(handler: Handler, call: Call, argv: list[bytes]) -> Reply:
     if len(argv) > 4:
         words = [word.lower() for word in argv[3:]]
         if b"nx" in words and b"get" in words:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
     return handler(call, argv)
 
 

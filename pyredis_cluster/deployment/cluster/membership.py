@@ -35,7 +35,7 @@ _FIRST_MEET_S: Final = 2.0
 _MEET_LIMIT_S: Final = 30.0
 _STEP_LIMIT_S: Final = 60.0
 """The time limit for each step of replacing a node: the new node's full sync, and the failover to it."""
-_NO_SLOTS: Final = CommandError("ERR only a primary with slots, or its replica, can be replaced")
+_NO_SLOTS: Final = "ERR only a primary with slots, or its replica, can be replaced"
 
 
 def get_node_id(node: LocalNode) -> str:
@@ -162,7 +162,7 @@ def _begin_replacement(node: LocalNode) -> tuple[str, str]:
     """
     myself = get_cluster_driver(node).core.state.myself
     if not myself.slot_owner.slot_count:
-        raise _NO_SLOTS
+        raise CommandError(_NO_SLOTS)
     if node.server.state.maintenance is not None:
         begin_replacement(node.server.state)
     return myself.node_id, myself.slot_owner.node_id

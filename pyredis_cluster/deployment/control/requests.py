@@ -103,7 +103,7 @@ class ControlRequests(Control):
         try:
             result = await self._perform(operation, arguments)
         except CommandError as error:
-            return error.drop_frames()
+            return error
         return OK if result is None else result
 
     def _find_ending_node(

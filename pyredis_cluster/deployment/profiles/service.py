@@ -31,9 +31,9 @@ _DEFAULT_ERRORS: Final = {
     "refused_command": UNKNOWN_IN_SCRIPT,
     "newer_command": UNKNOWN_IN_SCRIPT,
     "refused_in_script": NOT_FROM_SCRIPT,
-    "too_many_arguments": CommandError("ERR too many arguments for this service"),
-    "fixed_setting": CommandError("ERR this service does not let you change that setting"),
-    "keyless_script": CommandError("ERR this service wants a key for each script"),
+    "too_many_arguments": "ERR too many arguments for this service",
+    "fixed_setting": "ERR this service does not let you change that setting",
+    "keyless_script": "ERR this service wants a key for each script",
     "cross_slot": CROSS_SLOT,
     "transaction": CROSS_SLOT,
     "undeclared_key": CROSS_SLOT_IN_SCRIPT,
@@ -117,7 +117,7 @@ def _is_internal_client(session: Session) -> bool:
 def _make_error(violation: rule_checks.RuleViolation, argv: Request) -> CommandError:
     """Return the error for a violation: the rule's own text with its fields filled in, or the default."""
     if not violation.rule.error:
-        return violation.error or _DEFAULT_ERRORS[violation.kind]
+        return violation.error or CommandError(_DEFAULT_ERRORS[violation.kind])
     fields = {b"{command}": argv[0].lower()}
     for prefix, key in zip((b"", b"other_"), pick_one_key_per_slot(violation.keys), strict=False):
         fields |= {b"{%bkey}" % prefix: key, b"{%bslot}" % prefix: b"%d" % key_slot(key)}

@@ -34,7 +34,7 @@ class CommandVariant(NamedTuple):
     since: str
     commands: str
     is_used: _Matcher
-    error: CommandError | Callable[[Request], CommandError] = SYNTAX_ERROR
+    error: str | Callable[[Request], CommandError] = SYNTAX_ERROR
 
 
 def _match_longer_than(count: int) -> _Matcher:
@@ -79,9 +79,7 @@ def _arity_error(argv: Request) -> CommandError:
     return wrong_arity(argv[0].decode("latin-1").lower())
 
 
-_GEOADD_SYNTAX_ERROR: Final = CommandError(
-    "ERR syntax error. Try GEOADD key [x1] [y1] [name1] [x2] [y2] [name2] ... "
-)
+_GEOADD_SYNTAX_ERROR: Final = "ERR syntax error. Try GEOADD key [x1] [y1] [name1] [x2] [y2] [name2] ... "
 _VARIANTS: Final = (
     CommandVariant("6.2", "lpop rpop", _match_longer_than(2), _arity_error),
     CommandVariant("6.2", "hello", lambda argv: len(argv) == 1, _arity_error),
@@ -135,5 +133,5 @@ def find_form_error(version: Version, command: str, argv: Request) -> CommandErr
     """
     for variant in _VARIANTS_BY_COMMAND.get(command, ()):
         if not has(version, variant.since) and variant.is_used(argv):
-            return variant.error(argv) if callable(variant.error) else variant.error
+            return variant.error(argv) if callable(variant.error) else CommandError(variant.error)
     return None

@@ -293,11 +293,10 @@ class ClusterDeployment(Deployment[MemberT]):
         for unfinished in overlapping:
             try:
                 await unfinished.finish(primaries)
-            except CommandError as error:
+            except CommandError:
                 # If a failover has broken the migration, the slots are moved anew below.
                 if unfinished.source in primaries and unfinished.target in primaries:
                     raise
-                error.drop_frames()
         if atomic:
             from pyredis_cluster.deployment.cluster.atomic_migration import agree_on_secret, move_atomically
 

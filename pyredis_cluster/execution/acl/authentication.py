@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.clients.client import Client
 
 
-WRONG_PASSWORD = CommandError("WRONGPASS invalid username-password pair or user is disabled.")
+WRONG_PASSWORD = "WRONGPASS invalid username-password pair or user is disabled."
 
 
 class Authentication:
@@ -58,7 +58,7 @@ class Authentication:
         if user is None or not user.accepts(password):
             context = b"multi" if session.gate & GATE_MULTI else b"toplevel"
             self._log.note(session, Reason.AUTH, context, session.running_argv[0], name)
-            raise WRONG_PASSWORD
+            raise CommandError(WRONG_PASSWORD)
         session.user = user
         session.is_authenticated = True
         self._users.update(session)

@@ -28,7 +28,7 @@ _HELP_IS_WRITTEN_SO = version("7.2")
 _SUBCOMMANDS_ARE_COMMANDS = version("7.0")
 """The first version with real subcommands. Before it, a command like CONFIG parsed its own second word."""
 
-_CLUSTER_IS_DISABLED = CommandError("ERR This instance has cluster support disabled")
+_CLUSTER_IS_DISABLED = "ERR This instance has cluster support disabled"
 
 _DERIVED: dict[Version, tuple[Mapping[bytes, Command], dict[bytes, Command]]] = {}
 """The last read-only table of each version, and its result. Deriving it takes half of a server's start."""
@@ -116,7 +116,7 @@ def _with_arity(handler: Handler, arity: int) -> Handler:
 
 def _refusal(call: Call, argv: list[bytes]) -> CommandError:
     if call.server.table.declared_name(argv[0]) == b"cluster" and call.server.cluster is None:
-        return _CLUSTER_IS_DISABLED
+        return CommandError(_CLUSTER_IS_DISABLED)
     return former_subcommand_syntax(argv)
 
 

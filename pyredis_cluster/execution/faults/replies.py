@@ -42,7 +42,7 @@ Origin = Literal["test", "partition", "finder"]
 _ONLY_IF_NAMED = frozenset({"replconf", "psync", "sync"})
 _NEVER = "fault"
 _MAX_SUBCOMMAND_BYTES = 64
-_NO_SUCH_CLIENT = CommandError("ERR No such client")
+_NO_SUCH_CLIENT = "ERR No such client"
 NO_TRUE_BLACK_HOLE = (
     "A black hole drops packets only on Linux and in real time. Here it holds back all data, but connect() "
     "succeeds, and neither keepalive nor TCP_USER_TIMEOUT of a client fires."
@@ -306,7 +306,7 @@ class Faults:
         """
         server = self._server
         if client_id and client_id not in server.sessions:
-            raise _NO_SUCH_CLIENT
+            raise CommandError(_NO_SUCH_CLIENT)
         trouble = WireTrouble(blocks_in=True, blocks_out=True, drops_packets=True, client_id=client_id)
         fault = self.wire_fault(trouble, server.sessions[client_id].connection if client_id else asking)
         if not fault.describe()[b"drops-packets"]:

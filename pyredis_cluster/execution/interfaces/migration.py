@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from pyredis_cluster.protocol.command_stream import Request
 from pyredis_cluster.protocol.errors import CommandError
 
-CONNECTING_FAILED = CommandError("IOERR error or timeout connecting to the client")
-WRITING_FAILED = CommandError("IOERR error or timeout writing to target instance")
-READING_FAILED = CommandError("IOERR error or timeout reading to target instance")
+CONNECTING_FAILED = "IOERR error or timeout connecting to the client"
+WRITING_FAILED = "IOERR error or timeout writing to target instance"
+READING_FAILED = "IOERR error or timeout reading to target instance"
 
 
 @dataclass(frozen=True, slots=True)

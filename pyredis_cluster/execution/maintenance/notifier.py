@@ -30,7 +30,7 @@ NOTICE_S: Final = 2
 
 _NUMBERS_PER_MS: Final = 1000
 _LOOPBACK: Final = ("127.0.0.1", "[::1]")
-_DISABLED = CommandError("ERR the server was not started with maint-notifications yes")
+_DISABLED = "ERR the server was not started with maint-notifications yes"
 
 
 class Notifier:
@@ -126,5 +126,5 @@ class Notifier:
 def notifier_of(server: ServerState) -> Notifier:
     """The notifier of a server. Raises CommandError if maintenance notifications are disabled."""
     if server.maintenance is None:
-        raise _DISABLED
+        raise CommandError(_DISABLED)
     return server.maintenance

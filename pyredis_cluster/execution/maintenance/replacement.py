@@ -25,7 +25,7 @@ _NOTICE_MS: Final = 500
 Clients need it to relax their timeouts: go-redis cannot do so for a request that it has already sent.
 """
 _CHECK_INTERVAL_MS: Final = 20
-_IN_PROGRESS = CommandError("ERR the node is already being replaced")
+_IN_PROGRESS = "ERR the node is already being replaced"
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +48,7 @@ def begin_replacement(server: ServerState) -> Notifier:
     """Mark a server as being replaced. Raises CommandError if it already is, or sends no notifications."""
     notifier = notifier_of(server)
     if notifier.is_replacing:
-        raise _IN_PROGRESS
+        raise CommandError(_IN_PROGRESS)
     notifier.is_replacing = True
     return notifier
 

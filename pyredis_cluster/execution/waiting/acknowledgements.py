@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.waiting.blocking import Blocked
 
 
-NO_AOF = CommandError("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
+NO_AOF = "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
 
 
 @dataclass(slots=True, frozen=True)
@@ -91,7 +91,7 @@ class Waits:
                 continue
             if wish.locally and (server.append_only is None or not server.append_only.is_enabled):
                 del self._waiting[session]
-                session.unblock(NO_AOF)
+                session.unblock(CommandError(NO_AOF))
                 continue
             count, is_enough = self._count(wish)
             if is_enough:
@@ -114,6 +114,6 @@ class Waits:
         try:
             reply = then()
         except CommandError as error:
-            reply = error.drop_frames()
+            reply = error
         if session.blocked is blocked:
             session.unblock(reply)

@@ -42,10 +42,8 @@ _Place = tuple[int, bytes]
 _WAIT_BYTES = 160
 """The memory for one key that a client waits for. Its name counts as an argument of the client's request."""
 
-_UNBLOCKED = CommandError("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-_ROLE_CHANGED = CommandError(
-    "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
-)
+_UNBLOCKED = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
+_ROLE_CHANGED = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 
 
 class Blocked:
@@ -266,7 +264,7 @@ class Blocking:
                 if not blocked.needs_keys or not server.refusals.notices_lost_stream:
                     continue
                 if server.refusals.lost_stream is not None:
-                    session.unblock(server.refusals.lost_stream)
+                    session.unblock(CommandError(server.refusals.lost_stream))
                     continue
             try:
                 session.retry()
@@ -319,14 +317,14 @@ class Blocking:
         blocked = session.blocked
         if blocked is None:
             return False
-        session.unblock(_UNBLOCKED if with_error else blocked.timeout_reply)
+        session.unblock(CommandError(_UNBLOCKED) if with_error else blocked.timeout_reply)
         return True
 
     def disconnect_all(self) -> None:
         """Send all waiting clients an error and disconnect them, since this server became a replica."""
         for session in list(self.sessions):
             if not self._keep_connected(session):
-                session.unblock(_ROLE_CHANGED)
+                session.unblock(CommandError(_ROLE_CHANGED))
                 session.close(after_flush=True)
 
     def _keep_connected(self, session: Session) -> bool:

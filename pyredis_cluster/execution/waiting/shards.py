@@ -19,10 +19,8 @@ Rounds = Generator[tuple[Sequence[str], list[bytes]], list[Any], _T]
 
 MOST_ATTEMPTS: Final = 50
 """How often a command asks while keys or slots move, before it replies with UNSETTLED."""
-UNSETTLED: Final = CommandError(
-    "TRYAGAIN Could not distribute command: slots or keys are changing their node"
-)
-_UNCOVERED: Final = CommandError("CLUSTERDOWN Could not distribute command: some slots have no node")
+UNSETTLED: Final = "TRYAGAIN Could not distribute command: slots or keys are changing their node"
+_UNCOVERED: Final = "CLUSTERDOWN Could not distribute command: some slots have no node"
 _MOVING: Final = (b"migrate", b"restore-asking")
 
 
@@ -30,7 +28,7 @@ def primaries_of(call: Call) -> list[str]:
     """The ids of the nodes to ask. Raises CommandError if some slots have no node."""
     assert call.server.cluster is not None
     if (primaries := call.server.cluster.primaries()) is None:
-        raise _UNCOVERED
+        raise CommandError(_UNCOVERED)
     return primaries
 
 
@@ -45,7 +43,7 @@ def coordinate(call: Call, argv: list[bytes], rounds: Rounds[Reply]) -> Reply:
             except StopIteration as end:
                 later.finish(end.value)
             except CommandError as error:
-                later.finish(error.drop_frames())
+                later.finish(error)
         except Exception as failure:
             host.handler_failed(later.session, failure)
 

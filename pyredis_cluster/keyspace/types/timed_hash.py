@@ -15,7 +15,7 @@ from pyredis_cluster.keyspace.scan_index import ScanIndex
 from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.sizes import OBJECT_BYTES, listpack_bytes
 from pyredis_cluster.keyspace.types.value import Value
-from pyredis_cluster.protocol.errors import WRONG_TYPE
+from pyredis_cluster.protocol.errors import WRONG_TYPE, CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX
 
 if TYPE_CHECKING:
@@ -230,7 +230,7 @@ class TimedHash(Hash):
         Raises WRONG_TYPE if `kind` is not `Hash`.
         """
         if kind is not Hash:
-            raise WRONG_TYPE
+            raise CommandError(WRONG_TYPE)
         if is_write:
             self._unexpired = None
         if not self.is_live:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar, Generic, Self, TypeVar
 
 from pyredis_cluster.keyspace.types.sizes import Element, ElementTally
-from pyredis_cluster.protocol.errors import WRONG_TYPE
+from pyredis_cluster.protocol.errors import WRONG_TYPE, CommandError
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.database import Database
@@ -40,7 +40,7 @@ class Value:
 
         Usually raises WRONG_TYPE. But a `TimedHash` returns its fields to a command that needs a `Hash`.
         """
-        raise WRONG_TYPE
+        raise CommandError(WRONG_TYPE)
 
     def encoding(self) -> bytes:
         """The name of the encoding, as OBJECT ENCODING returns it."""

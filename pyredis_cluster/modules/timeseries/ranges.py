@@ -31,7 +31,7 @@ _Neighbours: TypeAlias = tuple[Sample | None, Sample | None]
 """The samples before and after a bucket, in the order of time."""
 
 MOST_EMPTY_BUCKETS: Final = 1_000_000
-_TOO_MANY: Final = CommandError(f"ERR TSDB: EMPTY would report more than {MOST_EMPTY_BUCKETS} empty buckets")
+_TOO_MANY: Final = f"ERR TSDB: EMPTY would report more than {MOST_EMPTY_BUCKETS} empty buckets"
 
 
 @dataclass(slots=True)
@@ -108,7 +108,7 @@ def results_of(requests: Sequence[tuple[Range, Series, Sample | None]]) -> list[
     """`Range.of` for each series of a command. Raises CommandError first if EMPTY would add too much."""
     empty_count = sum(query.least_empty_buckets(series, latest) for query, series, latest in requests)
     if empty_count > MOST_EMPTY_BUCKETS:
-        raise _TOO_MANY
+        raise CommandError(_TOO_MANY)
     return [query.of(series, latest) for query, series, latest in requests]
 
 

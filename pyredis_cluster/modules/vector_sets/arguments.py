@@ -10,8 +10,8 @@ from pyredis_cluster.modules.vector_sets.projection import Projection
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import floating, integer_between
 
-BAD_VECTOR: Final = CommandError("ERR invalid vector specification")
-BAD_EFFORT: Final = CommandError("ERR invalid EF")
+BAD_VECTOR: Final = "ERR invalid vector specification"
+BAD_EFFORT: Final = "ERR invalid EF"
 MAX_EFFORT: Final = 1_000_000
 
 
@@ -21,14 +21,14 @@ def parse_vector(words: list[bytes]) -> tuple[Sequence[float], list[bytes]]:
     Raises BAD_VECTOR.
     """
     if len(words) < 2:
-        raise BAD_VECTOR
+        raise CommandError(BAD_VECTOR)
     form, argument, *rest = words
     if form.upper() == b"FP32" and argument and len(argument) % float32.SIZE == 0:
         return float32.unpack(argument), rest
     if form.upper() == b"VALUES":
         count = integer_between(argument, 1, len(rest), BAD_VECTOR)
         return float32.all_rounded([floating(word, BAD_VECTOR) for word in rest[:count]]), rest[count:]
-    raise BAD_VECTOR
+    raise CommandError(BAD_VECTOR)
 
 
 def projected(values: Sequence[float], projection: Projection) -> Sequence[float]:

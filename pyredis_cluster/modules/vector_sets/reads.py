@@ -16,11 +16,11 @@ from pyredis_cluster.protocol.errors import CommandError, wrong_arity
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import FALSE, NULL_ARRAY, TRUE, Reply, Status
 
-_NO_KEY = CommandError("ERR key does not exist")
-_BAD_OPTION = CommandError("ERR invalid option")
-_BAD_PICK_COUNT = CommandError("ERR COUNT value is not an integer")
-_BAD_RANGE_COUNT = CommandError("ERR invalid COUNT value")
-_REVERSED_RANGE = CommandError("ERR '-' can only be used as first argument, '+' only as second")
+_NO_KEY = "ERR key does not exist"
+_BAD_OPTION = "ERR invalid option"
+_BAD_PICK_COUNT = "ERR COUNT value is not an integer"
+_BAD_RANGE_COUNT = "ERR invalid COUNT value"
+_REVERSED_RANGE = "ERR '-' can only be used as first argument, '+' only as second"
 
 
 @command(
@@ -42,7 +42,7 @@ def vdim(call: Call, argv: list[bytes]) -> Reply:
     """
     value = call.db.read(argv[1], VectorSet)
     if value is None:
-        raise _NO_KEY
+        raise CommandError(_NO_KEY)
     return value.quantization.dimension
 
 
@@ -121,7 +121,7 @@ def vemb(call: Call, argv: list[bytes]) -> Reply:
     represents).
     """
     if any(option.upper() != b"RAW" for option in argv[3:]):
-        raise _BAD_OPTION
+        raise CommandError(_BAD_OPTION)
     value = _set_with_element(call, argv)
     if value is None:
         return None
@@ -208,7 +208,7 @@ def vrange(call: Call, argv: list[bytes]) -> Reply:
     start, end = argv[2:4]
     first, last = _bound(start, "start"), _bound(end, "end")
     if start == b"+" or end == b"-":
-        raise _REVERSED_RANGE
+        raise CommandError(_REVERSED_RANGE)
     value = call.db.read(argv[1], VectorSet)
     if value is None:
         return []

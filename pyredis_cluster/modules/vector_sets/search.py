@@ -25,11 +25,11 @@ from pyredis_cluster.protocol.numbers import INT64_MAX, floating, integer_betwee
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.version import Version, has
 
-_SYNTAX_ERROR = CommandError("ERR syntax error in VSIM command")
-_NO_ELEMENT = CommandError("ERR element not found in set")
-_BAD_COUNT = CommandError("ERR invalid COUNT")
-_BAD_EPSILON = CommandError("ERR invalid EPSILON")
-_BAD_FILTER_EFFORT = CommandError("ERR invalid FILTER-EF")
+_SYNTAX_ERROR = "ERR syntax error in VSIM command"
+_NO_ELEMENT = "ERR element not found in set"
+_BAD_COUNT = "ERR invalid COUNT"
+_BAD_EPSILON = "ERR invalid EPSILON"
+_BAD_FILTER_EFFORT = "ERR invalid FILTER-EF"
 
 
 @dataclass(slots=True)
@@ -83,7 +83,7 @@ def _parse_query(words: list[bytes], value: VectorSet) -> tuple[Sequence[float],
     """The vector to search for, in the dimension of the set, and the words after it."""
     if words[0].upper() == b"ELE":
         if words[1] not in value.vectors:
-            raise _NO_ELEMENT
+            raise CommandError(_NO_ELEMENT)
         return value.quantization.decode(value.vectors[words[1]]), words[2:]
     query, rest = parse_vector(words)
     if len(query) == value.quantization.dimension:
@@ -104,7 +104,7 @@ def _parse_options(words: list[bytes], version: Version) -> _Options:
         elif option in (b"TRUTH", b"NOTHREAD"):
             continue
         elif (argument := next(remaining, None)) is None:
-            raise _SYNTAX_ERROR
+            raise CommandError(_SYNTAX_ERROR)
         elif option == b"COUNT":
             options.count = integer_between(argument, 1, INT64_MAX, _BAD_COUNT)
         elif option == b"EPSILON":
@@ -123,13 +123,13 @@ def _check_effort(option: bytes, argument: bytes, version: Version) -> None:
     elif option == b"FILTER-EF":
         integer_between(argument, 1, INT64_MAX, _BAD_FILTER_EFFORT)
     else:
-        raise _SYNTAX_ERROR
+        raise CommandError(_SYNTAX_ERROR)
 
 
 def _epsilon(word: bytes) -> float:
     epsilon = floating(word, _BAD_EPSILON)
     if epsilon <= 0:
-        raise _BAD_EPSILON
+        raise CommandError(_BAD_EPSILON)
     return float32.rounded(epsilon)
 
 

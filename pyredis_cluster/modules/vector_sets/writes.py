@@ -34,12 +34,12 @@ _MAX_PROJECTION_CELLS: Final = 1 << 24
 """The maximum size of a REDUCE matrix on this server, so that a short request cannot exhaust the memory."""
 _NO_EVENT: Final = 0
 
-_BAD_OPTION = CommandError("ERR invalid option after element")
-_BAD_MAX_LINKS = CommandError("ERR invalid M")
-_OTHER_QUANTIZATION = CommandError("ERR asked quantization mismatch with existing vector set")
-_OTHER_MAX_LINKS = CommandError("ERR asked M value mismatch with existing vector set")
-_NO_PROJECTION = CommandError("ERR cannot add projection to existing set without projection")
-_HUGE_PROJECTION = CommandError(f"ERR the matrix for REDUCE would exceed {_MAX_PROJECTION_CELLS} cells")
+_BAD_OPTION = "ERR invalid option after element"
+_BAD_MAX_LINKS = "ERR invalid M"
+_OTHER_QUANTIZATION = "ERR asked quantization mismatch with existing vector set"
+_OTHER_MAX_LINKS = "ERR asked M value mismatch with existing vector set"
+_NO_PROJECTION = "ERR cannot add projection to existing set without projection"
+_HUGE_PROJECTION = f"ERR the matrix for REDUCE would exceed {_MAX_PROJECTION_CELLS} cells"
 
 
 @dataclass(slots=True)
@@ -100,7 +100,7 @@ def _parse_addition(words: list[bytes]) -> _Addition:
         elif option == b"CAS":
             continue
         elif (argument := next(options, None)) is None:
-            raise _BAD_OPTION
+            raise CommandError(_BAD_OPTION)
         elif option == b"SETATTR":
             addition.attributes = argument
         elif option == b"M":
@@ -110,14 +110,14 @@ def _parse_addition(words: list[bytes]) -> _Addition:
         elif option == b"EF":
             integer_between(argument, 1, MAX_EFFORT, BAD_EFFORT)
         else:
-            raise _BAD_OPTION
+            raise CommandError(_BAD_OPTION)
     return addition
 
 
 def _new_set(call: Call, addition: _Addition) -> VectorSet:
     given, reduced = len(addition.values), addition.reduced_dimension
     if given * reduced > _MAX_PROJECTION_CELLS:
-        raise _HUGE_PROJECTION
+        raise CommandError(_HUGE_PROJECTION)
     uids = call.server.modules[VectorSets].uids
     projection = Projection.create(given, reduced) if reduced else None
     return VectorSet(next(uids), addition.quantization(reduced or given), addition.max_links, projection)
@@ -130,16 +130,16 @@ def _fitted(addition: _Addition, value: VectorSet) -> Sequence[float]:
     quantization, M, dimension or use of REDUCE differs from the set's.
     """
     if not isinstance(value.quantization, addition.quantization):
-        raise _OTHER_QUANTIZATION
+        raise CommandError(_OTHER_QUANTIZATION)
     if addition.max_links != value.max_links:
-        raise _OTHER_MAX_LINKS
+        raise CommandError(_OTHER_MAX_LINKS)
     dimension = len(addition.values) if value.projection is None else addition.reduced_dimension
     if dimension != value.quantization.dimension:
         raise dimension_mismatch(len(addition.values), value.quantization.dimension)
     if value.projection is not None:
         return projected(addition.values, value.projection)
     if addition.reduced_dimension:
-        raise _NO_PROJECTION
+        raise CommandError(_NO_PROJECTION)
     return addition.values
 
 

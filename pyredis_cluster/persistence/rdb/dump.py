@@ -57,11 +57,11 @@ _USUAL: Final = _OF_VALKEY_9 | {0, opcodes.REDIS_7_4_VERSION}
 _KNOWN: Final = _USUAL | {opcodes.REDIS_8_6_VERSION}
 _OF_REDIS_8_8: Final = _KNOWN | {opcodes.REDIS_8_8_VERSION}
 
-_WRONG_FOOTER = CommandError("ERR DUMP payload version or checksum are wrong")
-_BAD_FORMAT = CommandError("ERR Bad data format")
-_NO_FUNCTION = CommandError("ERR given type is not a function")
-_PRE_RELEASE = CommandError("ERR Pre-GA function format not supported")
-_BAD_FUNCTION = CommandError("ERR failed loading the given functions payload")
+_WRONG_FOOTER = "ERR DUMP payload version or checksum are wrong"
+_BAD_FORMAT = "ERR Bad data format"
+_NO_FUNCTION = "ERR given type is not a function"
+_PRE_RELEASE = "ERR Pre-GA function format not supported"
+_BAD_FUNCTION = "ERR failed loading the given functions payload"
 
 
 def dump_payload(value: Value, *, compress: bool = True) -> bytes:
@@ -122,13 +122,13 @@ def _checked_version(payload: bytes, versions: Container[int], *, check_crc: boo
     Raises CommandError if the payload is too short, corrupted, or from a newer server.
     """
     if len(payload) < _FOOTER_BYTES:
-        raise _WRONG_FOOTER
+        raise CommandError(_WRONG_FOOTER)
     version: int
     version, checksum = _FOOTER.unpack_from(payload, -_FOOTER_BYTES)
     if version not in versions:
-        raise _WRONG_FOOTER
+        raise CommandError(_WRONG_FOOTER)
     if check_crc and crc64(memoryview(payload)[: -opcodes.CHECKSUM_BYTES]) != checksum:
-        raise _WRONG_FOOTER
+        raise CommandError(_WRONG_FOOTER)
     return version
 
 
@@ -154,7 +154,7 @@ def restore_payload(
     except RdbError as error:
         if log is not None:
             log(f"Internal error in RDB reading offset {error.offset} -> {error.message}")
-        raise _BAD_FORMAT from None
+        raise CommandError(_BAD_FORMAT) from None
     return value
 
 
@@ -175,12 +175,12 @@ def restore_functions(payload: bytes, versions: Container[int] = _USUAL) -> list
     position, end = 0, len(payload) - _FOOTER_BYTES
     while position < end:
         if payload[position] == opcodes.OPCODE_FUNCTION_PRE_GA:
-            raise _PRE_RELEASE
+            raise CommandError(_PRE_RELEASE)
         if payload[position] != opcodes.OPCODE_FUNCTION2:
-            raise _NO_FUNCTION
+            raise CommandError(_NO_FUNCTION)
         try:
             code, position = read_string(payload, position + 1)
         except (RdbError, IndexError):
-            raise _BAD_FUNCTION from None
+            raise CommandError(_BAD_FUNCTION) from None
         codes.append(code)
     return codes

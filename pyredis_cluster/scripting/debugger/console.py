@@ -248,8 +248,7 @@ class Console:
         breakpoints = self._breakpoints
         try:
             line = integer(word)
-        except CommandError as error:
-            error.drop_frames()
+        except CommandError:
             self.note(b"Invalid argument:'%b'" % word)
             return
         if line == 0:

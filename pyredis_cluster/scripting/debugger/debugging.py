@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.execution.interfaces.connection import NoConnection, Receiver, Wire
@@ -90,7 +91,7 @@ class Debugging(Receiver):
             # These scripts end with the session, so the server does not count their memory.
             return self._evaluate(self._call, Scripts(self._engine, Tally()), self._engine)
         except CommandError as error:
-            return error.drop_frames()
+            return error
 
     def _advance(self, go: Callable[[], Any]) -> None:
         self._state.keyspace.now_ms = self._now_ms
@@ -120,10 +121,8 @@ class Debugging(Receiver):
         if self._is_sync:
             if server.keyspace.unsettled:
                 server.settle(self._call.db.index, self._argv)
-            try:
+            with suppress(CommandError):
                 self._scripting.scripts.load(self._argv[1])
-            except CommandError as error:
-                error.drop_frames()
             server.host.log.notice("Redis synchronous debugging eval session ended")
             server.host.thaw()
         else:

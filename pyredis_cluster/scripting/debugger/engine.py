@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 _SHOWN_WORDS = 10
 _LINES_BETWEEN_BREATHS = 1000
-_CHANGES_THE_NODE = CommandError(
+_CHANGES_THE_NODE = (
     "ERR This command would change the cluster node itself. Use SCRIPT DEBUG SYNC to run it in the debugger"
 )
 
@@ -77,7 +77,7 @@ class _DebuggedSession(ScriptSession):
         if refusal is None and self.is_copy and entry is not None and self.server.cluster is not None:
             command = entry.command
             if command.name.startswith("cluster") and ADMIN in command.flags:
-                refusal = _CHANGES_THE_NODE
+                refusal = CommandError(_CHANGES_THE_NODE)
         if refusal is not None:
             self.refusals.append(refusal)
         return refusal

@@ -37,11 +37,9 @@ _RESTART_DELAY_MS: Final = 1000
 
 _STARTED = Status(b"Background append only file rewriting started")
 _SCHEDULED = Status(b"Background append only file rewriting scheduled")
-_IN_PROGRESS = CommandError("ERR Background append only file rewriting already in progress")
-_CANNOT = CommandError(
-    "ERR Can't execute an AOF background rewriting. Please check the server logs for more information."
-)
-_NOT_LOADED = CommandError("ERR Error trying to load the AOF files, check server logs.")
+_IN_PROGRESS = "ERR Background append only file rewriting already in progress"
+_CANNOT = "ERR Can't execute an AOF background rewriting. Please check the server logs for more information."
+_NOT_LOADED = "ERR Error trying to load the AOF files, check server logs."
 
 
 class _Mode(Enum):
@@ -117,13 +115,13 @@ class AppendOnlyFile(AppendOnly):
 
     def rewrite(self, *, in_transaction: bool) -> Status:
         if self._rewriter.is_running:
-            raise _IN_PROGRESS
+            raise CommandError(_IN_PROGRESS)
         if self._server.background.is_active or in_transaction:
             self._rewriter.is_scheduled = True
             self._rewriter.failures = 0
             return _SCHEDULED
         if not self._rewriter.start():
-            raise _CANNOT
+            raise CommandError(_CANNOT)
         return _STARTED
 
     def reload(self, done: Callable[[CommandError | None], None]) -> None:
@@ -131,7 +129,7 @@ class AppendOnlyFile(AppendOnly):
 
         server, state = self._server, self._state
         if state.gate & (GATE_LOADING | GATE_ASYNC_LOADING):
-            done(_NOT_LOADED)
+            done(CommandError(_NOT_LOADED))
             return
         state.deliver_effects()
         self._writer.flush(force=True)
@@ -143,7 +141,7 @@ class AppendOnlyFile(AppendOnly):
                 raise StartError
             total = self.directory.size_to_load()
         except StartError:
-            done(_NOT_LOADED)
+            done(CommandError(_NOT_LOADED))
             return
         for database in state.keyspace.databases:
             state.watches.touch_database(database)
@@ -156,7 +154,7 @@ class AppendOnlyFile(AppendOnly):
                 self._files.loaded()
                 server.persistence.changes_are_saved()
                 self._log.notice("Append Only File loaded by DEBUG LOADAOF")
-            done(None if error is None else _NOT_LOADED)
+            done(None if error is None else CommandError(_NOT_LOADED))
 
         source = AofSource(server, self.directory)
         if is_replica(state):
@@ -453,9 +451,7 @@ class AppendOnlyFile(AppendOnly):
         writer = self._writer
         error = writer.error
         self._state.write_stops.set_append_only_error(
-            None
-            if error is None
-            else CommandError(f"MISCONF Errors writing to the AOF file: {reason(error)}")
+            None if error is None else f"MISCONF Errors writing to the AOF file: {reason(error)}"
         )
         if not writer.is_committing and not self._state.propagation.batch:
             if writer.synced_position == writer.position:

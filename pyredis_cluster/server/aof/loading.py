@@ -369,8 +369,7 @@ class _FileLoading:
             return False
         try:
             library_adder(self._server.state)(request[2])
-        except CommandError as error:
-            error.drop_frames()
+        except CommandError:
             return False
         return True
 

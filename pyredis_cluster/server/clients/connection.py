@@ -125,7 +125,7 @@ class ClientConnection(PacedProtocol):
         refusal = self._server.clients.refusal_of(transport)
         if refusal is not None:
             # Over TLS, send no `maxclients` error: Redis refuses such clients before the handshake.
-            if refusal is PROTECTED or transport.get_extra_info("ssl_object") is None:
+            if str(refusal) == PROTECTED or transport.get_extra_info("ssl_object") is None:
                 transport.write(b"-%b\r\n" % self._state.worded(refusal.message))
             transport.close()
             return

@@ -30,9 +30,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.clients.connection import ClientConnection
     from pyredis_cluster.server.log import Log
 
-TOO_MANY_CLIENTS = CommandError("ERR max number of clients reached")
-TOO_MANY_CONNECTIONS = CommandError("ERR max number of clients + cluster connections reached")
-PROTECTED = CommandError(
+TOO_MANY_CLIENTS = "ERR max number of clients reached"
+TOO_MANY_CONNECTIONS = "ERR max number of clients + cluster connections reached"
+PROTECTED = (
     "DENIED Redis is running in protected mode because protected mode is enabled and no password is set "
     "for the default user. In this mode connections are only accepted from the loopback interface. If "
     "you want to connect from external computers to Redis you may adopt one of the following solutions: "
@@ -68,9 +68,9 @@ class Admission:
         refusal = None
         if self.is_full:
             in_cluster = state.config.flag("cluster-enabled")
-            refusal = TOO_MANY_CONNECTIONS if in_cluster else TOO_MANY_CLIENTS
+            refusal = CommandError(TOO_MANY_CONNECTIONS if in_cluster else TOO_MANY_CLIENTS)
         elif not is_unix and not is_loopback(peer_host) and self._is_protected():
-            refusal = PROTECTED
+            refusal = CommandError(PROTECTED)
         if refusal is not None:
             state.statistics.rejected_connections += 1
         return refusal

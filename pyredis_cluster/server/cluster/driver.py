@@ -357,7 +357,7 @@ class ClusterDriver(Cluster):
         # If the slot of the first key has no owner, Redis reports only that, and not that the keys have
         # different slots.
         is_unbound = self.core.state.slots[slot] is None
-        return UNBOUND.error if is_unbound else CROSS_SLOT
+        return UNBOUND.error if is_unbound else CommandError(CROSS_SLOT)
 
     # Methods for the CLUSTER commands
 

@@ -56,7 +56,7 @@ class ExtendedDriver(ClusterDriver, ExtendedCluster):
 
     def refusal_of_crossing(self, slot: int) -> CommandError:
         is_checked_first = has(self._state.version, "8.4.0,valkey-9.0.0")
-        return CROSS_SLOT if is_checked_first else super().refusal_of_crossing(slot)
+        return CommandError(CROSS_SLOT) if is_checked_first else super().refusal_of_crossing(slot)
 
     def _apply(self, ready: Ready) -> None:
         for delivery in ready.deliveries:

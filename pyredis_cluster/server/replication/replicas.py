@@ -30,12 +30,12 @@ if TYPE_CHECKING:
 
 _NO_FAILOVER: Final = "no-failover"
 
-_FAILING_OVER = CommandError("NOMASTERLINK Can't SYNC while failing over")
-_LINK_DOWN = CommandError("NOMASTERLINK Can't SYNC while not connected with my master")
-_NEEDS_EOF_MARK = CommandError("ERR Filtered replica requires EOF capability")
-_PENDING_OUTPUT = CommandError("ERR SYNC and PSYNC are invalid with pending output")
-_FAILOVER_TO_PRIMARY = CommandError("ERR PSYNC FAILOVER can't be sent to a master.")
-_FAILOVER_OF_OTHER = CommandError("ERR PSYNC FAILOVER replid must match my replid.")
+_FAILING_OVER = "NOMASTERLINK Can't SYNC while failing over"
+_LINK_DOWN = "NOMASTERLINK Can't SYNC while not connected with my master"
+_NEEDS_EOF_MARK = "ERR Filtered replica requires EOF capability"
+_PENDING_OUTPUT = "ERR SYNC and PSYNC are invalid with pending output"
+_FAILOVER_TO_PRIMARY = "ERR PSYNC FAILOVER can't be sent to a master."
+_FAILOVER_OF_OTHER = "ERR PSYNC FAILOVER replid must match my replid."
 
 
 class Replicas(interface.Replicas):
@@ -136,14 +136,14 @@ class Replicas(interface.Replicas):
         roles = self._state.replication_roles
         if roles is not None:
             if roles.failover_state != _NO_FAILOVER:
-                raise _FAILING_OVER
+                raise CommandError(_FAILING_OVER)
             if roles.primary is not None and not roles.is_link_up:
-                raise _LINK_DOWN
+                raise CommandError(_LINK_DOWN)
         if session.out or session.connection.output_bytes():
-            raise _PENDING_OUTPUT
+            raise CommandError(_PENDING_OUTPUT)
         replica = self.announce(session)
         if replica.wanted_parts is not None and not replica.takes_eof_mark:
-            raise _NEEDS_EOF_MARK
+            raise CommandError(_NEEDS_EOF_MARK)
 
     def _take_over_from_primary(self, session: Session, replid: bytes) -> None:
         """Become the primary, as the current primary demands with PSYNC … FAILOVER. Raises CommandError."""
@@ -151,9 +151,9 @@ class Replicas(interface.Replicas):
         self._log.notice(f"Failover request received for replid {shown}.")
         roles = self._state.replication_roles
         if roles is None or roles.primary is None:
-            raise _FAILOVER_TO_PRIMARY
+            raise CommandError(_FAILOVER_TO_PRIMARY)
         if shown.lower() != self._state.replication.replid:
-            raise _FAILOVER_OF_OTHER
+            raise CommandError(_FAILOVER_OF_OTHER)
         roles.stop_following()
         client = client_line(session).decode("utf-8", "replace")
         self._log.notice(f"MASTER MODE enabled (failover request from '{client}')")

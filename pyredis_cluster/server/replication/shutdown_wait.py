@@ -16,7 +16,7 @@ from pyredis_cluster.protocol.errors import CommandError
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
-_FAILED = CommandError("ERR Errors trying to SHUTDOWN. Check logs.")
+_FAILED = "ERR Errors trying to SHUTDOWN. Check logs."
 
 
 class ShutdownWait:
@@ -70,7 +70,7 @@ class ShutdownWait:
         state = self._server.state
         for session in list(state.blocking.sessions):
             if session.blocked is not None and session.blocked.entry.command.name == "shutdown":
-                session.unblock(_FAILED)
+                session.unblock(CommandError(_FAILED))
         state.pauses.unpause(PausePurpose.SHUTDOWN)
         return True
 

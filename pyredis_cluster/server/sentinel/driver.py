@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 _FIRST_TICK_MS: Final = 1
 _TURNS_TO_HEAR: Final = 4
 """After so many timers of 1 ms in a row, a request has reached another sentinel of the same event loop."""
-_NOT_SAVED: Final = CommandError("ERR Failed to save config file. Check server logs.")
+_NOT_SAVED: Final = "ERR Failed to save config file. Check server logs."
 
 
 class SentinelDriver(Sentinel):
@@ -211,7 +211,7 @@ class SentinelDriver(Sentinel):
         with self._flushing():
             yield
         if not self._is_saved:
-            raise _NOT_SAVED
+            raise CommandError(_NOT_SAVED)
 
     # Methods for the SENTINEL commands
 

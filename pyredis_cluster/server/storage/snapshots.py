@@ -28,15 +28,15 @@ if TYPE_CHECKING:
 _RETRY_DELAY_S: Final = 5
 """How many seconds must pass after a failed save before a save point may start another one."""
 
-_MISCONFIGURED: Final = CommandError(
+_MISCONFIGURED: Final = (
     "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. "
     "Commands that may modify the data set are disabled, because this instance is configured to report "
     "errors during writes if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the "
     "Redis logs for details about the RDB error."
 )
-_LOADING = CommandError("LOADING Redis is loading the dataset in memory")
-_FAILED = CommandError("ERR")
-_NOT_LOADED = CommandError("ERR Error trying to load the RDB dump, check server logs.")
+_LOADING = "LOADING Redis is loading the dataset in memory"
+_FAILED = "ERR"
+_NOT_LOADED = "ERR Error trying to load the RDB dump, check server logs."
 
 
 class Snapshots(interface.Snapshots):
@@ -201,11 +201,11 @@ class Snapshots(interface.Snapshots):
         server = self._server
         state = server.state
         if server.loading.is_active:  # the dataset is incomplete and must not be saved
-            raise state.worded_error(_LOADING)
+            raise state.worded_error(CommandError(_LOADING))
         if save and not self.save():
-            raise _FAILED
+            raise CommandError(_FAILED)
         if flush and self._refuses_before_flush():
-            raise _NOT_LOADED
+            raise CommandError(_NOT_LOADED)
         if flush:
             for database in state.keyspace.databases:
                 state.watches.touch_database(database)
@@ -223,9 +223,9 @@ class Snapshots(interface.Snapshots):
         except OSError as error:
             if not isinstance(error, FileNotFoundError):
                 self.log_unreadable(error)
-            raise _NOT_LOADED from None
+            raise CommandError(_NOT_LOADED) from None
         except RdbError:
-            raise _NOT_LOADED from None
+            raise CommandError(_NOT_LOADED) from None
         if save:
             self.changes_are_saved()
         server.log.notice("DB reloaded by DEBUG RELOAD")

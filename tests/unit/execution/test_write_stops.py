@@ -7,10 +7,9 @@ from collections.abc import Callable
 import pytest
 
 from pyredis_cluster.execution.replication.write_stops import WriteStops
-from pyredis_cluster.protocol.errors import CommandError
 from tests.support.inprocess import Harness
 
-DISK = CommandError("MISCONF the disk: full")
+DISK = "MISCONF the disk: full"
 REASONS: dict[str, tuple[Callable[[WriteStops], None], str, str]] = {
     "snapshot": (lambda stops: stops.set_snapshot_error(DISK), "MISCONF the disk", "MISCONF the disk"),
     "append-only file": (

@@ -18,7 +18,7 @@ from pyredis_cluster.protocol.errors import (
 
 
 def test_code_and_text() -> None:
-    assert CROSS_SLOT.code == b"CROSSSLOT"
+    assert CommandError(CROSS_SLOT).code == b"CROSSSLOT"
     assert str(CommandError("ERR é\udcff")) == "ERR é\ufffd"
     assert CommandError(b"LOADING").code == b"LOADING"
 

@@ -60,7 +60,7 @@ def test_a_sum_beyond_the_range_is_none() -> None:
 def test_refused(text: bytes) -> None:
     with pytest.raises(CommandError) as raised:
         long_double(text)
-    assert raised.value is NOT_A_FLOAT
+    assert str(raised.value) == NOT_A_FLOAT
 
 
 def test_zero_with_any_exponent_is_zero() -> None:

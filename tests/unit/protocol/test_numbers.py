@@ -50,11 +50,11 @@ def test_what_is_no_integer(text: bytes) -> None:
     assert integer_or_none(text) is None
     with pytest.raises(CommandError) as raised:
         integer(text)
-    assert raised.value is NOT_AN_INTEGER
+    assert str(raised.value) == NOT_AN_INTEGER
 
 
 def test_an_integer_out_of_bounds_raises_the_error_given() -> None:
-    error = CommandError("ERR bounds")
+    error = "ERR bounds"
     assert integer_between(b"3", 1, 3, error) == 3
     for text in (b"0", b"4", b"x"):
         with pytest.raises(CommandError, match="bounds"):
@@ -118,7 +118,7 @@ def test_what_is_no_float(text: bytes) -> None:
     assert float_of_any_size(text) is None
     with pytest.raises(CommandError) as raised:
         floating(text)
-    assert raised.value is NOT_A_FLOAT
+    assert str(raised.value) == NOT_A_FLOAT
 
 
 @pytest.mark.parametrize(

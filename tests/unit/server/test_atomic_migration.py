@@ -5,7 +5,6 @@ import re
 
 import pytest
 
-from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.slots import key_slot
 from tests.simulation.cluster import SimulatedCluster, core_of
 from tests.simulation.playing import play
@@ -404,7 +403,7 @@ async def test_only_valkey_checks_the_permissions_of_the_source(s):
 async def test_a_target_with_a_disk_error_panics(s):
     panics = []
     s.target.server.panic = panics.append
-    s.target.server.state.write_stops.set_snapshot_error(CommandError("MISCONF"))
+    s.target.server.state.write_stops.set_snapshot_error("MISCONF")
     await s.begin()
     assert panics == ["Replica was unable to write command to disk."]
 

@@ -26,8 +26,7 @@ cluster = Group("cluster")
 server_group = Group("server")
 info = InfoAdditions()
 
-_WRONG_ARITY: Final = wrong_arity("cluster|migration")
-_UNKNOWN: Final = CommandError("ERR unknown argument")
+_UNKNOWN: Final = "ERR unknown argument"
 _GRADUAL_TRIMS: Final = (
     *("active_trim_running", "active_trim_current_job_keys", "active_trim_current_job_trimmed"),
     *("stats_active_trim_started", "stats_active_trim_completed", "stats_active_trim_cancelled"),
@@ -55,20 +54,20 @@ def migration(call: Call, argv: list[bytes]) -> Reply:
     match argv[2].upper():
         case b"IMPORT":
             if len(argv) % 2 == 0:
-                raise _WRONG_ARITY
+                raise wrong_arity("cluster|migration")
             return migrations.start(argv[3:])[0].encode()
         case b"CANCEL":
             return migrations.cancel(_task_id(argv[3:]))
         case b"STATUS":
             return [list(chain(*task.items())) for task in migrations.status(_task_id(argv[3:]))]
-    raise _UNKNOWN
+    raise CommandError(_UNKNOWN)
 
 
 def _task_id(words: list[bytes]) -> str | None:
     """The id in `ID task-id`, None for `ALL`. Raises CommandError."""
     count = {b"ALL": 1, b"ID": 2}.get(words[0].upper())
     if count != len(words):
-        raise _UNKNOWN if count is None else _WRONG_ARITY
+        raise CommandError(_UNKNOWN) if count is None else wrong_arity("cluster|migration")
     return words[1].decode("latin-1") if count == 2 else None
 
 

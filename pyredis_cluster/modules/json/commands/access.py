@@ -25,16 +25,16 @@ from pyredis_cluster.version import has
 _T = TypeVar("_T")
 _NO_EVENT = 0
 
-NO_KEY = CommandError("ERR could not perform this operation on a key that doesn't exist")
-_WRONG_TYPE = CommandError("Existing key has wrong Redis type")
-_NOT_UTF8 = CommandError("Couldn't parse as UTF-8 string")
-_NOT_AN_INTEGER = CommandError("Couldn't parse as integer")
-_TOO_DEEP = CommandError(f"ERR recursion limit exceeded: a document has at most {MAX_DEPTH} levels")
+NO_KEY = "ERR could not perform this operation on a key that doesn't exist"
+_WRONG_TYPE = "Existing key has wrong Redis type"
+_NOT_UTF8 = "Couldn't parse as UTF-8 string"
+_NOT_AN_INTEGER = "Couldn't parse as integer"
+_TOO_DEEP = f"ERR recursion limit exceeded: a document has at most {MAX_DEPTH} levels"
 
 
-def missing(path: str, otherwise: str = "") -> CommandError:
-    """The error for a legacy path that selects nothing, or `otherwise` nothing of the right type."""
-    return CommandError(f"ERR Path '{path}' does not exist{otherwise and ' or '}{otherwise}")
+def missing(path: str, otherwise: str = "") -> str:
+    """The error text for a legacy path that selects nothing, or `otherwise` nothing of the right type."""
+    return f"ERR Path '{path}' does not exist{otherwise and ' or '}{otherwise}"
 
 
 def wrong_node(expected: str, found: Node) -> CommandError:
@@ -48,7 +48,7 @@ def text_in(word: bytes) -> str:
     try:
         return word.decode()
     except UnicodeDecodeError:
-        raise _NOT_UTF8 from None
+        raise CommandError(_NOT_UTF8) from None
 
 
 def path_in(call: Call, argv: list[bytes], position: int = 2, *, allows_projection: bool = False) -> Path:
@@ -97,7 +97,7 @@ def index_in(word: bytes) -> int:
 def check_depth(locations: list[Location], node: Node) -> None:
     """Refuse to put `node` where the document would get too deep to be loaded again."""
     if any(locations) and max(map(len, locations)) + depth_of(node) > MAX_DEPTH:
-        raise _TOO_DEEP
+        raise CommandError(_TOO_DEEP)
 
 
 def budget_of(call: Call) -> Budget:
@@ -108,7 +108,7 @@ def budget_of(call: Call) -> Budget:
 def _as_document(value: Value | None) -> Document | None:
     if value is None or type(value) is Document:
         return value
-    raise _WRONG_TYPE
+    raise CommandError(_WRONG_TYPE)
 
 
 def for_reading(call: Call, key: bytes) -> Document | None:
@@ -125,7 +125,7 @@ def existing(call: Call, key: bytes) -> Document:
     """Like `for_writing`, but the key must exist."""
     document = for_writing(call, key)
     if document is None:
-        raise NO_KEY
+        raise CommandError(NO_KEY)
     return document
 
 
@@ -195,11 +195,11 @@ def _current(document: Document, location: Location, kinds: Container[type]) -> 
     return node
 
 
-def all_or_last(path: Path, results: list[_T | None], error: CommandError) -> list[_T | None] | _T:
+def all_or_last(path: Path, results: list[_T | None], error: str) -> list[_T | None] | _T:
     """All results, or for a legacy path the last one. Raises `error` if it has none."""
     if not path.is_legacy:
         return results
     for result in reversed(results):
         if result is not None:
             return result
-    raise error
+    raise CommandError(error)

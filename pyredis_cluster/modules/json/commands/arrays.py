@@ -33,8 +33,8 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer_or_none
 from pyredis_cluster.protocol.reply import Reply
 
-_OUT_OF_BOUNDS = CommandError("ERR index out of bounds")
-_NOT_FOR_LEGACY = CommandError("Legacy paths are supported only with FORMAT STRINGS")
+_OUT_OF_BOUNDS = "ERR index out of bounds"
+_NOT_FOR_LEGACY = "Legacy paths are supported only with FORMAT STRINGS"
 _NOT_AN_ARRAY = "not an array"
 
 
@@ -66,7 +66,7 @@ def _insert(
     def update(document: Document, array: list[Node]) -> tuple[Node, int]:
         position = len(array) if index is None else index
         if abs(position) > len(array):
-            raise _OUT_OF_BOUNDS
+            raise CommandError(_OUT_OF_BOUNDS)
         document.splice(array, slice(position, position), list(map(copied, nodes)))
         return array, len(array)
 
@@ -97,7 +97,7 @@ def json_arrpop(call: Call, argv: list[bytes]) -> Reply:
     if len(argv) > 3 and argv[2].upper() == b"FORMAT":
         reply_format, argv = format_in(call, argv[3], b"STRINGS"), argv[:2] + argv[4:]
         if reply_format != b"STRINGS" and is_legacy(call, argv):
-            raise _NOT_FOR_LEGACY
+            raise CommandError(_NOT_FOR_LEGACY)
     given = integer_or_none(argv[3]) if len(argv) > 3 else None
     index = -1 if given is None else given
     existing(call, argv[1])
@@ -145,12 +145,12 @@ def json_arrindex(call: Call, argv: list[bytes]) -> Reply:
     wanted = operand_in(argv[3])
     start, stop = [*map(index_in, argv[4:]), 0, 0][:2]
     if (document := for_reading(call, argv[1])) is None:
-        raise missing(text_in(argv[2]))
+        raise CommandError(missing(text_in(argv[2])))
     nodes = (path := path_in(call, argv)).select(document.root)
     if not path.is_legacy:
         return [position_in(node) if isinstance(node, list) else None for node in nodes]
     if not nodes:
-        raise missing(path.text)
+        raise CommandError(missing(path.text))
     if not isinstance(nodes[0], list):
         raise wrong_node("array", nodes[0])
     return position_in(nodes[0])

@@ -9,16 +9,16 @@ from pyredis_cluster.modules.json.text import compact
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import FALSE, TRUE, Reply, Status
 
-_NEEDS_RESP3 = CommandError("ERR FORMAT argument is not supported on RESP2")
-_UNKNOWN_FORMAT = CommandError("ERR wrong reply format")
+_NEEDS_RESP3 = "ERR FORMAT argument is not supported on RESP2"
+_UNKNOWN_FORMAT = "ERR wrong reply format"
 
 
 def format_in(call: Call, word: bytes, default: bytes) -> bytes:
     """The argument of FORMAT in upper case. `default` is the command's name for replies as text."""
     if call.resp != 3:
-        raise _NEEDS_RESP3
+        raise CommandError(_NEEDS_RESP3)
     if word.upper() not in (default, b"EXPAND1", b"EXPAND"):
-        raise _UNKNOWN_FORMAT
+        raise CommandError(_UNKNOWN_FORMAT)
     return word.upper()
 
 

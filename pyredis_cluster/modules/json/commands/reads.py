@@ -32,7 +32,7 @@ from pyredis_cluster.protocol.reply import Reply
 
 _LAYOUT_OPTIONS: Final = (b"INDENT", b"NEWLINE", b"SPACE")
 _HELP: Final = ["MEMORY <key> [path] - reports memory usage", "HELP                - this message"]
-_UNKNOWN_SUBCOMMAND = CommandError("ERR unknown subcommand - try `JSON.DEBUG HELP`")
+_UNKNOWN_SUBCOMMAND = "ERR unknown subcommand - try `JSON.DEBUG HELP`"
 
 
 @command("JSON.GET", READONLY, least=2)
@@ -89,7 +89,7 @@ def _selected(
     if not path.is_legacy:
         return [*map(describe, nodes)] if describe else nodes
     if not nodes:
-        raise missing(path.text)
+        raise CommandError(missing(path.text))
     return describe(nodes[0]) if describe else nodes[0]
 
 
@@ -98,7 +98,7 @@ def _by_path(document: Document, paths: list[Path], budget: Budget | None) -> No
     if not all(path.is_legacy for path in paths):
         return results
     if absent := [given for given, nodes in results.items() if not nodes]:
-        raise missing(absent[-1])
+        raise CommandError(missing(absent[-1]))
     return {given: nodes[0] for given, nodes in results.items()}
 
 
@@ -120,8 +120,7 @@ def json_mget(call: Call, argv: list[bytes]) -> Reply:
             replies.append(compact(_selected(document, path, budget=budget)))
         except TooMuchWorkError:
             raise
-        except CommandError as error:
-            error.drop_frames()
+        except CommandError:
             replies.append(None)
     return replies
 
@@ -149,16 +148,15 @@ def json_type(call: Call, argv: list[bytes]) -> Reply:
         except CommandError as error:
             if not is_legacy(call, argv) or isinstance(error, TooMuchWorkError):
                 raise
-            error.drop_frames()
     return [reply] if call.resp == 3 else reply
 
 
 def _measured(
-    call: Call, argv: list[bytes], kind: type, measure: Callable[[Any], Reply], no_key: CommandError
+    call: Call, argv: list[bytes], kind: type, measure: Callable[[Any], Reply], no_key: str
 ) -> Reply:
     """For a JSONPath: the measure of each match, or null if it is of another kind."""
     if (document := for_reading(call, argv[1])) is None:
-        raise no_key
+        raise CommandError(no_key)
     return [
         measure(node) if type(node) is kind else None for node in path_in(call, argv).select(document.root)
     ]
@@ -191,7 +189,7 @@ def json_arrlen(call: Call, argv: list[bytes]) -> Reply:
         return None
     nodes = (path := path_in(call, argv)).select(document.root)
     if not nodes or not isinstance(nodes[0], list):
-        raise missing(path.given, "not an array" if nodes else "")
+        raise CommandError(missing(path.given, "not an array" if nodes else ""))
     return len(nodes[0])
 
 
@@ -202,8 +200,7 @@ def _first_of_legacy(call: Call, argv: list[bytes]) -> list[Node]:
         return [] if document is None else path_in(call, argv).select(document.root)[:1]
     except TooMuchWorkError:
         raise
-    except CommandError as error:
-        error.drop_frames()
+    except CommandError:
         return []
 
 
@@ -232,7 +229,7 @@ def json_objkeys(call: Call, argv: list[bytes]) -> Reply:
         return _measured(call, argv, dict, list, NO_KEY)
     for node in _first_of_legacy(call, argv):
         if not isinstance(node, dict):
-            raise missing(path_in(call, argv).text, "not an object")
+            raise CommandError(missing(path_in(call, argv).text, "not an object"))
         return list(node)
     return None
 
@@ -246,7 +243,7 @@ def json_debug(call: Call, argv: list[bytes]) -> Reply:
     if argv[1].upper() == b"HELP":
         return _HELP
     if argv[1].upper() != b"MEMORY":
-        raise _UNKNOWN_SUBCOMMAND
+        raise CommandError(_UNKNOWN_SUBCOMMAND)
     if len(argv) < 3:
         raise wrong_arity("json.debug")
     if (document := for_reading(call, argv[2])) is None:

@@ -30,9 +30,9 @@ _OPERATIONS: Final = {
     b"json.nummultby": operator.mul,
     b"json.numpowby": power,
 }
-_BAD_NUMBER = CommandError("bad input number")
-_OVERFLOW = CommandError("ERR numeric overflow")
-_NOT_FINITE = CommandError("ERR result is not a number")
+_BAD_NUMBER = "bad input number"
+_OVERFLOW = "ERR numeric overflow"
+_NOT_FINITE = "ERR result is not a number"
 
 
 @command("JSON.NUMINCRBY", WRITE, least=4)
@@ -49,12 +49,12 @@ def compute(call: Call, argv: list[bytes]) -> Reply:
         if not operands:
             operands.append(operand_in(argv[3]))
         if type(operand := operands[0]) not in NUMBERS:
-            raise _BAD_NUMBER
+            raise CommandError(_BAD_NUMBER)
         operation = _OPERATIONS[argv[0].lower()]
         if refuses(call, since.OVERFLOW_REFUSED) and overflows(operation, number, operand):
-            raise _OVERFLOW
+            raise CommandError(_OVERFLOW)
         if (result := computed(operation, number, operand)) is None:
-            raise _NOT_FINITE
+            raise CommandError(_NOT_FINITE)
         return result, result
 
     if len(argv) > 4 and refuses(call, since.ONE_OPERAND):

@@ -34,11 +34,11 @@ from pyredis_cluster.version import has
 
 _ROOTS: Final = (b"$", b".")
 
-_NO_BSON = CommandError("ERR FORMAT BSON is not supported by this server")
-_NOT_AT_ROOT = CommandError("ERR new objects must be created at the root")
-_NOT_STATIC = CommandError("Err wrong static path")
-_NO_SUCH_INDEX = CommandError("ERR array index out of range")
-_WRONG_FORMAT = CommandError("ERR wrong format")
+_NO_BSON = "ERR FORMAT BSON is not supported by this server"
+_NOT_AT_ROOT = "ERR new objects must be created at the root"
+_NOT_STATIC = "Err wrong static path"
+_NO_SUCH_INDEX = "ERR array index out of range"
+_WRONG_FORMAT = "ERR wrong format"
 
 
 @command("JSON.SET", WRITE | DENYOOM, least=4)
@@ -80,20 +80,20 @@ def _options_in(
         if option in conditions and not condition:
             condition = option
         elif option not in with_argument:
-            raise SYNTAX_ERROR
+            raise CommandError(SYNTAX_ERROR)
         elif (name := next(options, None)) is None:
             raise wrong_arity(argv[0].lower().decode())
         elif option == b"FPHA":
             if (float_type := FLOAT_TYPES.get(name)) is None:
                 raise CommandError("ERR invalid FPHA type")
         elif name not in (b"JSON", b"STRING"):
-            raise _NO_BSON if name == b"BSON" else _WRONG_FORMAT
+            raise CommandError(_NO_BSON if name == b"BSON" else _WRONG_FORMAT)
     return condition, float_type
 
 
 def _create(call: Call, argv: list[bytes], node: Node) -> None:
     if argv[2] not in _ROOTS:
-        raise _NOT_AT_ROOT
+        raise CommandError(_NOT_AT_ROOT)
     call.db.add(argv[1], Document(node))
 
 
@@ -104,12 +104,12 @@ def _targets(document: Document, path: Path, budget: Budget, condition: bytes = 
     if condition == b"XX" or (found and condition != b"NX"):
         return found
     if not path.is_single:
-        raise _NOT_STATIC
+        raise CommandError(_NOT_STATIC)
     if found:
         return []
     *leading, last = path.steps
     if not isinstance(last, Names):
-        raise _NO_SUCH_INDEX
+        raise CommandError(_NO_SUCH_INDEX)
     return [(*location, *last.keys) for location, each in follow(leading, root, budget) if type(each) is dict]
 
 
@@ -160,7 +160,7 @@ def json_mset(call: Call, argv: list[bytes]) -> Reply:
         if (document := for_writing(call, key)) is not None:
             locations = _targets(document, path_in(call, argv, start + 1), budget)
         elif argv[start + 1] not in _ROOTS:
-            raise _NOT_AT_ROOT
+            raise CommandError(_NOT_AT_ROOT)
         node = node_in(call, argv[start + 2])
         _check_copies(locations, node, budget)
         is_new = document is None or not all(map(document.has, locations))

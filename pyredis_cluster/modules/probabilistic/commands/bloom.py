@@ -31,9 +31,9 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import floating, integer
 from pyredis_cluster.protocol.reply import FALSE, OK, TRUE, Reply
 
-_FULL = CommandError("ERR non scaling filter is full")
-_CANNOT_GROW = CommandError("ERR problem inserting into filter")
-_BAD_DATA = CommandError("ERR received bad data")
+_FULL = "ERR non scaling filter is full"
+_CANNOT_GROW = "ERR problem inserting into filter"
+_BAD_DATA = "ERR received bad data"
 
 
 @dataclass(slots=True)
@@ -55,7 +55,7 @@ class _Options:
         try:
             return Bloom.empty(self.capacity, self.error_rate, self.expansion, self.is_scaling)
         except TooLargeError:
-            raise TOO_LARGE from None
+            raise CommandError(TOO_LARGE) from None
 
 
 @command("BF.RESERVE", WRITE | DENYOOM, 4, 7)
@@ -63,10 +63,10 @@ def bf_reserve(call: Call, argv: list[bytes]) -> Reply:
     """BF.RESERVE key error_rate capacity [EXPANSION expansion] [NONSCALING]"""
     options, is_fixed = _Options.default(call), position_of(b"NONSCALING", argv, 4)
     options.is_scaling &= not is_fixed
-    options.error_rate = floating(argv[2], CommandError("ERR bad error rate"))
+    options.error_rate = floating(argv[2], "ERR bad error rate")
     if not 0 < options.error_rate < 1:
         raise CommandError("ERR (0 < error rate range < 1) ")
-    options.capacity = integer(argv[3], CommandError("ERR bad capacity"))
+    options.capacity = integer(argv[3], "ERR bad capacity")
     if options.capacity <= 0:
         raise CommandError("ERR (capacity should be larger than 0)")
     if position := position_of(b"EXPANSION", argv, 4):
@@ -75,11 +75,11 @@ def bf_reserve(call: Call, argv: list[bytes]) -> Reply:
         if is_fixed:
             raise CommandError("Nonscaling filters cannot expand")
         options.is_scaling = True
-        options.expansion = integer(argv[position + 1], CommandError("ERR bad expansion"))
+        options.expansion = integer(argv[position + 1], "ERR bad expansion")
         if options.expansion < 1:
             raise CommandError("ERR expansion should be greater or equal to 1")
     if call.db.write(argv[1], Bloom) is not None:
-        raise EXISTS
+        raise CommandError(EXISTS)
     return create(call, argv[1], options.filter())
 
 
@@ -93,9 +93,9 @@ def _added(bloom: Bloom, item: bytes) -> Reply:
     try:
         return TRUE if bloom.add(item) else FALSE
     except FullError:
-        return _FULL
+        return CommandError(_FULL)
     except TooLargeError:
-        return _CANNOT_GROW
+        return CommandError(_CANNOT_GROW)
 
 
 def _add_all(call: Call, argv: list[bytes], bloom: Bloom, items: list[bytes]) -> Reply:
@@ -103,7 +103,7 @@ def _add_all(call: Call, argv: list[bytes], bloom: Bloom, items: list[bytes]) ->
     replies = []
     for item in items:
         replies.append(_added(bloom, item))
-        if replies[-1] is _FULL:
+        if isinstance(replies[-1], CommandError) and str(replies[-1]) == _FULL:
             break
     changed(call, argv[1])
     return call.with_errors(argv, replies)
@@ -143,21 +143,21 @@ def bf_insert(call: Call, argv: list[bytes]) -> Reply:
         if keyword.startswith(b"C"):
             options.capacity = integer(next_word(words, argv), BAD_CAPACITY)
         elif keyword.startswith(b"ER"):
-            options.error_rate = floating(next_word(words, argv), CommandError("Bad error rate"))
+            options.error_rate = floating(next_word(words, argv), "Bad error rate")
         elif keyword.startswith(b"E"):
-            options.expansion = integer(next_word(words, argv), CommandError("Bad expansion"))
+            options.expansion = integer(next_word(words, argv), "Bad expansion")
             options.is_scaling = not is_fixed
         elif keyword.startswith(b"NOC"):
             may_create = False
         elif keyword.startswith(b"N"):
             options.is_scaling, is_fixed = False, True
         else:
-            raise UNKNOWN_ARGUMENT
+            raise CommandError(UNKNOWN_ARGUMENT)
     if not 0 < options.error_rate < 1 or options.capacity < 1 or options.expansion < 1:
         raise CommandError("Bad argument received")
     bloom = call.db.write(key, Bloom)
     if bloom is None and not may_create:
-        raise NOT_FOUND
+        raise CommandError(NOT_FOUND)
     return _add_all(call, argv, bloom or _new(call, key, options), words)
 
 
@@ -221,7 +221,7 @@ def bf_scandump(call: Call, argv: list[bytes]) -> Reply:
     The next cursor and a chunk; at the end, 0 and an empty string.
     """
     bloom = existing(call.db.read(argv[1], Bloom), NOT_FOUND)
-    cursor = integer(argv[2], CommandError("Second argument must be numeric"))
+    cursor = integer(argv[2], "Second argument must be numeric")
     if cursor == 0:
         return [1, bloom.header()]
     chunk = chunks.chunk_at(bloom.tables, cursor)
@@ -232,16 +232,16 @@ def bf_scandump(call: Call, argv: list[bytes]) -> Reply:
 def bf_loadchunk(call: Call, argv: list[bytes]) -> Reply:
     """BF.LOADCHUNK key cursor chunk"""
     _, key, word, chunk = argv
-    cursor = integer(word, CommandError("ERR Second argument must be numeric"))
+    cursor = integer(word, "ERR Second argument must be numeric")
     bloom = call.db.write(key, Bloom)
     if bloom is None and cursor == 1:
         try:
             return create(call, key, Bloom.from_header(chunk))
         except ValueError:
-            raise _BAD_DATA from None
+            raise CommandError(_BAD_DATA) from None
     tables = existing(bloom, NOT_FOUND).tables
     if cursor <= 0 or cursor < len(chunk):
-        raise _BAD_DATA
+        raise CommandError(_BAD_DATA)
     place = chunks.locate(tables, cursor - len(chunk))
     if place is None:
         raise CommandError("ERR invalid offset - no link found")

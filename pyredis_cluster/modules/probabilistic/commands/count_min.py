@@ -23,9 +23,9 @@ from pyredis_cluster.protocol.numbers import floating, integer
 from pyredis_cluster.protocol.reply import OK, Reply
 from pyredis_cluster.version import has
 
-_NO_KEY = CommandError("CMS: key does not exist")
-_NOT_A_NUMBER = CommandError("CMS: Cannot parse number")
-_OVERFLOW = CommandError("CMS: INCRBY overflow")
+_NO_KEY = "CMS: key does not exist"
+_NOT_A_NUMBER = "CMS: Cannot parse number"
+_OVERFLOW = "CMS: INCRBY overflow"
 
 
 def _check_missing(call: Call, key: bytes) -> None:
@@ -40,9 +40,9 @@ def _create(call: Call, key: bytes, width: int, depth: int) -> Reply:
         raise CommandError("CMS: Insufficient memory to create the key") from None
 
 
-def _fraction(word: bytes, error: CommandError) -> float:
+def _fraction(word: bytes, error: str) -> float:
     if not 0 < (number := floating(word, error)) < 1:
-        raise error
+        raise CommandError(error)
     return number
 
 
@@ -50,16 +50,16 @@ def _fraction(word: bytes, error: CommandError) -> float:
 def cms_initbydim(call: Call, argv: list[bytes]) -> Reply:
     """CMS.INITBYDIM key width depth"""
     _check_missing(call, argv[1])
-    width = positive(argv[2], CommandError("CMS: invalid width"))
-    return _create(call, argv[1], width, positive(argv[3], CommandError("CMS: invalid depth")))
+    width = positive(argv[2], "CMS: invalid width")
+    return _create(call, argv[1], width, positive(argv[3], "CMS: invalid depth"))
 
 
 @command("CMS.INITBYPROB", WRITE | DENYOOM, 4, 4)
 def cms_initbyprob(call: Call, argv: list[bytes]) -> Reply:
     """CMS.INITBYPROB key error probability"""
     _check_missing(call, argv[1])
-    width = 2 / _fraction(argv[2], CommandError("CMS: invalid overestimation value"))
-    depth = -math.log2(_fraction(argv[3], CommandError("CMS: invalid prob value")))
+    width = 2 / _fraction(argv[2], "CMS: invalid overestimation value")
+    depth = -math.log2(_fraction(argv[3], "CMS: invalid prob value"))
     if width >= 1 << 63:
         raise CommandError("CMS: invalid init arguments")
     return _create(call, argv[1], math.ceil(width), math.ceil(depth))
@@ -82,7 +82,9 @@ def cms_incrby(call: Call, argv: list[bytes]) -> Reply:
         changed(call, argv[1])
     else:
         call.keyspace.dirty += 1  # In 2.8.2, WATCH does not notice this command.
-    return call.with_errors(argv, [_OVERFLOW if count == MAX_COUNTER else count for count in counts])
+    return call.with_errors(
+        argv, [CommandError(_OVERFLOW) if count == MAX_COUNTER else count for count in counts]
+    )
 
 
 @command("CMS.QUERY", READONLY, 3)
@@ -99,7 +101,7 @@ def cms_merge(call: Call, argv: list[bytes]) -> Reply:
     The sum replaces the counts of the destination.
     """
     target = existing(call.db.write(argv[1], CountMin), _NO_KEY)
-    count = integer(argv[2], CommandError("CMS: invalid numkeys"))
+    count = integer(argv[2], "CMS: invalid numkeys")
     if count <= 0:
         raise CommandError("CMS: Number of keys must be positive")
     weights = _weights(argv, count)
@@ -122,7 +124,7 @@ def _weights(argv: list[bytes], count: int) -> list[int]:
         return [1] * count
     if position != 3 + count or len(argv) != 4 + 2 * count:
         raise CommandError("CMS: wrong number of keys/weights")
-    return [integer(word, CommandError("CMS: invalid weight value")) for word in argv[position + 1 :]]
+    return [integer(word, "CMS: invalid weight value") for word in argv[position + 1 :]]
 
 
 @command("CMS.INFO", READONLY, 2, 2)

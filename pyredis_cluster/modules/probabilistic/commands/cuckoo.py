@@ -46,15 +46,15 @@ from pyredis_cluster.protocol.reply import FALSE, OK, TRUE, Reply
 
 _NO_ROOM: Final = -1
 
-_TOO_SMALL = CommandError("Capacity must be at least (BucketSize * 2)")
-_BAD_POSITION = CommandError("Invalid position")
+_TOO_SMALL = "Capacity must be at least (BucketSize * 2)"
+_BAD_POSITION = "Invalid position"
 
 
 def _empty(capacity: int, bucket_size: int, iterations: int, expansion: int) -> Cuckoo:
     try:
         return Cuckoo.empty(capacity, bucket_size, iterations, expansion)
     except TooLargeError:
-        raise TOO_LARGE from None
+        raise CommandError(TOO_LARGE) from None
 
 
 def _option(argv: list[bytes], name: str, default: int, least: int, most: int) -> int:
@@ -62,7 +62,7 @@ def _option(argv: list[bytes], name: str, default: int, least: int, most: int) -
     if not position:
         return default
     word = argv[position + 1] if position + 1 < len(argv) else b""
-    number = integer(word, CommandError(f"Couldn't parse {name}"))
+    number = integer(word, f"Couldn't parse {name}")
     if not least <= number <= most:
         raise CommandError(f"{name}: value must be an integer between {least} and {most}, inclusive.")
     return number
@@ -78,9 +78,9 @@ def cf_reserve(call: Call, argv: list[bytes]) -> Reply:
     bucket_size = _option(argv, "BUCKETSIZE", setting(CF_BUCKET_SIZE), 1, MAX_BUCKET_SIZE)
     expansion = _option(argv, "EXPANSION", setting(CF_EXPANSION), 0, MAX_EXPANSION)
     if capacity < 2 * bucket_size:
-        raise _TOO_SMALL
+        raise CommandError(_TOO_SMALL)
     if call.db.write(argv[1], Cuckoo) is not None:
-        raise EXISTS
+        raise CommandError(EXISTS)
     return create(call, argv[1], _empty(capacity, bucket_size, iterations, expansion))
 
 
@@ -90,7 +90,7 @@ def _add_all(call: Call, argv: list[bytes], items: list[bytes], capacity: int | 
     cuckoo, setting = call.db.write(key, Cuckoo), call.server.config.of_module
     if cuckoo is None:
         if capacity is None:
-            raise NOT_FOUND
+            raise CommandError(NOT_FOUND)
         size = setting(CF_BUCKET_SIZE)
         cuckoo = _empty(max(capacity, 2 * size), size, setting(CF_ITERATIONS), setting(CF_EXPANSION))
         call.db.add(key, cuckoo)
@@ -136,11 +136,11 @@ def cf_insert(call: Call, argv: list[bytes]) -> Reply:
         if letter == b"C":
             capacity = integer(next_word(words, argv), BAD_CAPACITY)
             if capacity < 2 * setting(CF_BUCKET_SIZE):
-                raise _TOO_SMALL
+                raise CommandError(_TOO_SMALL)
         elif letter == b"N":
             may_create = False
         else:
-            raise UNKNOWN_ARGUMENT
+            raise CommandError(UNKNOWN_ARGUMENT)
     results = _add_all(call, argv, words, capacity if may_create else None)
     if call.resp == 3 and argv[0].upper() == b"CF.INSERT":
         return [TRUE if result == 1 else FALSE for result in results]
@@ -245,7 +245,7 @@ def cf_loadchunk(call: Call, argv: list[bytes]) -> Reply:
     cursor, cuckoo = positive(word, _BAD_POSITION), call.db.write(key, Cuckoo)
     if cursor == 1:
         if cuckoo is not None:
-            raise EXISTS
+            raise CommandError(EXISTS)
         try:
             return create(call, key, Cuckoo.from_header(chunk))
         except ValueError:

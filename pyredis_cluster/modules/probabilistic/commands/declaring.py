@@ -50,7 +50,7 @@ def arity_error(argv: list[bytes]) -> CommandError:
     return wrong_arity(argv[0].lower().decode())
 
 
-def positive(word: bytes, error: CommandError) -> int:
+def positive(word: bytes, error: str) -> int:
     """An argument that is an integer above 0."""
     return integer_between(word, 1, (1 << 63) - 1, error)
 
@@ -60,10 +60,10 @@ def position_of(keyword: bytes, argv: list[bytes], start: int) -> int:
     return next((position for position in range(start, len(argv)) if argv[position].upper() == keyword), 0)
 
 
-def existing(value: _S | None, error: CommandError) -> _S:
+def existing(value: _S | None, error: str) -> _S:
     """`value`, unless its key is missing."""
     if value is None:
-        raise error
+        raise CommandError(error)
     return value
 
 

@@ -6,13 +6,12 @@ from pyredis_cluster.execution.call import Call
 from pyredis_cluster.modules.probabilistic.commands.declaring import arity_error
 from pyredis_cluster.modules.probabilistic.types.bloom import Bloom
 from pyredis_cluster.modules.probabilistic.types.cuckoo import Cuckoo
-from pyredis_cluster.protocol.errors import CommandError
 
-NOT_FOUND = CommandError("ERR not found")
-EXISTS = CommandError("ERR item exists")
-TOO_LARGE = CommandError("ERR Insufficient memory to create filter")
-BAD_CAPACITY = CommandError("Bad capacity")
-UNKNOWN_ARGUMENT = CommandError("Unknown argument received")
+NOT_FOUND = "ERR not found"
+EXISTS = "ERR item exists"
+TOO_LARGE = "ERR Insufficient memory to create filter"
+BAD_CAPACITY = "Bad capacity"
+UNKNOWN_ARGUMENT = "Unknown argument received"
 
 
 def members(call: Call, key: bytes, kind: type[Bloom | Cuckoo]) -> Bloom | Cuckoo | tuple[()]:

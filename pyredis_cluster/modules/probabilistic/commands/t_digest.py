@@ -31,13 +31,9 @@ _NO_INTEGER: Final = -(1 << 63)
 """What the real module makes of a rank that is not finite."""
 
 
-def _error(text: str) -> CommandError:
-    return CommandError(f"ERR T-Digest: {text}")
-
-
-_NO_KEY = _error("key does not exist")
-_WRONG_KEYWORD = _error("wrong keyword")
-_OVERFLOW = _error("overflow detected")
+_NO_KEY = "ERR T-Digest: key does not exist"
+_WRONG_KEYWORD = "ERR T-Digest: wrong keyword"
+_OVERFLOW = "ERR T-Digest: overflow detected"
 
 
 def _read(call: Call, key: bytes) -> TDigest:
@@ -45,13 +41,13 @@ def _read(call: Call, key: bytes) -> TDigest:
 
 
 def _floats(words: list[bytes], name: str) -> list[float]:
-    error = _error(f"error parsing {name}")
+    error = f"ERR T-Digest: error parsing {name}"
     return [floating(word, error) for word in words]
 
 
 def _positive(word: bytes, name: str) -> int:
-    if (number := integer(word, _error(f"error parsing {name}"))) <= 0:
-        raise _error(f"{name} needs to be a positive integer")
+    if (number := integer(word, f"ERR T-Digest: error parsing {name}")) <= 0:
+        raise CommandError(f"ERR T-Digest: {name} needs to be a positive integer")
     return number
 
 
@@ -59,7 +55,7 @@ def _empty(compression: int, failure: str) -> TDigest:
     try:
         return TDigest(compression)
     except TooLargeError:
-        raise _error(failure) from None
+        raise CommandError(f"ERR T-Digest: {failure}") from None
 
 
 @command("TDIGEST.CREATE", WRITE | DENYOOM, 2, 4)
@@ -68,9 +64,9 @@ def tdigest_create(call: Call, argv: list[bytes]) -> Reply:
     if len(argv) == 3:
         raise arity_error(argv)
     if call.db.write(argv[1], TDigest) is not None:
-        raise _error("key already exists")
+        raise CommandError("ERR T-Digest: key already exists")
     if argv[2:] and argv[2].upper() != b"COMPRESSION":
-        raise _WRONG_KEYWORD
+        raise CommandError(_WRONG_KEYWORD)
     compression = _positive(argv[3], "compression parameter") if argv[2:] else _COMPRESSION
     return create(call, argv[1], _empty(compression, "allocation failed"))
 
@@ -89,9 +85,9 @@ def tdigest_add(call: Call, argv: list[bytes]) -> Reply:
     digest = existing(call.db.write(argv[1], TDigest), _NO_KEY)
     values = _floats(argv[2:], "val parameter")
     if not all(map(math.isfinite, values)):
-        raise _error("val parameter needs to be a finite number")
+        raise CommandError("ERR T-Digest: val parameter needs to be a finite number")
     if digest.weight + len(values) > MAX_WEIGHT:
-        raise _OVERFLOW
+        raise CommandError(_OVERFLOW)
     for value in values:
         digest.add(value)
     changed(call, argv[1])
@@ -110,14 +106,14 @@ def tdigest_merge(call: Call, argv: list[bytes]) -> Reply:
     if end > len(argv) or compression_at == len(argv) - 1:
         raise arity_error(argv)
     if end < len(argv) and not compression_at and not override_at:
-        raise _WRONG_KEYWORD
+        raise CommandError(_WRONG_KEYWORD)
     chosen = _positive(argv[compression_at + 1], "compression parameter") if compression_at else 0
     kept = [] if old is None or override_at else [old]
     sources = [_read(call, key) for key in argv[3:end]]
     compression = chosen or max(each.compression for each in kept or sources)
     digest = _empty(compression, "allocation of destination digest failed")
     if sum(each.weight for each in kept + sources) > MAX_WEIGHT:
-        raise _OVERFLOW
+        raise CommandError(_OVERFLOW)
     for each in kept + sources:
         digest.absorb(each)
     return create(call, argv[1], digest)
@@ -145,7 +141,7 @@ def tdigest_quantile(call: Call, argv: list[bytes]) -> Reply:
     """TDIGEST.QUANTILE key quantile [quantile ...]"""
     digest, fractions = _read(call, argv[1]), _floats(argv[2:], "quantile")
     if not all(0 <= fraction <= 1 for fraction in fractions):
-        raise _error("quantile should be in [0,1]")
+        raise CommandError("ERR T-Digest: quantile should be in [0,1]")
     if digest.weight == 1 and has(call.server.version, "8.10.0"):
         return [digest.min for _ in fractions]
     return [digest.quantile(fraction) for fraction in fractions]
@@ -189,9 +185,9 @@ def tdigest_byrank(call: Call, argv: list[bytes]) -> Reply:
     A rank beyond the observations has an infinite value.
     """
     digest, is_reversed = _read(call, argv[1]), b"REV" in argv[0].upper()
-    ranks = [integer(word, _error("error parsing rank")) for word in argv[2:]]
+    ranks = [integer(word, "ERR T-Digest: error parsing rank") for word in argv[2:]]
     if min(ranks) < 0:
-        raise _error("rank needs to be non negative")
+        raise CommandError("ERR T-Digest: rank needs to be non negative")
     return [_value_at(digest, rank, is_reversed) for rank in ranks]
 
 
@@ -209,12 +205,12 @@ def _value_at(digest: TDigest, rank: int, is_reversed: bool) -> float:
 def tdigest_trimmed_mean(call: Call, argv: list[bytes]) -> Reply:
     """TDIGEST.TRIMMED_MEAN key low_quantile high_quantile"""
     digest = _read(call, argv[1])
-    low = floating(argv[2], _error("error parsing low_cut_percentile"))
-    high = floating(argv[3], _error("error parsing high_cut_percentile"))
+    low = floating(argv[2], "ERR T-Digest: error parsing low_cut_percentile")
+    high = floating(argv[3], "ERR T-Digest: error parsing high_cut_percentile")
     if not (0 <= low <= 1 and 0 <= high <= 1):
-        raise _error("low_cut_percentile and high_cut_percentile should be in [0,1]")
+        raise CommandError("ERR T-Digest: low_cut_percentile and high_cut_percentile should be in [0,1]")
     if low >= high:
-        raise _error("low_cut_percentile should be lower than high_cut_percentile")
+        raise CommandError("ERR T-Digest: low_cut_percentile should be lower than high_cut_percentile")
     return digest.trimmed_mean(low, high)
 
 

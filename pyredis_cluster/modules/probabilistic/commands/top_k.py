@@ -28,9 +28,9 @@ from pyredis_cluster.version import has
 _DEFAULT_SHAPE: Final = (b"8", b"7", b"0.9")
 _MAX_INCREMENT: Final = 100_000
 
-_NO_KEY = CommandError("TopK: key does not exist")
-_BAD_DECAY = CommandError("TopK: invalid decay value. must be '<= 1' & '> 0'")
-_BAD_INCREMENT = CommandError(
+_NO_KEY = "TopK: key does not exist"
+_BAD_DECAY = "TopK: invalid decay value. must be '<= 1' & '> 0'"
+_BAD_INCREMENT = (
     f"TopK: increment must be an integer greater or equal to 0{' ' * 28}and smaller or equal to 100,000"
 )
 
@@ -47,9 +47,9 @@ def topk_reserve(call: Call, argv: list[bytes]) -> Reply:
     if call.db.write_any(key) is not None:
         raise CommandError("TopK: key already exists")
     sizes = {"k": argv[2], "width": width, "depth": depth}
-    k, columns, rows = (positive(size, CommandError(f"TopK: invalid {name}")) for name, size in sizes.items())
+    k, columns, rows = (positive(size, f"TopK: invalid {name}") for name, size in sizes.items())
     if not 0 < (decay := floating(word, _BAD_DECAY)) <= 1:
-        raise _BAD_DECAY
+        raise CommandError(_BAD_DECAY)
     try:
         top = TopK.empty(k, columns, rows, decay, call.server.random.getrandbits(64))
     except TooLargeError:
@@ -71,7 +71,7 @@ def _add_all(call: Call, argv: list[bytes], pairs: Iterable[tuple[bytes, int | N
     replies: list[Reply] = []
     for item, increment in pairs:
         if increment is None or not 0 <= increment <= _MAX_INCREMENT:
-            replies.append(_BAD_INCREMENT)
+            replies.append(CommandError(_BAD_INCREMENT))
             break
         replies.append(_shown(call, top.add(item, increment)))
     changed(call, argv[1])

@@ -76,7 +76,7 @@ UNKNOWN_INDEX: Final = b"Unknown index name"
 CHANGES: Final = WRITE | DENYOOM
 _SHARD, _SHARD_CHANGE = b"_FT.SHARD", b"_FT.SHARDCHANGE"
 _NOTHING, _DEFINITIONS, _LEARN = b"NOTHING", b"DEFINITIONS", b"LEARN"
-_NO_PERMISSION: Final = CommandError("NOPERM User does not have the required permissions to query the index")
+_NO_PERMISSION: Final = "NOPERM User does not have the required permissions to query the index"
 
 
 def catalog_of(call: Call) -> Catalog:
@@ -169,7 +169,7 @@ def _check_permission(command: _Command, call: Call, argv: list[bytes]) -> None:
         return
     index = catalog.indexes.get(catalog.real_name(argv[1])) if catalog.settings.is_redis_8 else None
     if index is not None and not all(map(user.may_read_prefix, index.definition.prefixes)):
-        raise _NO_PERMISSION
+        raise CommandError(_NO_PERMISSION)
 
 
 class _Answer(NamedTuple):
@@ -198,7 +198,7 @@ def _all_rounds(command: _Command, call: Call, argv: list[bytes]) -> Rounds[Repl
         elif _cover_all_slots(answers) and (command.changes or catalog.moves == moves_before):
             break
     else:
-        raise UNSETTLED
+        raise CommandError(UNSETTLED)
     if command.changes:
         answers = yield from _ask_each(list(answers), [_SHARD_CHANGE, *argv])
     return command.merge(call, argv, [each.part for each in answers.values()])
@@ -226,7 +226,7 @@ def _ask_each(nodes: Sequence[str], request: list[bytes]) -> Rounds[_Answers]:
     """The same, but an error if one of the nodes has become a replica."""
     answers = yield from _ask(nodes, request)
     if len(answers) < len(nodes):
-        raise UNSETTLED
+        raise CommandError(UNSETTLED)
     return answers
 
 

@@ -42,7 +42,7 @@ def add(call: Call, argv: list[bytes]) -> Reply:
             payload = rest.take(b"PAYLOAD")
         else:
             raise CommandError(b"Unknown argument `%b`" % rest.peek())
-    score = floating(argv[3], CommandError("ERR invalid score"))
+    score = floating(argv[3], "ERR invalid score")
     suggestions = call.db.write(key, Suggestions)
     if not text:
         return len(suggestions or ())

@@ -318,8 +318,7 @@ class Index:
                 row[name] = value_of_node(node, self.reader)
         try:
             return is_true(self._filter.evaluate(row))
-        except CommandError as error:
-            error.drop_frames()
+        except CommandError:
             return False
 
 

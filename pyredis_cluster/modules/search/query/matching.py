@@ -32,9 +32,7 @@ from pyredis_cluster.modules.search.text.words import is_derived, lower, unescap
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.glob import compile_glob
 
-_NOT_EMPTY: Final = CommandError(
-    "Use `INDEXEMPTY` in field creation in order to index and query for empty strings"
-)
+_NOT_EMPTY: Final = "Use `INDEXEMPTY` in field creation in order to index and query for empty strings"
 _OF_ALGORITHMS: Final = {
     b"FLAT": (),
     b"HNSW": (b"EF_RUNTIME", b"EPSILON"),
@@ -109,7 +107,7 @@ class Matching:
                 each for each in index.definition.fields_of(Kind.TEXT) if scope is None or each.name in scope
             ]
             if fields and not any(b"INDEXEMPTY" in each.flags for each in fields):
-                raise _NOT_EMPTY
+                raise CommandError(_NOT_EMPTY)
         bits = None if scope is None else sum(index.bits.get(name, 0) for name in scope)
         is_all = bits is None or bits == (1 << len(index.bits)) - 1
         return TermMatch(term, index.terms.documents.get(term, {}), None if is_all else bits)
@@ -136,7 +134,7 @@ class Matching:
             fitting = self._fitting(node, text, tags)
             return _union([TagMatch(tag, tags.documents[tag]) for tag in fitting], counts_one=True)
         if not text and b"INDEXEMPTY" not in field.flags:
-            raise _NOT_EMPTY
+            raise CommandError(_NOT_EMPTY)
         return TagMatch(text, tags.documents.get(text, ()))
 
     def _fitting(self, pattern: nodes.Pattern, text: bytes, table: Terms[Any]) -> list[bytes]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from itertools import islice, takewhile, tee
 from typing import TYPE_CHECKING, Final, cast
 
@@ -99,10 +100,8 @@ def _until_enough(rows: Iterator[Row], steps: Sequence[Step], plan: Plan) -> Ite
     """The rows that these steps, none of which groups, take before they end or fail."""
     rows, copies = tee(rows)
     run = Run(map(dict, copies), steps, cast("Random", None), plan.budget)  # Only groups are random.
-    try:
+    with suppress(CommandError):  # The merge meets it again, and knows whether it is the first row.
         deque(run, maxlen=0)
-    except CommandError as error:  # The merge meets it again, and knows whether it is the first row.
-        error.drop_frames()
     return islice(rows, run.total)
 
 
@@ -132,7 +131,7 @@ class Aggregation:
         except CommandError as error:
             if is_redis_8:  # Before that, an error after the first row only ends the reply.
                 raise
-            self._parts[0].warnings.append(error.drop_frames().message)
+            self._parts[0].warnings.append(error.message)
         self.is_over = count is None or len(rows) < count
         self._run.total = 0
         total = max(total, len(rows)) if is_redis_8 else total

@@ -31,7 +31,7 @@ _FIELD_OPTIONS: Final = {
     Kind.TAG: (b"SEPARATOR", b"CASESENSITIVE", *_OF_STRINGS),
     Kind.GEOSHAPE: (b"FLAT", b"SPHERICAL", b"INDEXMISSING"),
 }
-_MATCHER_FORMAT: Final = CommandError(
+_MATCHER_FORMAT: Final = (
     "Matcher Format: <2 chars algorithm>:<2 chars language>. Support algorithms: double metaphone (dm). "
     "Supported languages: English (en), French (fr), Portuguese (pt) and Spanish (es)"
 )
@@ -173,7 +173,7 @@ def _take_field_option(field: Field, option: bytes, rest: Arguments) -> None:
         if len(field.separator) != 1:
             raise CommandError(b"Tag separator must be a single character. Got `%b`" % field.separator)
     elif option == b"PHONETIC" and not re.fullmatch(rb"dm:(en|fr|pt|es)", rest.take(option)):
-        raise _MATCHER_FORMAT
+        raise CommandError(_MATCHER_FORMAT)
     elif option != b"SPHERICAL":
         field.flags.add(option)
 

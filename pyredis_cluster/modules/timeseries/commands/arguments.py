@@ -21,11 +21,11 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, floating, integer, integer_between, integer_or_none
 from pyredis_cluster.version import Version, has
 
-INVALID_TIME: Final = error("invalid timestamp")
-_INVALID_VALUE: Final = error("invalid value")
-BAD_AGGREGATION: Final = error("Couldn't parse AGGREGATION")
-_UNKNOWN_AGGREGATOR: Final = error("Unknown aggregation type")
-_BAD_FILTER: Final = error("failed parsing labels")
+INVALID_TIME: Final = "ERR TSDB: invalid timestamp"
+_INVALID_VALUE: Final = "ERR TSDB: invalid value"
+BAD_AGGREGATION: Final = "ERR TSDB: Couldn't parse AGGREGATION"
+_UNKNOWN_AGGREGATOR: Final = "ERR TSDB: Unknown aggregation type"
+_BAD_FILTER: Final = "ERR TSDB: failed parsing labels"
 _NUMBER: Final = re.compile(rb"-?(?:0(?!\d)|[1-9]\d*+)(?:\.\d++|(?!\.))(?:[eE][+-]?\d++|(?![eE]))")
 _MOST_TIMES: Final = 128
 
@@ -44,13 +44,13 @@ class Words:
         """The first position of a keyword from `start` on, or 0."""
         return self._upper.index(keyword, start) if keyword in self._upper[start:] else 0
 
-    def at(self, position: int, missing: CommandError | None = None) -> bytes:
+    def at(self, position: int, missing: str | None = None) -> bytes:
         """The word at a position. Without `missing`, its lack is a wrong number of arguments."""
         if position >= len(self.argv):
-            raise missing or arity_error(self.argv)
+            raise arity_error(self.argv) if missing is None else CommandError(missing)
         return self.argv[position]
 
-    def integer(self, position: int, invalid: CommandError) -> int:
+    def integer(self, position: int, invalid: str) -> int:
         """The integer at a position."""
         return integer(self.at(position, invalid), invalid)
 
@@ -67,9 +67,9 @@ def _value_of(call: Call, word: bytes) -> float:
     if found is None and word.lower() == b"nan" and has(call.server.version, since.NAN):
         return math.nan
     if found is None or math.isinf(number := float(found[0])):
-        raise _INVALID_VALUE
+        raise CommandError(_INVALID_VALUE)
     if found.end() < len(word) and has(call.server.version, since.REDIS_8) and not call.session.obeys:
-        raise _INVALID_VALUE
+        raise CommandError(_INVALID_VALUE)
     return number
 
 
@@ -86,18 +86,18 @@ def settings_of(words: Words) -> tuple[dict[str, Any], bool]:
     if position := words.find(b"LABELS"):
         settings["labels"] = _labels(words.argv[position + 1 :])
     if position := words.find(b"RETENTION"):
-        settings["retention"] = words.integer(position + 1, error("Couldn't parse RETENTION"))
+        settings["retention"] = words.integer(position + 1, "ERR TSDB: Couldn't parse RETENTION")
         if settings["retention"] < 0:
             raise CommandError("TSDB: Couldn't parse RETENTION")
     if position := words.find(b"CHUNK_SIZE"):
-        settings["chunk_size"] = words.integer(position + 1, error("Couldn't parse CHUNK_SIZE"))
+        settings["chunk_size"] = words.integer(position + 1, "ERR TSDB: Couldn't parse CHUNK_SIZE")
         if settings["chunk_size"] not in CHUNK_SIZES:
             raise error("CHUNK_SIZE value must be a multiple of 8 in the range [48 .. 1048576]")
     is_compressed = _is_compressed(words)
     if policy := policy_of(words, b"DUPLICATE_POLICY"):
         settings["policy"] = policy
     if position := words.find(b"IGNORE"):
-        invalid = error("Couldn't parse IGNORE")
+        invalid = "ERR TSDB: Couldn't parse IGNORE"
         interval, change = (
             words.integer(position + 1, invalid),
             floating(words.at(position + 2, invalid), invalid),
@@ -127,7 +127,9 @@ def policy_of(words: Words, keyword: bytes) -> bytes | None:
     """The duplicate policy after a keyword."""
     if not (position := words.find(keyword)):
         return None
-    if (policy := words.at(position + 1, error("Couldn't parse DUPLICATE_POLICY")).lower()) not in POLICIES:
+    if (
+        policy := words.at(position + 1, "ERR TSDB: Couldn't parse DUPLICATE_POLICY").lower()
+    ) not in POLICIES:
         raise error("Unknown DUPLICATE_POLICY")
     return policy
 
@@ -135,8 +137,8 @@ def policy_of(words: Words, keyword: bytes) -> bytes | None:
 def limits_of(start: bytes, end: bytes) -> tuple[int, int]:
     """The first and the last time of a range."""
     return (
-        0 if start == b"-" else integer_between(start, 0, INT64_MAX, error("wrong fromTimestamp")),
-        INT64_MAX if end == b"+" else integer_between(end, 0, INT64_MAX, error("wrong toTimestamp")),
+        0 if start == b"-" else integer_between(start, 0, INT64_MAX, "ERR TSDB: wrong fromTimestamp"),
+        INT64_MAX if end == b"+" else integer_between(end, 0, INT64_MAX, "ERR TSDB: wrong toTimestamp"),
     )
 
 
@@ -144,9 +146,9 @@ def aggregators_of(word: bytes, version: Version) -> list[bytes]:
     """The names in a word such as `min,max`."""
     names = word.lower().split(b",")
     if len(names) > 1 and not has(version, since.SEVERAL_AGGREGATORS):
-        raise _UNKNOWN_AGGREGATOR
+        raise CommandError(_UNKNOWN_AGGREGATOR)
     if not aggregators_in(version).keys() >= set(names):
-        raise _UNKNOWN_AGGREGATOR
+        raise CommandError(_UNKNOWN_AGGREGATOR)
     return names
 
 
@@ -163,7 +165,7 @@ def buckets_of(words: Words, position: int) -> Buckets:
     """The buckets of a rule, which has one aggregator after the keyword AGGREGATION at `position`."""
     names, duration = _aggregation(words, position)
     if len(names) > 1:
-        raise _UNKNOWN_AGGREGATOR
+        raise CommandError(_UNKNOWN_AGGREGATOR)
     return Buckets(names[0], duration)
 
 
@@ -182,9 +184,9 @@ def range_of(words: Words, first: int) -> Range:
     if position := words.find(b"ALIGN"):
         _align(query, words.at(position + 1).lower(), limits)
     if position := words.find(b"FILTER_BY_VALUE"):
-        high = words.at(position + 2, error("FILTER_BY_VALUE one or more arguments are missing"))
-        low = floating(words.at(position + 1), error("Couldn't parse MIN"))
-        query.values = low, floating(high, error("Couldn't parse MAX"))
+        high = words.at(position + 2, "ERR TSDB: FILTER_BY_VALUE one or more arguments are missing")
+        low = floating(words.at(position + 1), "ERR TSDB: Couldn't parse MIN")
+        query.values = low, floating(high, "ERR TSDB: Couldn't parse MAX")
     if position := words.find(b"FILTER_BY_TS"):
         query.times = list(map(int, takewhile(_is_time, words.argv[position + 1 :][:_MOST_TIMES])))
         if not query.times:
@@ -202,7 +204,9 @@ def _count(words: Words) -> int:
         position = words.find(b"COUNT", position + 1)
     if not position:
         return INT64_MAX
-    count = integer(words.at(position + 1, error("COUNT argument is missing")), error("Couldn't parse COUNT"))
+    count = integer(
+        words.at(position + 1, "ERR TSDB: COUNT argument is missing"), "ERR TSDB: Couldn't parse COUNT"
+    )
     if count < 1:
         raise error("Invalid COUNT value")
     return count
@@ -253,11 +257,11 @@ def _filter(word: bytes) -> Filter:
     is_equal = b"!=" not in word
     parts = re.findall(rb"[^=]+" if is_equal else rb"[^!=]+", word)
     if b"=" not in word or not parts:
-        raise _BAD_FILTER
+        raise CommandError(_BAD_FILTER)
     if len(parts) == 1:
         return Filter(parts[0], None, not is_equal)
     if not word.partition(b"=")[2].startswith(b"("):
         return Filter(parts[0], frozenset(parts[1:2]), is_equal)
     if not (listed := re.fullmatch(rb"\(([^,]+(?:,[^,]+)*)?\)", parts[1])):
-        raise _BAD_FILTER
+        raise CommandError(_BAD_FILTER)
     return Filter(parts[0], frozenset(listed[1].split(b",") if listed[1] else ()), is_equal)

@@ -58,7 +58,7 @@ def existing(value: Value | None) -> Series:
     if value is None:
         raise error("the key does not exist")
     if type(value) is not Series:
-        raise CommandError(b"ERR " + WRONG_TYPE.message)
+        raise CommandError(f"ERR {WRONG_TYPE}")
     return value
 
 

@@ -22,13 +22,14 @@ from pyredis_cluster.modules.timeseries.commands.declaring import (
 )
 from pyredis_cluster.modules.timeseries.compaction import rules_of
 from pyredis_cluster.modules.timeseries.series import Series
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
 from pyredis_cluster.protocol.reply import Reply
 
-_BAD_TIMEOUT: Final = error("BLOCK milliseconds must be a non-negative integer")
-_BAD_MAXIMUM: Final = error("MAX_COUNT must be a positive integer")
-_CANNOT_BLOCK: Final = error(
-    "blocking TS.READ (with BLOCK) is not allowed inside MULTI, EVAL, or a deny-blocking context"
+_BAD_TIMEOUT: Final = "ERR TSDB: BLOCK milliseconds must be a non-negative integer"
+_BAD_MAXIMUM: Final = "ERR TSDB: MAX_COUNT must be a positive integer"
+_CANNOT_BLOCK: Final = (
+    "ERR TSDB: blocking TS.READ (with BLOCK) is not allowed inside MULTI, EVAL, or a deny-blocking context"
 )
 
 
@@ -61,7 +62,7 @@ def ts_read(call: Call, argv: list[bytes]) -> Reply:
     if call.session.blocked is not None:
         call.session.blocked.timeout_reply = reply
     elif call.session.deny_blocking:
-        raise _CANNOT_BLOCK
+        raise CommandError(_CANNOT_BLOCK)
     cursor = b"%d" % start if start <= INT64_MAX else b"$"
     again = [*argv[:2], cursor, *argv[3:]]
     return call.block([argv[1]], options.timeout_ms, reply, Series, argv=again, needs_keys=True)

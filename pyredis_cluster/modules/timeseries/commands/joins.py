@@ -24,6 +24,7 @@ from pyredis_cluster.modules.timeseries.commands.declaring import (
     value_replies,
 )
 from pyredis_cluster.modules.timeseries.commands.reads import samples_of
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer_between, integer_or_none
 from pyredis_cluster.protocol.reply import Reply
 
@@ -36,7 +37,7 @@ def ts_nrange(call: Call, argv: list[bytes]) -> Reply:
     AGGREGATION has a word of aggregators for each key. The reply has each time with a list of the values of
     all keys, in which NaN stands for a missing one.
     """
-    count = integer_between(argv[1], 1, INT64_MAX, error("numkeys must be a positive integer"))
+    count = integer_between(argv[1], 1, INT64_MAX, "ERR TSDB: numkeys must be a positive integer")
     if len(argv) < count + 4:
         raise arity_error(argv)
     keys = argv[2 : 2 + count]
@@ -65,7 +66,7 @@ def _split_aggregators(words: Words, count: int) -> tuple[list[bytes], list[list
     given = list(takewhile(lambda word: integer_or_none(word) is None, argv[position + 1 :]))
     rest = argv[position + 1 + len(given) :]
     if not rest:
-        raise BAD_AGGREGATION
+        raise CommandError(BAD_AGGREGATION)
     if len(given) != count:
         raise error("the number of AGGREGATION arguments must be equal to numkeys")
     return argv[: position + 2] + rest, [aggregators_of(word, words.version) for word in given]

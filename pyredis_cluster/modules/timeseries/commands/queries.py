@@ -23,13 +23,14 @@ from pyredis_cluster.modules.timeseries.commands.reads import last_of, last_repl
 from pyredis_cluster.modules.timeseries.commands.shards import Found, Query, on_shards
 from pyredis_cluster.modules.timeseries.ranges import reduced
 from pyredis_cluster.modules.timeseries.series import Labels, Series
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX
 from pyredis_cluster.protocol.reply import Reply, SetReply
 from pyredis_cluster.version import has
 
 _NO_REDUCERS: Final = {b"first", b"last", b"twa"}
-_NOT_PERMITTED: Final = error(
-    "current user doesn't have read permission to one or more keys that match the specified filter"
+_NOT_PERMITTED: Final = (
+    "ERR TSDB: current user doesn't have read permission to one or more keys that match the specified filter"
 )
 _MOST_SELECTED: Final = 50
 _ENDS_OF_SELECTION: Final = (
@@ -54,7 +55,7 @@ def _check_permission(call: Call, found: list[Found]) -> None:
     if not has(call.server.version, since.REDIS_8):
         return
     if not all(call.session.user.may_read_key(each.key) for each in found):
-        raise _NOT_PERMITTED
+        raise CommandError(_NOT_PERMITTED)
 
 
 def _rows_reply(call: Call, rows: Iterable[Sequence[Reply]]) -> Reply:

@@ -33,7 +33,7 @@ from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 _SHARD: Final = b"_TS.SHARD"
-_CANNOT_BLOCK: Final = CommandError(
+_CANNOT_BLOCK: Final = (
     "Can not run multi sharded command inside a multi exec, lua, or when blocking is not allowed"
 )
 
@@ -77,7 +77,7 @@ def _run(parse: Parser, call: Call, argv: list[bytes]) -> Reply:
     if cluster is None or primaries_of(call) == [cluster.my_id]:
         return _merged(call, query, query.part(call))
     if call.session.deny_blocking:
-        raise _CANNOT_BLOCK
+        raise CommandError(_CANNOT_BLOCK)
     return coordinate(call, argv, _all_rounds(call, argv, query))
 
 
@@ -107,7 +107,7 @@ def _all_rounds(call: Call, argv: list[bytes], query: Query) -> Rounds[Reply]:
                 for key, labels, data in chain.from_iterable(part for _, _, part in answers.values())
             ]
             return _merged(call, query, found)
-    raise UNSETTLED
+    raise CommandError(UNSETTLED)
 
 
 @command(_SHARD.decode(), NONE, 2, keys=None)

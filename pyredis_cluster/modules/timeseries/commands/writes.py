@@ -37,11 +37,13 @@ from pyredis_cluster.protocol.numbers import INT64_MAX, floating, integer_betwee
 from pyredis_cluster.protocol.reply import OK, Reply
 from pyredis_cluster.version import has
 
-_NOT_A_SERIES: Final = error("the key is not a TSDB key")
-_BLOCKED: Final = error("Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode")
-_BEYOND_RETENTION: Final = error(
-    "When a series has compactions, deleting samples or compaction buckets beyond the series retention period"
-    " is not possible"
+_NOT_A_SERIES: Final = "ERR TSDB: the key is not a TSDB key"
+_BLOCKED: Final = (
+    "ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode"
+)
+_BEYOND_RETENTION: Final = (
+    "ERR TSDB: When a series has compactions, deleting samples or compaction buckets beyond the series "
+    "retention period is not possible"
 )
 
 
@@ -133,7 +135,7 @@ def _add(call: Call, series: Series, time: int, value: float, policy: bytes | No
     elif policy in (b"min", b"max", b"sum") and _mixes_nan(call, series, time, value):
         return error("Error at upsert, the policies MIN, MAX and SUM cannot combine NaN with a number")
     elif not series.insert(time, value, policy):
-        return _BLOCKED
+        return CommandError(_BLOCKED)
     elif series.rules:
         compaction.rewritten(call.db, series, time, time)
     call.keyspace.dirty += 1
@@ -166,7 +168,7 @@ def ts_add(call: Call, argv: list[bytes]) -> Reply:
     if series is None:
         series = _create_with_rules(call, argv)
     elif type(series) is not Series:
-        raise _NOT_A_SERIES
+        raise CommandError(_NOT_A_SERIES)
     elif len(argv) > 4:
         policy = policy_of(Words(call, argv), b"ON_DUPLICATE")
     dirty = call.keyspace.dirty
@@ -191,10 +193,12 @@ def ts_madd(call: Call, argv: list[bytes]) -> Reply:
         try:
             sample = sample_of(call, time, value)
         except CommandError as refusal:
-            replies.append(refusal.drop_frames())
+            replies.append(CommandError(refusal.message))  # Its traceback refers to `replies`.
             continue
         series, dirty = call.db.write_any(key), call.keyspace.dirty
-        replies.append(_add(call, series, *sample, None) if type(series) is Series else _NOT_A_SERIES)
+        replies.append(
+            _add(call, series, *sample, None) if type(series) is Series else CommandError(_NOT_A_SERIES)
+        )
         if call.keyspace.dirty != dirty:
             stored += [key, b"%d" % sample[0], value]
     if stored:
@@ -213,7 +217,7 @@ def ts_incrby(call: Call, argv: list[bytes]) -> Reply:
     """
     name, words, found = argv[0].lower(), Words(call, argv), call.db.write_any(argv[1])
     last_time, last_value = (None if found is None else existing(found).last) or (0, 0.0)
-    amount = floating(argv[2], error("invalid increase/decrease value"))
+    amount = floating(argv[2], "ERR TSDB: invalid increase/decrease value")
     if math.isnan(last_value) and has(call.server.version, since.NAN):
         raise error("cannot increment/decrement NaN value")
     position = words.find(b"TIMESTAMP", 3)
@@ -239,7 +243,7 @@ def ts_del(call: Call, argv: list[bytes]) -> Reply:
     if any(
         rule.buckets.around(start)[0] < series.retained_from for rule in compaction.rules_of(call.db, series)
     ):
-        raise _BEYOND_RETENTION
+        raise CommandError(_BEYOND_RETENTION)
     count = series.delete(start, end)
     if start <= end:
         compaction.rewritten(call.db, series, start, end)
@@ -256,7 +260,7 @@ def ts_createrule(call: Call, argv: list[bytes]) -> Reply:
         raise arity_error(argv)
     buckets = buckets_of(words, position)
     if len(argv) == 7:
-        alignment = integer_between(argv[6], 0, INT64_MAX, error("Couldn't parse alignTimestamp"))
+        alignment = integer_between(argv[6], 0, INT64_MAX, "ERR TSDB: Couldn't parse alignTimestamp")
         buckets = buckets._replace(alignment=alignment)
     if argv[1] == argv[2]:
         raise error("the source key and destination key should be different")

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 _MAX_REPLY_BYTES: Final = 16 << 10
-_FOREIGN: Final = CommandError("ERR the command is unknown, or not for keys of the migrating slots")
+_FOREIGN: Final = "ERR the command is unknown, or not for keys of the migrating slots"
 
 
 def is_for_slots(state: ServerState, request: Request, slots: frozenset[int]) -> bool:
@@ -194,7 +194,7 @@ class Channel:
             return False
         entry = state.table.find_declared(request)
         if entry is None or not (is_for_slots(state, request, self._job.slots) or _is_preparation(request)):
-            self._failed(request, _FOREIGN)
+            self._failed(request, CommandError(_FOREIGN))
             return False
         refusal = None
         if is_valkey(state.version) and not self._session.user.allows_everything:

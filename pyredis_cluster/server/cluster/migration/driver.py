@@ -263,8 +263,7 @@ class MigrationDriver(SlotMigrations):
             return True
         try:
             import_log.add_slots(job.slots)
-        except CommandError as error:
-            error.drop_frames()
+        except CommandError:
             return False
         return True
 
