@@ -7,7 +7,7 @@ end_to_end=(
     tests/docs/test_{rule_examples,tool_pages}.py tests/{durability,bug_search/traces}
     tests/{guest/test_fakeredis,released/test_finders,unit/finders/test_frameworks}.py
     # The crashes that these provoke exist only in Python 3.11.
-    tests/unit/{finders/test_stale_hooks,server/test_thread_frames}.py
+    tests/unit/{finders/test_stale_hooks,interpreter/test_collector}.py
 )
 
 say() { printf '\n=== %s (after %d s)\n' "$*" "$SECONDS"; }

@@ -8,7 +8,7 @@ import signal
 import sys
 import tempfile
 import threading
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -103,13 +103,13 @@ def socket_path() -> Generator[Path, None, None]:
 
 
 @pytest.fixture(scope="module", autouse=True)
-def _stop_pooled_servers(_redis_pool: Pool) -> Generator[None, None, None]:
+def _stop_pooled_servers(_redis_pool: Callable[[], Pool]) -> Generator[None, None, None]:
     """Stop the fixtures' idle servers after each file.
 
     Their thread would disturb later tests that measure memory, or that watch all transports.
     """
     yield
-    _redis_pool.close()
+    _redis_pool().close()
 
 
 @pytest.fixture(scope="module", autouse=True)

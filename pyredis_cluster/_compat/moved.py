@@ -375,6 +375,7 @@ MOVED: dict[str, str] = {
     "server.readiness": (
         "deployment.readiness deployment.cluster.founding deployment.node hasten=announce_offset"
     ),
+    "server.real_time": "interpreter.real_time interpreter.threads",
     "server.replica_output": "server.replication.replica_output",
     "server.replica_watch": "server.replication.replica_watch",
     "server.replicas": "server.replication.replicas",
@@ -389,6 +390,7 @@ MOVED: dict[str, str] = {
     "server.shutdown_wait": "server.replication.shutdown_wait",
     "server.sockets": "server.net.sockets",
     "server.tap": "server.faults.connection Tap=FaultyConnection",
+    "server.thread_frames": "interpreter.collector",
     "server.withheld": "server.aof.delayed_replies WithheldOutput=DelayedReplies",
     "server.groups.initial_config": "deployment.cluster.founding",
     "server.groups.kept_connection": "deployment.control.kept_connection",
@@ -436,6 +438,8 @@ MOVED: dict[str, str] = {
     "testing.fault_runs.story": "finders.report.timeline",
     "testing.fault_runs.traffic": "finders.inject.traffic",
     "testing.faults": "deployment.faults",
+    "testing.finalizers": "interpreter.finalizers",
+    "testing.growth": "interpreter.growth",
     "testing.hosted": "testing.servers.base Hosted=ServerGroup",
     "testing.servers.hosted": "testing.servers.base Hosted=ServerGroup",
     "testing.ini": "testing.fixtures.ini",

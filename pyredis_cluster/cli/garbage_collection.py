@@ -24,6 +24,7 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.cli.chores import SlicedChores
+from pyredis_cluster.interpreter.collector import PAUSE
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
@@ -93,14 +94,14 @@ class ShortCollections:
         if self._servers and self._servers_in_memory >= len(self._servers) + _MAX_REPLACED_SERVERS:
             self._servers_in_memory = len(self._servers)
             self._loop.call_soon(self._collect_all)
-        server.loading.tunes_gc = True
+        server.loading.exempt_objects = gc.freeze
         server.state.keyspace.chores = SlicedChores(server, self._exempt_all)
         server.cron.every(0, _WriteLoadWatcher(server, self._collect_young).check)
 
     def _collect_young(self) -> None:
         """Collect generations 0 and 1, or run a full collection once such calls have taken 0.5 ms in all."""
-        # Garbage collection is disabled while a server loads its data.
-        if not gc.isenabled():
+        # Garbage collection is disabled during the start, and paused while a server loads its data.
+        if not gc.isenabled() or PAUSE.holders:
             return
         if self._young_collections_ns > _SLOW_COLLECTION_NS // 2:
             self._young_collections_ns = 0

@@ -19,7 +19,7 @@ from pyredis_cluster.deployment.data.unclearable import UnclearableState
 from pyredis_cluster.deployment.events.timeline import Timeline, observe
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 from pyredis_cluster.server.errors import StartError, StateError
 from pyredis_cluster.server.storage.load_at_start import keep_loading
 from pyredis_cluster.version import title_of

@@ -7,7 +7,7 @@ import math
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Final, TypeVar
 
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 _T = TypeVar("_T")
 

@@ -12,7 +12,7 @@ from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 from pyredis_cluster.finders.senders import find_connections, find_sender_stacks
 from pyredis_cluster.finders.stacks import Stack
-from pyredis_cluster.server.thread_frames import reading_other_threads
+from pyredis_cluster.interpreter.collector import reading_other_threads
 from pyredis_cluster.version import TOOL_NAME
 
 if TYPE_CHECKING:

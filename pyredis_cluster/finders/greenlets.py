@@ -9,7 +9,7 @@ from types import FrameType
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter.threads import is_patched_by_gevent
 
 _KNOWN: Final[WeakKeyDictionary[Any, None]] = WeakKeyDictionary()
 """The hubs and greenlets that have been found so far."""
@@ -20,7 +20,7 @@ def waiting_frames() -> Iterator[FrameType]:
 
     Known greenlets come first. Only a caller that wants more pays for a scan of the process's objects.
     """
-    if not real_time.is_patched_by_gevent("socket"):
+    if not is_patched_by_gevent("socket"):
         return
     known = [greenlet for reference in _KNOWN.keyrefs() if (greenlet := reference()) is not None]
     yield from _frames_of(known)

@@ -13,7 +13,7 @@ import socket
 from typing import Final
 
 from pyredis_cluster.finders.callers import UNKNOWN, Caller, find_caller
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter.threads import start_thread, unpatched
 
 VARIABLE: Final = "PYREDIS_CLUSTER_CALLERS"
 _TIMEOUT_S: Final = 1.0
@@ -68,7 +68,7 @@ def serve_caller_queries(port: int) -> None:
 
     `port` is the one on which `run` listens. The thread stops when `run` closes the connection.
     """
-    connection = real_time.unpatched("socket", "socket")()
+    connection = unpatched("socket", "socket")()
 
     def answer_queries() -> None:
         with contextlib.suppress(OSError), connection, connection.makefile("rb") as queries:
@@ -81,4 +81,4 @@ def serve_caller_queries(port: int) -> None:
     except OSError:  # The environment variable is left over from a `run` that has exited.
         connection.close()
     else:
-        real_time.start_thread(answer_queries, "pyredis-cluster callers")
+        start_thread(answer_queries, "pyredis-cluster callers")

@@ -12,7 +12,8 @@ from types import FrameType
 from typing import Any, Final
 
 from pyredis_cluster.finders.project import package_of
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
+from pyredis_cluster.interpreter.collector import current_frames
 
 Stack = list[FrameType]
 """The frames of a thread or task, innermost first."""
@@ -42,7 +43,7 @@ def frames_from(frame: FrameType | None) -> Stack:
 def other_threads() -> list[Stack]:
     """Return the stacks of all other threads. Wait a moment if one of them is switching tasks."""
     for _ in range(_MAX_WAITS):
-        frames = list(sys._current_frames().values())
+        frames = list(current_frames().values())
         frames.remove(sys._getframe())
         stacks = list(map(frames_from, frames))
         if not any(map(_is_switching_tasks, stacks)):

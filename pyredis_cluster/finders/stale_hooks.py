@@ -11,9 +11,9 @@ from __future__ import annotations
 import sys
 from typing import Final
 
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter.threads import ThreadLocal
 
-_KEPT: Final = real_time.ThreadLocal()
+_KEPT: Final = ThreadLocal()
 
 
 def keep_trace_function() -> None:

@@ -10,7 +10,7 @@ from pyredis_cluster.finders.plan.steps import Step
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME, TimeBudget
 from pyredis_cluster.finders.points import NotReachedError
 from pyredis_cluster.finders.record.runs import Run
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 
 class TimeShare:

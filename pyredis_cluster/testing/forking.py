@@ -13,8 +13,8 @@ from collections.abc import Callable
 from io import FileIO
 from typing import Final
 
+from pyredis_cluster.interpreter.threads import Flag, thread_id, unpatched
 from pyredis_cluster.server.net.inheritance import drop_inherited, not_inherited
-from pyredis_cluster.server.real_time import Flag, thread_id, unpatched
 from pyredis_cluster.testing.loops import current_loop
 
 _TIMEOUT_S: Final = 1

@@ -12,9 +12,10 @@ from concurrent.futures import Future
 from functools import partial
 from typing import Any, Final, Protocol, TypeVar
 
-from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.server.real_time import (
+from pyredis_cluster.interpreter.finalizers import FinalizerGuard
+from pyredis_cluster.interpreter.threads import (
     Flag,
+    has_eventlet_threads,
     is_patched_by_gevent,
     large_stacks,
     new_future,
@@ -23,8 +24,8 @@ from pyredis_cluster.server.real_time import (
     unpatched,
     wait_for,
 )
+from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.testing.direct.loop import BorrowableLoop, has_plain_sockets, is_direct_enabled, new_loop
-from pyredis_cluster.testing.finalizers import FinalizerGuard
 from pyredis_cluster.testing.forking import guard_forks
 from pyredis_cluster.testing.loops import current_loop, running_loop
 from pyredis_cluster.testing.simulation.loop import VirtualLoop
@@ -60,7 +61,7 @@ class LoopThread:
         self._join_thread: Callable[[], object] | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
         self._process_id = os.getpid()
-        self._finalizers = FinalizerGuard()
+        self._finalizers: FinalizerGuard | None = None
         self._inherited_loops: list[asyncio.AbstractEventLoop | None] = []
         self._starting_process_ids: dict[int, int] = {}
         """The ID of the process that started each running group of servers, by the group's `id()`."""
@@ -105,6 +106,11 @@ class LoopThread:
 
         Raises ValueError for a wrong value of PYREDIS_CLUSTER_DIRECT, and StartError for any other failure.
         """
+        if has_eventlet_threads():
+            raise StartError(
+                "eventlet has patched threads, so the servers cannot run in this process. Start them outside,"
+                " with `pyredis-cluster run -- pytest`, and connect to REDIS_URL."
+            )
         direct = is_direct_enabled()
         with self._lock:
             if self._is_inherited:
@@ -292,9 +298,8 @@ class LoopThread:
             with asyncio.Runner(loop_factory=lambda: new_loop(direct=direct)) as runner:
                 loop = runner.get_loop()
                 stay_hidden()  # asyncio has logged its choice of a selector.
-                if isinstance(loop, BorrowableLoop):
-                    loop.finalizers = self._finalizers
-                with self._finalizers.protect_thread(loop):
+                self._finalizers = FinalizerGuard(loop)
+                with self._finalizers.protect_thread():
                     loop.call_soon(started.set_result, loop)
                     loop.run_forever()
         except BaseException as error:
@@ -303,8 +308,7 @@ class LoopThread:
             started.set_exception(error)
 
     def _after_fork_in_child(self) -> None:
-        """In a forked child, undo the lock, reservation and collector pause of threads that are gone."""
-        self._finalizers.resume_collector()
+        """In a forked child, undo the lock and the reservation of threads that are gone."""
         self._lock = unpatched("_thread", "allocate_lock")()
         self.reserved_until = None
         self.before_stop = None

@@ -71,7 +71,7 @@ def settings():
 
 def use_servers(directory):
     from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
-    from pyredis_cluster.server.real_time import find_threads
+    from pyredis_cluster.interpreter.threads import find_threads
 
     config = {"dir": directory, "maxclients": 10**6, "logfile": "log", "unixsocket": f"{directory}/socket"}
     with Server(config=config, tls=True) as server:

@@ -39,7 +39,7 @@ EXECUTION_CORE = {
 }
 """The modules of `execution/` that may know `ServerState`, `Session` or `Call`. Others get what they use."""
 
-WITH_IO = {"cli", "testing", "finders", "deployment", "admin", "server", "socket_errors"}
+WITH_IO = {"cli", "testing", "finders", "deployment", "admin", "server", "interpreter", "socket_errors"}
 
 IMPURE = {
     "asyncio",

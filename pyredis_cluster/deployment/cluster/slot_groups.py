@@ -20,7 +20,7 @@ from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owners, 
 from pyredis_cluster.deployment.events.timeline import NodeObserver
 from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver
 from pyredis_cluster.deployment.waiting import until
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 _SLOTS_PER_GROUP: Final = 64
 _KEYS_PER_GROUP: Final = 500

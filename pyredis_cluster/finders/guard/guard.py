@@ -14,7 +14,6 @@ that we cannot observe counts as a side effect. Four rules apply:
 from __future__ import annotations
 
 import contextlib
-import gc
 import sys
 import threading
 from collections.abc import Callable, Collection, Iterator
@@ -31,14 +30,13 @@ from pyredis_cluster.finders.guard.policy import Phase, SideEffectPolicy
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
 from pyredis_cluster.finders.guard.unseen import UnseenWatch
 from pyredis_cluster.finders.points import Obstacle
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter.collector import CRASHES_WITH_PROFILER, PAUSE
+from pyredis_cluster.interpreter.threads import find_threads
 
 _T = TypeVar("_T")
 
 _FREQUENT_EVENTS: Final = frozenset({"builtins.id", "object.__getattr__", "sys._getframe"})
 """Harmless audit events, several of which the profile function itself causes for each call."""
-_COLLECTOR_CRASHES_WITH_PROFILER: Final = sys.version_info < (3, 11, 3)
-"""With a profile function, `gc` may read freed objects in a running generator (CPython gh-101975)."""
 _OWN_CODE_EVENT: Final = "pyredis_cluster.run_own_code"
 _WATCHING: Final[list[Guard]] = []
 """The guards that get audit events. Python cannot remove an audit hook, so all of them share one."""
@@ -163,7 +161,7 @@ class Guard:
 
     def _start(self, phase: Phase) -> None:
         """Switch to `phase`, and start receiving audit and profile events. Use inside `_stop_on_exit`."""
-        self._server_thread_ids = real_time.find_threads("pyredis-cluster")
+        self._server_thread_ids = find_threads("pyredis-cluster")
         self._policy.phase = phase
         self._calls.is_on = True
         threading.setprofile(self._profile_function)
@@ -175,22 +173,19 @@ class Guard:
         """Stop receiving events when the block exits, and switch to the phase `then`."""
         previous_profile = sys.getprofile()
         previous_thread_profile = threading.getprofile()
-        pauses_collector = _COLLECTOR_CRASHES_WITH_PROFILER and gc.isenabled()
-        try:
-            if pauses_collector:
-                gc.disable()
-            yield
-        finally:
-            self._policy.phase = then
-            self._policy.is_tearing_down = False
-            if self._calls.is_on:
-                _WATCHING.remove(self)
-                # The profiler of cProfile is not callable, and cannot be set again.
-                sys.setprofile(previous_profile if callable(previous_profile) else None)
-                threading.setprofile(previous_thread_profile)
-                self._calls.is_on = False  # Only now, or this thread would keep our function as a stale one.
-            if pauses_collector:
-                gc.enable()
+        with PAUSE if CRASHES_WITH_PROFILER else contextlib.nullcontext():
+            try:
+                yield
+            finally:
+                self._policy.phase = then
+                self._policy.is_tearing_down = False
+                if self._calls.is_on:
+                    _WATCHING.remove(self)
+                    # The profiler of cProfile is not callable, and cannot be set again.
+                    sys.setprofile(previous_profile if callable(previous_profile) else None)
+                    threading.setprofile(previous_thread_profile)
+                    # Only now, or this thread would keep our function as a stale one.
+                    self._calls.is_on = False
 
     def on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         """Check one of Python's audit events for a side effect, except in our servers' threads.

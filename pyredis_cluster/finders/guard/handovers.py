@@ -31,7 +31,7 @@ from pyredis_cluster.finders.guard.references import find_instances
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT, Role, package_of
 from pyredis_cluster.finders.stacks import frames_from
-from pyredis_cluster.server.thread_frames import reading_other_threads
+from pyredis_cluster.interpreter.collector import current_frames, reading_other_threads
 
 BACKGROUND: Final = Obstacle(
     "the calls leave work running in the background", "Call the background job directly from a test."
@@ -84,7 +84,7 @@ class HandoverWatch:
         else:
             self._old_queues = None
         with reading_other_threads():
-            for thread_id, innermost in sys._current_frames().items():
+            for thread_id, innermost in current_frames().items():
                 if thread_id == threading.get_ident():
                     continue
                 for frame in filter(_is_method_of_worker, frames_from(innermost)):

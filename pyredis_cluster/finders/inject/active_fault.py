@@ -14,7 +14,7 @@ from pyredis_cluster.finders.faults import Trait, When
 from pyredis_cluster.finders.inject.connections import cork, withhold_replies
 from pyredis_cluster.finders.inject.waiters import find_waiters
 from pyredis_cluster.finders.points import NotReachedError, Obstacle, Point
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 from pyredis_cluster.server.errors import MissingError
 
 if TYPE_CHECKING:

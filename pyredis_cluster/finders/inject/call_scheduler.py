@@ -34,7 +34,7 @@ from pyredis_cluster.finders.record.recorder import Recorder
 from pyredis_cluster.finders.record.runs import Call, Run, SentRequest, Words
 from pyredis_cluster.finders.stacks import Stack, frames_from, stack_awaiting
 from pyredis_cluster.finders.values import Value
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.interceptor import Proceed

@@ -27,7 +27,7 @@ from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.incoming import IncomingRequest
 from pyredis_cluster.finders.record.recording import Recording
 from pyredis_cluster.finders.record.runs import Run, SecondCall, SentRequest
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.shapes.base import Deployment

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.deployment.waiting import until
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.finders.inject.waiters import Waiter

@@ -7,7 +7,7 @@ from functools import cached_property
 from time import process_time
 from typing import Final
 
-from pyredis_cluster.server.real_time import monotonic
+from pyredis_cluster.interpreter.real_time import monotonic
 
 _PROBE_S: Final = 0.05
 _MAX_SLOWDOWN: Final = 10.0

@@ -10,7 +10,7 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 from pyredis_cluster.server.faults.network import faulty_connection_of
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from pyredis_cluster.execution.declarations.command import BLOCKING
 from pyredis_cluster.finders.command_sets import PUBLISHES
 from pyredis_cluster.finders.record.runs import Listener
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session

@@ -16,7 +16,7 @@ from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.points import RAISE_BUDGET, RAISE_TIME_LIMIT, Obstacle, Point
 from pyredis_cluster.finders.record.runs import Run
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 OUT_OF_TIME: Final = Obstacle("beyond the time limit", RAISE_TIME_LIMIT)
 OUT_OF_SHARE: Final = Obstacle("the check used up its share of the time limit", RAISE_BUDGET)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.finders.callers import Caller, Locate, common_caller
 from pyredis_cluster.finders.senders import find_sender_stacks
-from pyredis_cluster.server.thread_frames import reading_other_threads
+from pyredis_cluster.interpreter.collector import reading_other_threads
 
 if TYPE_CHECKING:
     from pyredis_cluster.finders.record.incoming import IncomingRequest

@@ -16,8 +16,8 @@ from pyredis_cluster.finders.points import RequestPosition
 from pyredis_cluster.finders.record.key_states import KeyState, copy_key_states
 from pyredis_cluster.finders.record.runs import Effect, SentRequest
 from pyredis_cluster.finders.values import MAX_BYTES, Digest, ErrorReply, Value
+from pyredis_cluster.interpreter import real_time
 from pyredis_cluster.protocol.request import hiredis
-from pyredis_cluster.server import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.finders.record.incoming import IncomingRequest

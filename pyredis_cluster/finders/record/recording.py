@@ -9,7 +9,7 @@ from pyredis_cluster.finders.record.own_faults import OwnFaultWatch
 from pyredis_cluster.finders.record.recorder import Recorder
 from pyredis_cluster.finders.record.runs import Call, ConnectionFailure, Run, SentRequest
 from pyredis_cluster.finders.record.secrets import PasswordCollector
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.finders.record.caller_finder import CallerFinder

@@ -33,7 +33,7 @@ from pyredis_cluster.finders.stacks import (
     last_instruction,
 )
 from pyredis_cluster.finders.values import freeze_value
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 _CURRENT: Final[ContextVar[_FrameTracer | None]] = ContextVar("span", default=None)
 """The tracer of the innermost traced frame. Tasks inherit it, and so do the threads of anyio and asgiref."""

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Final
 
 from pyredis_cluster.diagnosis.wording import counted
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 _INTERVAL_S: Final = 30.0
 

@@ -11,6 +11,8 @@ from asyncio.trsock import TransportSocket
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from typing import Any, Final, Protocol
 
+from pyredis_cluster.interpreter.real_time import monotonic
+from pyredis_cluster.interpreter.threads import start_thread
 from pyredis_cluster.server.net.accepting import Accepting as Accepting
 from pyredis_cluster.server.net.accepting import Serve, accept_with
 from pyredis_cluster.server.net.inheritance import not_inherited
@@ -18,7 +20,6 @@ from pyredis_cluster.server.net.local_links import LocalAccepting, LocalLinks
 from pyredis_cluster.server.net.proactor import adapted
 from pyredis_cluster.server.net.refusals import Refusals
 from pyredis_cluster.server.net.sockets import tcp_socket
-from pyredis_cluster.server.real_time import monotonic, start_thread
 
 CLIENT: Final = "client"
 BUS: Final = "bus"

@@ -6,7 +6,7 @@ import os
 import subprocess
 from collections.abc import Sequence
 
-from pyredis_cluster.server.real_time import start_thread
+from pyredis_cluster.interpreter.threads import start_thread
 from pyredis_cluster.system import Process, Programs
 
 

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from pyredis_cluster.server.real_time import unpatched
+from pyredis_cluster.interpreter.threads import unpatched
 
 _T = TypeVar("_T")
 

@@ -7,12 +7,12 @@ error, the others are run.
 from __future__ import annotations
 
 import contextlib
-import gc
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_ASYNC_LOADING, GATE_LOADING
+from pyredis_cluster.interpreter.collector import PAUSE
 from pyredis_cluster.persistence.rdb.arriving import ArrivingData
 from pyredis_cluster.persistence.rdb.errors import WRONG_SIGNATURE, RdbError, RdbVersionError
 from pyredis_cluster.persistence.rdb.lzf import slow_load_advice
@@ -144,9 +144,9 @@ class Loading:
     def __init__(self, server: Server) -> None:
         self._server = server
         self._run: _Run | None = None
-        self.tunes_gc = False
-        """Whether loading may change the garbage collector, which it must not in the process of a user."""
-        self._enables_gc = False
+        self.exempt_objects: Callable[[], None] | None = None
+        """Exempts all objects from collections. If None, loading leaves the collector alone."""
+        self._collector_pause = contextlib.ExitStack()
         self._slice_bytes = _FIRST_SLICE_BYTES
         self._busy_ns = 0
         """The time spent on the current load, without the waits between its slices."""
@@ -458,9 +458,8 @@ class Loading:
         if self._run is not run:
             return
         self._run = None
-        if self.tunes_gc and run.sink is not None and run.sink.keys_loaded >= _FREEZE_FROM_KEYS:
-            # Exempt the loaded objects from garbage collection, because most of them live long.
-            gc.freeze()
+        if run.sink is not None and run.sink.keys_loaded >= _FREEZE_FROM_KEYS and self.exempt_objects:
+            self.exempt_objects()  # Most of the loaded objects live long.
         self._leave()
         run.done(error)
 
@@ -468,16 +467,12 @@ class Loading:
         self._busy_ns = 0
         self._server.state.set_gate(gate_bit, True)
         self._server.state.expiry.is_held = True
-        # Turn garbage collection off during loading: all new objects belong to the dataset, so none is
-        # garbage.
-        self._enables_gc = self.tunes_gc and gc.isenabled()
-        if self._enables_gc:
-            gc.disable()
+        if self.exempt_objects is not None:
+            self._collector_pause.enter_context(PAUSE)  # All new objects belong to the dataset.
 
     def _leave(self) -> None:
         state = self._server.state
-        if self._enables_gc:
-            gc.enable()
+        self._collector_pause.close()
         if state.maxmemory:
             state.eviction.count_anew()
         state.set_gate(GATE_LOADING | GATE_ASYNC_LOADING, False)

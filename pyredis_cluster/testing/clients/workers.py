@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import queue
-import sys
 import threading
 from collections.abc import Iterator
 from dataclasses import dataclass
 from types import FrameType
 from typing import Final
 
-from pyredis_cluster.server.thread_frames import reading_other_threads
+from pyredis_cluster.interpreter.collector import current_frames, reading_other_threads
 
 _POOL_QUEUES: Final = {
     ("concurrent.futures.thread", "_worker"): "work_queue",
@@ -64,7 +63,7 @@ def find_leftover(thread: threading.Thread, test: str) -> UnfinishedWork | None:
 
 def _innermost_frame(thread: threading.Thread) -> FrameType | None:
     """Return the innermost frame of a thread. None for a greenlet, or if the thread has ended."""
-    return sys._current_frames().get(thread.ident or 0)
+    return current_frames().get(thread.ident or 0)
 
 
 def current_workers() -> list[object]:

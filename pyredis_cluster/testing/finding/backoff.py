@@ -14,7 +14,7 @@ import pytest
 
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.private_names import Part, missing_names
-from pyredis_cluster.server.real_time import unpatched
+from pyredis_cluster.interpreter.threads import unpatched
 
 
 class _WithQuickSleep:

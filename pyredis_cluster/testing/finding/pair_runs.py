@@ -23,7 +23,7 @@ from pyredis_cluster.finders.project import PROJECT, Role
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.interleavings import format_race
 from pyredis_cluster.finders.report.texts import sanitize_for_report
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.concurrent_calls import PairTracer
 from pyredis_cluster.testing.finding.django_tests import flushes_database

@@ -24,7 +24,7 @@ from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.search_report import SearchReport
 from pyredis_cluster.finders.report.topics import RACES
 from pyredis_cluster.finders.search import Search
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.choices import fakeredis_hint, import_allowed_errors, read_option_values
 from pyredis_cluster.testing.finding.closed_loops import reconnect_after_closed_loops

@@ -25,7 +25,8 @@ from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.record.tracer import Tracer
 from pyredis_cluster.finders.report.texts import sanitize_for_report
 from pyredis_cluster.finders.search import SearchRequest
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
+from pyredis_cluster.interpreter.threads import is_patched_by_gevent
 from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.backoff import skip_backoff
 from pyredis_cluster.testing.finding.closed_loops import protect_abandoned_tasks
@@ -50,7 +51,7 @@ UNDER_GEVENT: Final = Obstacle(
 
 def is_under_gevent() -> bool:
     """Return whether gevent has patched a module that the race search needs unchanged."""
-    return real_time.is_patched_by_gevent("socket", "threading")
+    return is_patched_by_gevent("socket", "threading")
 
 
 class SearchRuns:

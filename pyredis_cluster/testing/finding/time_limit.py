@@ -18,7 +18,7 @@ from typing import Any, Final
 from pyredis_cluster.finders import greenlets
 from pyredis_cluster.finders.project import PROJECT
 from pyredis_cluster.finders.record.failures import TookTooLong
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter.threads import Flag, start_thread, thread_id
 
 if sys.platform == "win32":
     _SIGNAL: Final = signal.SIGBREAK
@@ -42,7 +42,7 @@ class FixtureTookTooLongError(TookTooLong, Exception):
     """
 
 
-def _wait_for_limit(has_run_ended: real_time.Flag, limit_s: float, excused_s: Callable[[], float]) -> None:
+def _wait_for_limit(has_run_ended: Flag, limit_s: float, excused_s: Callable[[], float]) -> None:
     """Block until the run has ended or its time is up.
 
     The limit is `limit_s`, plus the seconds that `excused_s` returns, such as those spent on injecting a
@@ -77,7 +77,7 @@ def raise_after(
     alarm = _Alarm(limit_s, error)
     previous_tracer = sys.gettrace()
     previous_handler = signal.signal(_SIGNAL, alarm.handle_signal)
-    join = real_time.start_thread(lambda: alarm.watch(on_timeout, excused_s), "pyredis-cluster time limit")
+    join = start_thread(lambda: alarm.watch(on_timeout, excused_s), "pyredis-cluster time limit")
     try:
         yield
     finally:
@@ -130,8 +130,8 @@ class _Alarm:
         self._error = error
         self._text = f"the test timed out after {limit_s:.3g} s"
         self._last_event = ""
-        self._main_thread_id = real_time.thread_id()
-        self.has_run_ended = real_time.Flag()
+        self._main_thread_id = thread_id()
+        self.has_run_ended = Flag()
         self.signal_count = 0
 
     def watch(self, on_timeout: Callable[[str], object], excused_s: Callable[[], float]) -> None:

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 _INTERVAL_S: Final = 0.1
 """The time between two checks. A stall may be this much longer than measured."""

@@ -9,7 +9,7 @@ import pytest
 import redis.asyncio
 
 from pyredis_cluster.finders.senders import find_sender_stacks
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 LIMIT_S = 30
 

@@ -19,7 +19,8 @@ def _long_wait_for_loop(monkeypatch):
 def _nothing_frozen():
     """Undo another test's `gc.freeze`, after which the servers' thread is not protected from finalizers."""
     gc.unfreeze()
-    SHARED._finalizers._user_has_frozen = False
+    if SHARED._finalizers is not None:
+        SHARED._finalizers._user_has_frozen = False
 
 
 @pytest.fixture

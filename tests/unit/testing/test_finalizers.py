@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from pyredis_cluster.testing import finalizers
+from pyredis_cluster.interpreter import finalizers
 from pyredis_cluster.testing.loop_thread import LoopThread
 from tests.support.program import wait_until
 
@@ -190,10 +190,10 @@ def test_only_the_users_objects_stay_frozen_after_a_collection_in_the_server_thr
 
 FORK_DURING_A_PAUSE = """
 import gc, os
-from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.interpreter.collector import PAUSE
 
 thresholds = gc.get_threshold()
-SHARED._finalizers.pause_collector()
+PAUSE.__enter__()
 if os.fork() == 0:
     os._exit(gc.get_threshold() != thresholds)
 assert os.wait()[1] == 0
@@ -251,3 +251,16 @@ def test_a_skipped_collection_waits_for_the_timer_if_nothing_grows(thread):
     gc.disable()
     thread.call(gc.collect)
     assert thread.call(lambda: thread._finalizers._collection_timer) is not None
+
+
+def test_a_collection_in_the_server_thread_does_not_let_other_threads_run(thread, monkeypatch):
+    """Their `gc.collect()` would do nothing. Waking the loop writes to a socket, which releases the GIL."""
+
+    def collect():
+        with monkeypatch.context() as patch:
+            patch.setattr(thread.loop, "_write_to_self", lambda: wakeups.append(True))
+            gc.collect()
+
+    wakeups = []
+    thread.call(collect)
+    assert not wakeups

@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from pyredis_cluster.testing import growth
-from pyredis_cluster.testing.growth import Growth
+from pyredis_cluster.interpreter import growth
+from pyredis_cluster.interpreter.growth import Growth
 
 _LIBC, _LIBC_VERSION = platform.libc_ver()
 _HAS_MALLINFO2 = _LIBC == "glibc" and tuple(map(int, _LIBC_VERSION.split("."))) >= (2, 33)

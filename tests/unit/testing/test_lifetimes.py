@@ -15,9 +15,9 @@ from typing import Any
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
+from pyredis_cluster.interpreter.finalizers import FinalizerGuard
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server as RunningServer
-from pyredis_cluster.testing.finalizers import FinalizerGuard
 from pyredis_cluster.testing.loop_thread import SHARED
 from tests.support.threads import running_threads
 

@@ -14,7 +14,7 @@ import pytest
 
 from pyredis_cluster import Cluster, Server
 from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
-from pyredis_cluster.server.real_time import find_threads
+from pyredis_cluster.interpreter.threads import find_threads
 from pyredis_cluster.testing.handles.blocking import BlockingNode
 from pyredis_cluster.testing.loop_thread import SHARED
 

@@ -11,7 +11,7 @@ import weakref
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 from pyredis_cluster.testing.fixtures.report import sections
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 from tests.support.inloop import until

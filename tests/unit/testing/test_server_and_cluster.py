@@ -14,9 +14,9 @@ from redis.asyncio import RedisCluster
 
 from pyredis_cluster import Cluster, Server
 from pyredis_cluster.deployment.ports import PortReservation
+from pyredis_cluster.interpreter.threads import find_threads
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.server.real_time import find_threads
 from tests.support.program import wait_until
 
 NODE_TIMEOUT_MS = 200

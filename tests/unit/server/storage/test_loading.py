@@ -102,24 +102,25 @@ async def test_each_slow_load_without_liblzf_says_how_to_get_it(library, slices,
 async def test_aborted_load_tells_nobody() -> None:
     ends: list[Exception | None] = []
     async with serving(key_load_delay=1000) as server, peer(server) as client:
-        server.loading.tunes_gc = True
+        server.loading.exempt_objects = gc.freeze
         server.loading.begin(DATA, is_replica=True, done=ends.append)
         server.loading.abort()
         server.loading.abort()
         assert await client.call("PING") == b"+PONG\r\n"
         assert (ends, server.loading.is_active) == ([], False)
-        assert gc.isenabled()
+        assert gc.get_threshold()[0]
 
 
 async def test_garbage_is_not_looked_for_meanwhile() -> None:
     ends: list[Exception | None] = []
     async with serving(key_load_delay=1000) as server, serving(key_load_delay=3000) as other:
-        server.loading.tunes_gc = other.loading.tunes_gc = True
+        server.loading.exempt_objects = other.loading.exempt_objects = gc.freeze
         server.loading.begin(DATA, is_replica=True, done=ends.append)
         other.loading.begin(DATA, is_replica=True, done=ends.append)
-        assert not gc.isenabled()
+        await until(lambda: len(ends) == 1)
+        assert not gc.get_threshold()[0]
         await until(lambda: len(ends) == 2)
-        assert gc.isenabled()
+        assert gc.get_threshold()[0]
 
 
 async def test_memory_of_what_was_loaded_counts() -> None:

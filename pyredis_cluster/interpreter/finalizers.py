@@ -16,15 +16,16 @@ import asyncio
 import contextlib
 import gc
 import operator
+import threading
 from collections.abc import Callable, Iterator
-from functools import partial
 from time import thread_time
 from typing import Final
 
-from pyredis_cluster.server import real_time
-from pyredis_cluster.testing.growth import Growth
+from pyredis_cluster.interpreter import real_time
+from pyredis_cluster.interpreter.collector import CRASHES_WITH_PROFILER, IS_CPYTHON, PAUSE
+from pyredis_cluster.interpreter.growth import Growth
+from pyredis_cluster.interpreter.threads import ThreadLocal, start_thread
 
-_IS_SUPPORTED: Final = hasattr(gc, "freeze")  # PyPy has another collector.
 _MAX_FROZEN_BY_PYTHON: Final = 1000
 """Python 3.12 freezes about 400 objects by itself. A call of `gc.freeze` freezes many thousands."""
 _MIN_INTERVAL_S: Final = 1
@@ -33,7 +34,7 @@ _MAX_TIME_SHARE: Final = 0.005
 """The share of time that our full collections may take, unless the process grows. They stop all threads."""
 
 
-class _PerThreadCallback(real_time.ThreadLocal):
+class _PerThreadCallback(ThreadLocal):
     """An entry of `gc.callbacks` that calls `hook` only in the thread that has set it.
 
     Other threads run no Python code for it. In such code, the exception of a signal handler would be lost.
@@ -44,11 +45,10 @@ class _PerThreadCallback(real_time.ThreadLocal):
 
 
 class FinalizerGuard:
-    """Keeps the garbage collector from running finalizers in the middle of server code."""
+    """Keeps the garbage collector from running finalizers in the thread of `loop`."""
 
-    def __init__(self) -> None:
-        self._callback = _PerThreadCallback()
-        self._paused_threshold = 0
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
         self._has_frozen = False
         self._user_has_frozen = False
         """Cached until the next full collection, because counting frozen objects is O(n)."""
@@ -59,31 +59,12 @@ class FinalizerGuard:
         self._next_collection_s = real_time.monotonic() + _MIN_INTERVAL_S
         self._join_collector: Callable[[], object] = lambda: None
 
-    def pause_collector(self) -> None:
-        """Stop automatic collections in all threads, until `resume_collector`."""
-        # With `gc.disable`, we could not tell whether another thread has called it, too.
-        if _IS_SUPPORTED and (threshold := gc.get_threshold()[0]):
-            gc.set_threshold(0)
-            self._paused_threshold = threshold
-
-    def resume_collector(self) -> None:
-        """Undo `pause_collector`, unless another thread has set a new threshold meanwhile."""
-        threshold = self._paused_threshold
-        self._paused_threshold = 0
-        if threshold and gc.get_threshold()[0] == 0:
-            gc.set_threshold(threshold)
-
     @contextlib.contextmanager
-    def protect_thread(self, loop: asyncio.AbstractEventLoop) -> Iterator[None]:
-        """During the block, collections find no garbage if they begin in this thread, which runs `loop`."""
-        self._is_check_scheduled = False
-        self._is_collecting = False
-        self._collection_timer = None
-        self._user_has_frozen = False
-        self._join_collector = lambda: None  # After a fork, the last collector is the parent's thread.
-        callback = self._callback = _PerThreadCallback()
-        callback.hook = partial(self._skip_collection, loop)
-        callbacks = gc.callbacks if _IS_SUPPORTED else []
+    def protect_thread(self) -> Iterator[None]:
+        """During the block, collections find no garbage if they begin in this thread, which runs the loop."""
+        callback = _PerThreadCallback()
+        callback.hook = self._skip_collection
+        callbacks = gc.callbacks if IS_CPYTHON else []
         callbacks.append(callback)
         try:
             yield
@@ -92,10 +73,15 @@ class FinalizerGuard:
                 callbacks.remove(callback)
             self._join_collector()
 
-    def _skip_collection(self, loop: asyncio.AbstractEventLoop, phase: str, _info: dict[str, int]) -> None:
-        """Freeze all objects during a collection, unless that would end with unfreezing the user's."""
+    def _skip_collection(self, phase: str, _info: dict[str, int]) -> None:
+        """Freeze all objects during a collection, unless that would end with unfreezing the user's.
+
+        This must not release the GIL. Until it returns, `gc.collect` does nothing in other threads.
+        """
         if phase == "start":
-            self._schedule_check(loop)
+            if not self._is_check_scheduled:
+                self._is_check_scheduled = True
+                self._loop.call_soon(self._plan_collection)  # The loop may be changing its timers.
             if self._user_has_frozen or gc.get_freeze_count() > _MAX_FROZEN_BY_PYTHON:
                 self._user_has_frozen = True
             else:
@@ -105,13 +91,7 @@ class FinalizerGuard:
             self._has_frozen = False
             gc.unfreeze()
 
-    def _schedule_check(self, loop: asyncio.AbstractEventLoop) -> None:
-        if not self._is_check_scheduled:
-            self._is_check_scheduled = True
-            # The collection may have interrupted the loop while it was changing its timers.
-            loop.call_soon_threadsafe(self._plan_collection, loop)
-
-    def _plan_collection(self, loop: asyncio.AbstractEventLoop) -> None:
+    def _plan_collection(self) -> None:
         """Make up for a skipped collection: now if the process has grown, and otherwise later."""
         self._is_check_scheduled = False
         if self._is_collecting:
@@ -119,7 +99,7 @@ class FinalizerGuard:
         if self._growth.is_large():
             self._start_collector()
         elif self._collection_timer is None:
-            self._collection_timer = loop.call_at(self._next_collection_s, self._start_collector)
+            self._collection_timer = self._loop.call_at(self._next_collection_s, self._start_collector)
 
     def _start_collector(self) -> None:
         """Collect in a new thread, because the test's threads may all be waiting."""
@@ -127,22 +107,18 @@ class FinalizerGuard:
             self._collection_timer.cancel()
             self._collection_timer = None
         self._is_collecting = True
-        self._join_collector = real_time.start_thread(self._collect, "pyredis-cluster collector")
+        self._join_collector = start_thread(self._collect, "pyredis-cluster collector")
 
     def _collect(self) -> None:
         """Run a full collection, unless the user has turned automatic collections off."""
         start_s = thread_time()
-        is_on = gc.isenabled() and (self._paused_threshold or gc.get_threshold()[0])
-        if not is_on or self._try_collection():
+        count = gc.get_stats()[-1]["collections"]
+        is_on = gc.isenabled() and (PAUSE.saved_threshold or gc.get_threshold()[0])
+        if is_on and not (CRASHES_WITH_PROFILER and PAUSE.holders and threading.getprofile()):
+            gc.collect()  # This does nothing while another thread is collecting.
+        if not is_on or gc.get_stats()[-1]["collections"] > count:
             interval_s = max(_MIN_INTERVAL_S, (thread_time() - start_s) / _MAX_TIME_SHARE)
             self._next_collection_s = real_time.monotonic() + interval_s
             self._growth.reset()
             self._user_has_frozen = False
         self._is_collecting = False
-
-    def _try_collection(self) -> bool:
-        """Return whether `gc.collect` has worked. It does nothing while another thread is collecting."""
-        phases: list[str] = []
-        self._callback.hook = lambda phase, _info: phases.append(phase)
-        gc.collect()
-        return bool(phases)

@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import threads
 
 LIMIT_S = 60
 
@@ -15,27 +15,27 @@ LIMIT_S = 60
 def test_a_thread_is_found_by_name_and_is_hidden_from_threading_if_gevent_is_installed(
     monkeypatch, has_gevent
 ):
-    monkeypatch.setattr(real_time, "_is_gevent_installed", lambda: has_gevent)
-    began, may_end = real_time.Flag(), real_time.Flag()
-    join = real_time.start_thread(lambda: (began.set(), may_end.wait(LIMIT_S)), "example")
+    monkeypatch.setattr(threads, "_is_gevent_installed", lambda: has_gevent)
+    began, may_end = threads.Flag(), threads.Flag()
+    join = threads.start_thread(lambda: (began.set(), may_end.wait(LIMIT_S)), "example")
     assert began.wait(LIMIT_S)
-    (thread_id,) = real_time.find_threads("example")
+    (thread_id,) = threads.find_threads("example")
     is_listed = thread_id in {thread.ident for thread in threading.enumerate()}
     may_end.set()
     join()
     assert is_listed is not has_gevent
-    assert not real_time.find_threads("example")
+    assert not threads.find_threads("example")
 
 
 def test_a_hidden_thread_leaves_no_dummy_in_threading(monkeypatch):
-    monkeypatch.setattr(real_time, "_is_gevent_installed", lambda: True)
+    monkeypatch.setattr(threads, "_is_gevent_installed", lambda: True)
     seen = []
-    join = real_time.start_thread(lambda: seen.append(threading.current_thread()), "example")
+    join = threads.start_thread(lambda: seen.append(threading.current_thread()), "example")
     join()
     assert seen[0] not in threading.enumerate()
 
 
 def test_a_call_in_a_thread_passes_on_its_error():
-    future = real_time.call_in_thread(lambda: int("x"), "example")
-    real_time.wait_for(future)
+    future = threads.call_in_thread(lambda: int("x"), "example")
+    threads.wait_for(future)
     assert isinstance(future.exception(), ValueError)

@@ -1,97 +1,23 @@
-"""Time and threads that stay real while a test uses freezegun, time-machine, gevent or mocks."""
+"""Threads of the operating system, and the flags and futures that they share, even under gevent or mocks."""
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import importlib.util
+import os
 import sys
 import threading
-import traceback
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
-from functools import cache, partial
-from importlib.machinery import BuiltinImporter, ModuleSpec
-from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
-
-from pyredis_cluster.server.thread_frames import reading_other_threads
+from functools import cache
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 _T = TypeVar("_T")
-
-_time: Final[Any] = importlib.util.module_from_spec(ModuleSpec("time", BuiltinImporter))  # type: ignore[arg-type]
-"""A second instance of the module `time`, whose functions nobody has replaced, even before this import."""
-BuiltinImporter.exec_module(_time)
-
-monotonic: Final[Callable[[], float]] = _time.perf_counter  # time-machine 2 stops `monotonic` itself
-perf_counter_ns: Final[Callable[[], int]] = _time.perf_counter_ns
-blocking_sleep: Final[Callable[[float], None]] = _time.sleep
-
-# time-machine changes the C function of `time_ns`, so it reaches every instance of the module.
-_hatch = getattr(sys.modules.get("time_machine"), "escape_hatch", None)
-_real = _hatch.time if _hatch and _hatch.is_travelling() else _time
-_BEGIN_NS: Final[int] = _real.time_ns() - perf_counter_ns()
 
 _Thread: Final[Any] = type(threading.main_thread()).__mro__[-2]
 """The class `threading.Thread`, even if a test has patched that name."""
 _STACK_BYTES: Final = 16 << 20
-
-
-def unix_ns() -> int:
-    """The real time in nanoseconds since 1970."""
-    return _BEGIN_NS + perf_counter_ns() if "time_machine" in sys.modules else _time.time_ns()
-
-
-if sys.platform == "win32":
-    _DefaultLoop = asyncio.ProactorEventLoop
-else:
-    _DefaultLoop = asyncio.SelectorEventLoop
-
-
-class RealTimeLoop(_DefaultLoop):
-    """The usual event loop of this platform, with a clock that cannot be frozen."""
-
-    time = staticmethod(monotonic)
-
-    async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
-        """Look up an address without the loop's thread pool, whose threads gevent turns into greenlets."""
-        look_up = partial(unpatched("socket", "getaddrinfo"), host, port, **options)
-        return await asyncio.wrap_future(call_in_thread(look_up, "pyredis-cluster resolver"), loop=self)
-
-
-class Cancellable(Protocol):
-    """A timer."""
-
-    def cancel(self) -> None:
-        """Do not call the callback."""
-
-
-def call_later(loop: asyncio.AbstractEventLoop, delay_s: float, callback: Callable[[], None]) -> Cancellable:
-    """Call `callback` in `loop` after `delay_s`, even under freezegun, where `cancel` may come too late."""
-    may_freeze = "freezegun" in sys.modules or hasattr(sys.modules.get("_time_machine"), "original_monotonic")
-    if not may_freeze or type(loop).time is not asyncio.BaseEventLoop.time:
-        return loop.call_later(delay_s, callback)
-
-    # freezegun and time-machine 2 can stop the timers of the test's own loop, even those already set.
-    cancelled = Flag()
-
-    def ring() -> None:
-        if not cancelled.wait(delay_s):
-            with contextlib.suppress(RuntimeError):  # the loop is closed
-                loop.call_soon_threadsafe(callback)
-
-    start_thread(ring, "pyredis-cluster timer")
-    return SimpleNamespace(cancel=cancelled.set)
-
-
-async def sleep(delay_s: float) -> None:
-    """Like `asyncio.sleep`, but it also ends under freezegun."""
-    over = asyncio.Event()
-    timer = call_later(asyncio.events.get_running_loop(), delay_s, over.set)
-    try:
-        await over.wait()
-    finally:
-        timer.cancel()
+_NAMES: Final[dict[tuple[int, int], str]] = {}
 
 
 def unpatched(module: str, name: str) -> Any:
@@ -106,6 +32,12 @@ def is_patched_by_gevent(*modules: str) -> bool:
     """Whether gevent has patched one of these modules of the standard library."""
     is_patched = getattr(sys.modules.get("gevent.monkey"), "is_module_patched", None)
     return is_patched is not None and any(map(is_patched, modules))
+
+
+def has_eventlet_threads() -> bool:
+    """Whether eventlet has turned threads into greenlets."""
+    is_patched = getattr(sys.modules.get("eventlet.patcher"), "is_monkey_patched", None)
+    return is_patched is not None and is_patched("thread")
 
 
 def thread_id() -> int:
@@ -169,8 +101,11 @@ def start_thread(run: Callable[[], object], name: str) -> Callable[[], object]:
     greenlet, whose event loop the caller would see as its own. Before the patch, a `Thread` would keep gevent
     from repairing the import locks, so a module that begins with `patch_all()` would fail to import.
     """
-    if _has_real_methods() and not _is_gevent_installed():
+    # The debugger of VS Code and PyCharm leaves a thread running only if it finds these attributes.
+    is_debugged = "pydevd" in sys.modules and not is_patched_by_gevent("threading")
+    if _has_real_methods() and (is_debugged or not _is_gevent_installed()):
         thread: threading.Thread = _Thread(target=_run_named, args=(run, name), name=name, daemon=True)
+        vars(thread).update(pydev_do_not_trace=True, is_pydev_daemon_thread=True)
         thread.start()
         return thread.join
     ended = Flag()
@@ -202,19 +137,17 @@ def _run_hidden(run: Callable[[], object], name: str, ended: Flag) -> None:
 
 
 def _run_named(run: Callable[[], object], name: str) -> None:
-    """Call `run`. `find_threads` reads `name` from this frame."""
-    run()
+    key = os.getpid(), thread_id()  # A forked child inherits the names, but not the threads.
+    _NAMES[key] = name
+    try:
+        run()
+    finally:
+        del _NAMES[key]
 
 
 def find_threads(name: str) -> set[int]:
     """The IDs of the running threads that `start_thread` has started with this name, even if hidden."""
-    found = set()
-    with reading_other_threads():
-        for identifier, innermost in sys._current_frames().items():
-            for frame, _ in traceback.walk_stack(innermost):
-                if frame.f_code is _run_named.__code__ and frame.f_locals["name"] == name:
-                    found.add(identifier)
-    return found
+    return {key[1] for key, each in _NAMES.copy().items() if each == name and key[0] == os.getpid()}
 
 
 def stay_hidden() -> None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import operator
 import os
 import sys
 from collections.abc import Callable
 from time import thread_time
 from typing import Final
 
-from pyredis_cluster.server import real_time
+from pyredis_cluster.interpreter import real_time
 
 _GROWTH_FACTOR: Final = 1.25
 """As in Python's own rule for full collections, it keeps their total cost linear in the size of the heap."""
@@ -18,6 +19,8 @@ _MAX_TIME_SHARE: Final = 0.005
 """The share of time that measuring the heap may take. One measurement is O(size of the heap)."""
 _FILE_MARKS: Final = 8
 """Open files are counted in steps of the process's limit divided by this number."""
+_count_blocks: Final[Callable[[], int]] = getattr(sys, "getallocatedblocks", lambda: 0)
+"""Returns the number of Python's allocations, in which a large string counts only once. 0 on PyPy."""
 
 
 class Growth:
@@ -35,11 +38,9 @@ class Growth:
         self._file_marks = _count_file_marks()
 
     def is_large(self) -> bool:
-        """Return whether the heap has grown by a quarter, or open files have reached a further mark."""
-        return _count_file_marks() > self._file_marks or self._has_heap_grown()
-
-    def _has_heap_grown(self) -> bool:
-        """Return False without measuring if the last measurement is too recent."""
+        """Return whether open files have reached a further mark, or the heap has grown by a quarter."""
+        if _count_file_marks() > self._file_marks:
+            return True
         if real_time.monotonic() < self._next_measurement_s:
             return False
         start_s = thread_time()
@@ -50,11 +51,6 @@ class Growth:
 
 def _add_headroom(size: int, min_growth: int) -> float:
     return max(size * _GROWTH_FACTOR, size + min_growth)
-
-
-def _count_blocks() -> int:
-    """Return the number of Python's allocations, in which a large string counts only once. 0 on PyPy."""
-    return sys.getallocatedblocks() if hasattr(sys, "getallocatedblocks") else 0
 
 
 def _find_malloc_counter() -> Callable[[], int]:
@@ -73,30 +69,11 @@ def _find_malloc_counter() -> Callable[[], int]:
         return lambda: 0
 
     class MallocInfo(ctypes.Structure):
-        _fields_ = tuple(
-            (name, ctypes.c_size_t)
-            for name in [
-                "arena",
-                "ordblks",
-                "smblks",
-                "hblks",
-                "hblkhd",
-                "usmblks",
-                "fsmblks",
-                "uordblks",
-                "fordblks",
-                "keepcost",
-            ]
-        )
+        _fields_ = (("numbers", ctypes.c_size_t * 10),)
 
-    mallinfo2.argtypes = ()
-    mallinfo2.restype = MallocInfo
-
-    def count_bytes() -> int:
-        info = mallinfo2()
-        return int(info.uordblks + info.hblkhd)  # in the heaps, and in separate mappings
-
-    return count_bytes
+    mallinfo2.argtypes, mallinfo2.restype = (), MallocInfo
+    # The fifth number is the memory in separate mappings, and the eighth that in the heaps.
+    return lambda: sum(operator.itemgetter(4, 7)(mallinfo2().numbers))
 
 
 def _count_file_marks() -> int:
