@@ -305,7 +305,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
 
         Raises LookupError for a slot that no running node owns, ValueError for a number that is not a slot,
         CommandError if `to` is not a primary, RuntimeError if `to` or an owner is down or paused, and
-        `redis.ResponseError` or `redis.ConnectionError` if keys cannot be moved.
+        `redis.ResponseError` if a node refuses the keys. If a move fails halfway, repeat it.
 
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
