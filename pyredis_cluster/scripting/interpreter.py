@@ -15,7 +15,7 @@ from pyredis_cluster.scripting.libraries import CHUNK_NAME, install
 
 NOT_INSTALLED = (
     "ERR Lua scripts need the Python package lupa: run 'pip install lupa', "
-    "or without a C compiler use CPython 3.11 to 3.14, for which it has wheels"
+    "or without a C compiler use CPython 3.11 to 3.15, for which it has wheels"
 )
 _NO_MEMORY = "ERR not enough memory"
 _COMPILED_SIZE = 8

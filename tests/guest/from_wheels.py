@@ -32,12 +32,8 @@ def test_dump_compresses_values_before_python_3_14_where_liblzf_is_installed_by_
     assert redis_server.run("GET", "copy") == b"abc" * 1000
 
 
-def test_eval_runs_before_python_3_15_and_otherwise_raises_an_error_naming_supported_versions(redis_server):
-    if sys.version_info < (3, 15):
-        assert redis_server.run("EVAL", "return 1", 0) == 1
-    else:
-        with pytest.raises(Exception, match=r"pip install lupa.* 3\.11 to 3\.14"):
-            redis_server.run("EVAL", "return 1", 0)
+def test_lua_scripts_run(redis_server):
+    assert redis_server.run("EVAL", "return 1", 0) == 1
 
 
 @pytest.mark.redis_server(tls=True, config={"tls-session-cache-timeout": 77})

@@ -40,10 +40,10 @@ async def offences(monkeypatch):
     def watch(owner, name):
         method = getattr(owner, name)
 
-        def checked(*arguments):
+        def checked(*arguments, **options):
             if greenlet.getcurrent() is not own:
                 names.append(name)
-            return method(*arguments)
+            return method(*arguments, **options)
 
         monkeypatch.setattr(owner, name, checked)
 
