@@ -81,7 +81,7 @@ func main() {
 		check(err == nil && time.Since(start) >= 50*time.Millisecond, "latency", err, time.Since(start))
 	})
 
-	_, err := fault(faults, "REPLY", "MOVED", "127.0.0.1:1", "COMMAND", "nosuch")
+	_, err := fault(faults, "REPLY", "MOVED", "127.0.0.1:1", "COMMAND", "lolwut")
 	check(err == nil, "MOVED", err)
 	list, err := fault(faults, "LIST")
 	check(err == nil && strings.Contains(fmt.Sprint(list), "moved"), "LIST", list, err)
