@@ -15,6 +15,7 @@ from pyredis_cluster import (
     Server,
     SimulatedWorld,
     async_try_interleavings,
+    entra_token,
     try_faults,
     try_interleavings,
     virtual_time,
@@ -94,6 +95,9 @@ _SHARED_OPTIONS = {
     "load_db": "Load only this database.",
     "load_fresh_ttls": "Count TTLs from the time of the dump.",
     "load_skip_errors": "Skip lines that fail.",
+    "token_user": "One or more users who [log in with tokens](../tasks/tokens.md) instead of a password.",
+    "token_lifetime": "The seconds after which a token expires at the latest.",
+    "token_connection_lifetime": "The seconds after a login at which its connection is closed at the latest.",
 }
 """The options that all classes of `_MADE_BY_USERS` have."""
 
@@ -128,7 +132,7 @@ def reference() -> str:
     parts = ["# Testing API", _ABOUT, "## Fixtures", _fixtures()]
     parts += ["## Shared options", *_shared_options()]
     parts += ["## `virtual_time`", _signature(virtual_time, "virtual_time"), _text(virtual_time)]
-    for function in (try_faults, try_interleavings, async_try_interleavings):
+    for function in (try_faults, try_interleavings, async_try_interleavings, entra_token):
         signature = _signature(function, function.__name__, is_awaited=inspect.iscoroutinefunction(function))
         parts += [f"## `{function.__name__}`", signature, _text(function)]
     parts += ["## `ClusterCheck`", _signature(ClusterCheck, "ClusterCheck"), _text(ClusterCheck)]

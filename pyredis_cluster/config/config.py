@@ -190,6 +190,10 @@ class Config:
         """The value of a directive that is a string, as bytes. Used for passwords."""
         return self._typed(name, str).encode("utf-8", "surrogateescape")
 
+    def real(self, name: str) -> float:
+        """The value of a directive that is a number with a fraction."""
+        return self._typed(name, float)
+
     def words(self, name: str) -> tuple[str, ...]:
         """The value of a directive that is a list of words, such as `bind` or `shutdown-on-sigint`."""
         return self._typed(name, tuple)

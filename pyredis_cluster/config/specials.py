@@ -277,3 +277,26 @@ def _strtoll(word: bytes) -> int | None:
     if match is None:
         return None
     return max(-(2**63), min(int(match[1] or b"0"), 2**63 - 1))
+
+
+class TokenUsers(Kind[tuple[str, ...]]):
+    """The names of users, separated by spaces or commas. Each line adds some; an empty one removes all."""
+
+    multi = True
+
+    def parse(self, words: Sequence[bytes], current: tuple[str, ...]) -> tuple[str, ...]:
+        names = b" ".join(words).replace(b",", b" ").split()
+        if not all(map(_BARE, names)):
+            raise BadValue("the name of a token user must be printable ASCII without quotes")
+        if b"default" in names:
+            raise BadValue("the user `default` cannot log in with tokens: choose another name")
+        return tuple(dict.fromkeys([*current, *map(bytes.decode, names)])) if names else ()
+
+    def show(self, value: tuple[str, ...]) -> bytes:
+        return " ".join(value).encode()
+
+    def rewritten(self, name: bytes, value: tuple[str, ...], default: tuple[str, ...]) -> list[Line]:
+        return super().rewritten(name, value, default) if value else []
+
+    def describe(self) -> str:
+        return "names of users"

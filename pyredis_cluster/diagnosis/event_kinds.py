@@ -12,8 +12,8 @@ Happening = tuple[str, Fields]
 
 EventKind = Literal[
     "started", "stopped", "killed", "paused", "resumed", "reset", "safety_copy", "error_reply",
-    "client_closed", "module_missing", "key_evicted", "fault_began", "fault_ended", "request_hit",
-    "expired_early", "endpoint_moved",
+    "client_closed", "token_refused", "module_missing", "key_evicted", "fault_began", "fault_ended",
+    "request_hit", "expired_early", "endpoint_moved",
     "full_sync_began", "full_sync_ended", "keys_lost", "replicated_command_refused",
     "met", "forgot", "suspected", "marked_failed", "heard_again", "asked_for_votes", "voted",
     "became_primary", "became_replica", "slots_gained", "slots_lost", "slot_migrating", "slot_importing",
@@ -36,7 +36,14 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
         "error to a client: {command}: {message}[: {keys}]",
         "Also has `code`, such as `MOVED`. Only CROSSSLOT has `keys`.",
     ),
-    "client_closed": ("closes the connection of {client}: {reason}", "For bad protocol or too much output."),
+    "client_closed": (
+        "closes the connection of {client}: {reason}",
+        "For bad protocol, too much output, or a token login that has run out.",
+    ),
+    "token_refused": (
+        "refuses the login of {user} from {client}: {reason}",
+        "The client gets only WRONGPASS.",
+    ),
     "module_missing": ("{advice}", "A client has sent a command of a module that is not loaded."),
     "key_evicted": (
         "evicts a key under {policy}, such as {key}",

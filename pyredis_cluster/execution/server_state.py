@@ -73,6 +73,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.maintenance.notifier import Notifier
     from pyredis_cluster.execution.messages.tracking import Tracking
     from pyredis_cluster.execution.monitoring.hot_keys import HotKeys
+    from pyredis_cluster.execution.tokens.logins import TokenLogins
     from pyredis_cluster.execution.valkey.state import ValkeyState
     from pyredis_cluster.protocol.slots import ServedSlots
     from pyredis_cluster.system import Clock, Random
@@ -266,7 +267,13 @@ class ServerState:
         self.users = Users(config, self.table.commands, self.sessions, self.tally)
         self.denial_texts = denial_texts_of(self.version)
         self.acl_log = AclLog(config, self.keyspace, self.statistics, self.tally)
-        self.authentication = Authentication(config, self.users, self.acl_log)
+        self.tokens: TokenLogins | None = None
+        """Checks logins with tokens; None without `token-user`."""
+        if config.words("token-user"):
+            from pyredis_cluster.execution.tokens import logins
+
+            self.tokens = logins.TokenLogins(self)
+        self.authentication = Authentication(config, self.users, self.acl_log, self.tokens)
         self.write_stops = WriteStops(self.set_gate)
         self.monitors = Monitors(config, self.table, clock.unix_ns, self.set_gate)
         self.slowlog = SlowLog(config, self.table, clock.unix_ns, self.set_gate, self.statistics, self.tally)
@@ -365,6 +372,8 @@ class ServerState:
             self.tracking.disable(session)
         if self.maintenance is not None:
             self.maintenance.unsubscribe(session)
+        if self.tokens is not None:
+            self.tokens.forget(session)
         self.outboxes.pop(session, None)
         self.propagation.writers.pop(session, None)
         if self.replicas is not None:

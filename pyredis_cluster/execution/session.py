@@ -21,6 +21,7 @@ from pyredis_cluster.execution.clients.gate_bits import (
     GATE_HOLD,
     GATE_INTERCEPTED,
     GATE_MEASURED,
+    GATE_TOKEN,
 )
 from pyredis_cluster.execution.clients.line import client_line
 from pyredis_cluster.execution.gate import direct_entry
@@ -218,6 +219,8 @@ class Session(Client):
 
     def execute_with_faults(self, argv: Request) -> None:
         """Do what `execute_gated` does, but without interceptors."""
+        if self.gate & GATE_TOKEN and self.server.tokens and self.server.tokens.close_if_expired(self):
+            return
         if self.gate & GATE_FAULTS and self.server.faults is not None:
             self.server.faults.execute(self, argv)
         else:

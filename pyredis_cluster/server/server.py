@@ -22,7 +22,7 @@ from pyredis_cluster.server.clients.clients import Clients, describe
 from pyredis_cluster.server.clients.eviction import ClientEviction
 from pyredis_cluster.server.clients.limits import IdleTimeout
 from pyredis_cluster.server.config_file import ConfigFile
-from pyredis_cluster.server.cron import Cron
+from pyredis_cluster.server.cron import Cron, DueWork
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.freeze import Freezer, LoopTimer
 from pyredis_cluster.server.information import information
@@ -186,6 +186,10 @@ class Server:
         self.active_expiry = ActiveExpiry(self.state, self.cron)
         self.idle_timeout = IdleTimeout(self.state, self.log)
         self.cron.every(0, self.idle_timeout.check_next, due=self.idle_timeout.describe_next_closing)
+        if (tokens := self.state.tokens) is not None:
+            self.cron.every(
+                0, lambda _: tokens.close_expired(), due=lambda: DueWork("token", tokens.next_end_ms)
+            )
         self.cron.every(0, self.clients.output_limits.check_all)
         self.cron.every(0, self.state.buffer_cron.run)
         self.cron.every(0, self.client_eviction.check_all)
@@ -766,7 +770,7 @@ def commands_of(config: Config) -> Mapping[bytes, Command]:
 
         commands = with_additions(commands, [maintenance], config.version)
     if config.text("enable-fault-command") != "no":
-        from pyredis_cluster.commands.fault import control, nodes, notify  # noqa: F401
+        from pyredis_cluster.commands.fault import control, nodes, notify, tokens  # noqa: F401
         from pyredis_cluster.commands.fault.replies import fault
 
         return ChainMap(fault.commands, cast("dict[bytes, Command]", commands))

@@ -11,6 +11,7 @@ from pyredis_cluster.execution.acl.errors import RuleError
 from pyredis_cluster.server.errors import StartError
 
 if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
     from pyredis_cluster.execution.interfaces.host import Host
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.server.log import Log
@@ -41,6 +42,7 @@ def load_users(state: ServerState, host: Host, log: Log) -> None:
         log.warning(f"{reason}: {error}")
         raise StartError from None
     state.users.remember()
+    _report_token_users(state.config, log)
     for name in names:
         user = state.users.get(name)
         if user is not None and not user.is_enabled:
@@ -48,6 +50,17 @@ def load_users(state: ServerState, host: Host, log: Log) -> None:
                 f"The user '{name.decode('utf-8', 'replace')}' is disabled (there is no 'on' modifier in the "
                 "user description). Make sure this is not a configuration error."
             )
+
+
+def _report_token_users(config: Config, log: Log) -> None:
+    if names := config.words("token-user"):
+        log.notice(
+            f"These users log in with tokens: {', '.join(names)}. Signatures are not checked, so tokens are"
+            " accepted only from loopback and Unix sockets."
+        )
+    elif config.real("token-lifetime") or config.real("token-connection-lifetime"):
+        log.warning("token-lifetime and token-connection-lifetime need a token-user.")
+        raise StartError
 
 
 def _read(host: Host, path: str) -> bytes:

@@ -25,7 +25,7 @@ INTERNALS = [ROOT / "docs/architecture.md", *sorted(ROOT.glob("docs/internals/*.
 PACKAGE = ROOT / "pyredis_cluster"
 FOREIGN_NAMES = re.compile(
     r"test_greeting\.py|demo/.*|.*/NAME/|uuid4|compatibilityMode|micromamba|\w+_cpulist|\w+_SERVER"
-    r"|REDIS_USERNAME|REDISMS_SYSTEM_BINARY"
+    r"|AWS_\w+|REDIS_USERNAME|REDISMS_SYSTEM_BINARY"
     r"|.*(RedisContainer|Fake[A-Z]|fakeredis|redis_proc|redisdb|get_client|get_container|get_exposed).*"
 )
 """Names that the source does not spell out: of examples, of other projects, or put together from parts."""

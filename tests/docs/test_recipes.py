@@ -39,6 +39,7 @@ DOCUMENTS = (
     "docs/tasks/slots.md",
     "docs/tasks/starting-with-data.md",
     "docs/tasks/time.md",
+    "docs/tasks/tokens.md",
     "docs/reference/search.md",
     "docs/reference/vector-sets.md",
     "docs/reference/json.md",

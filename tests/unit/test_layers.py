@@ -32,7 +32,7 @@ EXECUTION_CORE = {
         "interfaces.service",
         "interfaces.slot_migrations",
     ),
-    *("maintenance.notifier", "maintenance.replacement", "valkey.session", "valkey.state"),
+    *("maintenance.notifier", "maintenance.replacement", "tokens.logins", "valkey.session", "valkey.state"),
     *("memory.eviction", "memory.replication", "memory.report"),
     *("monitoring.hot_keys", "monitoring.slot_statistics", "replication.replay", "replication.slot_trimming"),
     *("waiting.acknowledgements", "waiting.blocking", "waiting.later_reply", "waiting.shards"),

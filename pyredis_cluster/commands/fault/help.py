@@ -132,6 +132,8 @@ WAIT [<milliseconds>]
 MIGRATE (KEY <key>|SLOT <first> <last>) [TO <node>] [HALF|PART <share>] [ATOMIC]
     Move slots to that primary, or to the next one. With HALF or PART, stop when
     that share of their keys has moved.
+TOKEN <user> [LIFETIME <seconds>]
+    Return a token of Microsoft Entra for a user that token-user names.
 EVENTS [FIELDS]
     Return the latest events of all nodes, such as failures and votes: as lines,
     or with FIELDS as maps that have the kind and the fields of each event.

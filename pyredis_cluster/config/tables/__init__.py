@@ -32,6 +32,7 @@ from pyredis_cluster.config.tables.security import SECURITY
 from pyredis_cluster.config.tables.slot_migration import SLOT_MIGRATION
 from pyredis_cluster.config.tables.snapshots import SNAPSHOTS
 from pyredis_cluster.config.tables.tls import TLS
+from pyredis_cluster.config.tables.tokens import TOKENS
 
 SUBJECTS: Mapping[str, Declarations] = MappingProxyType(
     {
@@ -51,6 +52,7 @@ SUBJECTS: Mapping[str, Declarations] = MappingProxyType(
         "Process and kernel": PROCESS,
         "Allocator": ALLOCATOR,
         "TLS": TLS,
+        "Tokens": TOKENS,
     }
 )
 """The declarations by subject, in the order of the documentation."""

@@ -78,6 +78,25 @@ def with_version(
     return result
 
 
+def with_tokens(
+    directives: Mapping[str, DirectiveValue],
+    users: str | Sequence[str],
+    lifetime_s: float | None,
+    connection_lifetime_s: float | None,
+) -> dict[str, DirectiveValue]:
+    """Return `directives` plus those for the arguments `token_user` and its relatives. Raises ValueError."""
+    result = dict(directives)
+    if users:
+        result["token-user"] = [*list_values(result.get("token-user", [])), *list_values(users)]
+    for name, seconds in (
+        ("token-lifetime", lifetime_s),
+        ("token-connection-lifetime", connection_lifetime_s),
+    ):
+        if seconds is not None and str(result.setdefault(name, str(seconds))) != str(seconds):
+            raise ValueError(f"`{name.replace('-', '_')}` is also set in `config`: set it in only one place")
+    return result
+
+
 def _version_directive(name: str, wanted: object) -> tuple[str, str]:
     """Return the (directive, version number) that emulates `wanted`, a version or a Docker image tag.
 

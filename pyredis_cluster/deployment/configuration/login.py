@@ -168,7 +168,7 @@ class Accounts:
             if only_user and name != Login(only_user).name:
                 continue
             password = self._find_password(user)
-            if password is not None:
+            if password is not None and name not in map(str.encode, self._configs[0].words("token-user")):
                 shown_name = "" if name == DEFAULT_USER else name.decode("utf-8", "surrogateescape")
                 yield Login(only_user or shown_name, password), user
 

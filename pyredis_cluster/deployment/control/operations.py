@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
@@ -144,6 +145,15 @@ class FaultOperations:
 
         return await list_nodes(self._deployment, key)
 
+    async def _token(self, user: str, lifetime_s: int) -> bytes:
+        from pyredis_cluster.commands.fault.tokens import NO_TOKEN_USER
+
+        for node in self._deployment.nodes:
+            token: bytes | None = await node.query(partial(_make_token, user=user, lifetime_s=lifetime_s))
+            if token is not None:
+                return token
+        raise CommandError(NO_TOKEN_USER)
+
     async def _replace(self, port: int, schedule: Schedule) -> dict[bytes, int]:
         successor, closed_count = await self._deployment.replace_node(self._find_node(port), schedule)
         return replacement_reply(successor.port, closed_count)
@@ -236,6 +246,12 @@ class FaultOperations:
         """Return the events of all nodes: as maps if `has_fields` is true, or else as lines of text."""
         events = self._deployment.node_host.timeline.events
         return [_event_to_map(event) if has_fields else str(event).encode() for event in events]
+
+
+def _make_token(node: LocalNode, user: str, lifetime_s: int) -> bytes | None:
+    from pyredis_cluster.commands.fault.tokens import make_token
+
+    return make_token(node.server.state, user, lifetime_s)
 
 
 def _report_faults(node: LocalNode) -> None:

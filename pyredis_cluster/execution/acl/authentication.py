@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.acl.log import AclLog
     from pyredis_cluster.execution.acl.users import Users
     from pyredis_cluster.execution.clients.client import Client
+    from pyredis_cluster.execution.tokens.logins import TokenLogins
 
 
 WRONG_PASSWORD = "WRONGPASS invalid username-password pair or user is disabled."
@@ -26,7 +27,8 @@ class Authentication:
     A client that connected while no password was needed stays authenticated.
     """
 
-    def __init__(self, config: Config, users: Users, log: AclLog) -> None:
+    def __init__(self, config: Config, users: Users, log: AclLog, tokens: TokenLogins | None = None) -> None:
+        self._tokens = tokens
         self._config = config
         self._users = users
         self._log = log
@@ -48,6 +50,8 @@ class Authentication:
 
         The client need not log in if that user needs no password.
         """
+        if self._tokens is not None:
+            self._tokens.forget(session)
         session.user = self.default_user
         session.is_authenticated = self.needs_no_password
         self._users.update(session)
@@ -55,13 +59,25 @@ class Authentication:
     def log_in(self, session: Client, name: bytes, password: bytes) -> None:
         """Log `session` in as the user `name`. Raises WRONG_PASSWORD, after adding an entry to ACL LOG."""
         user = self._users.get(name)
-        if user is None or not user.accepts(password):
+        if not self._admits(session, name, password) or user is None:
             context = b"multi" if session.gate & GATE_MULTI else b"toplevel"
             self._log.note(session, Reason.AUTH, context, session.running_argv[0], name)
             raise CommandError(WRONG_PASSWORD)
         session.user = user
         session.is_authenticated = True
         self._users.update(session)
+
+    def _admits(self, session: Client, name: bytes, password: bytes) -> bool:
+        tokens = self._tokens
+        if tokens is not None and name in tokens.users:
+            return tokens.log_in(session, name, password)
+        user = self._users.get(name)
+        is_accepted = user is not None and user.accepts(password)
+        if tokens is not None and is_accepted:
+            tokens.forget(session)
+        elif tokens is not None:
+            tokens.note_refused_password(session, name, password)
+        return is_accepted
 
     def _password_changed(self) -> None:
         self.default_user.set_only_password(self._config.data("requirepass"))

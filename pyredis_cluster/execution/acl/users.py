@@ -170,7 +170,17 @@ class Users:
             self._users[name] = user
             self._count_memory(name)
             self._note_passwords(name, words)
+        for name in self._add_token_users(self._users):
+            self._count_memory(name)
         self.update_all()
+
+    def _add_token_users(self, users: dict[bytes, User]) -> list[bytes]:
+        """Give all permissions to the token users that `users` does not define, and return their names."""
+        missing = [name for name in map(str.encode, self._config.words("token-user")) if name not in users]
+        for name in missing:
+            users[name] = User.with_all_permissions(name, self.catalog)
+            users[name].apply([b"resetpass"])
+        return missing
 
     def _note_passwords(self, name: bytes, rules: Sequence[bytes]) -> None:
         passwords = [*list_plain_passwords(rules), *self.plain_passwords.get(name, ())]
@@ -205,6 +215,7 @@ class Users:
                 + " WARNING: ACL errors detected, no change to the previously active ACL rules "
                 "was performed"
             )
+        self._add_token_users(users)
         if has(self._config.version, "7.4.0,valkey-8.0.0"):
             for name, known in self._users.items():
                 if name in users:

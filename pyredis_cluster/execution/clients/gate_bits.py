@@ -77,6 +77,8 @@ GATE_HELD = 1 << 33
 """An interceptor lets the requests of this client wait, as if they were still on their way."""
 GATE_SERVICE = 1 << 34
 """The server stands in for a hosted service, and refuses what that refuses: see `Service`."""
+GATE_TOKEN = 1 << 35
+"""The client has logged in with a token, and so is closed when its time is up: see `TokenLogins`."""
 
 GATE_HOLD = (
     GATE_BLOCKED | GATE_FROZEN | GATE_CLOSING | GATE_POSTPONED | GATE_SILENCED | GATE_UNREAD | GATE_HELD

@@ -15,7 +15,7 @@ Operation = Literal[
     "kill", "stop", "start", "kill_and_start", "restart", "pause", "resume",
     "add", "remove", "replace", "fail_over", "migrate",
     "for_each", "node_fault", "partition", "heal", "advance", "freeze",
-    "reset", "snapshot", "restore", "wait", "events", "nodes",
+    "reset", "snapshot", "restore", "wait", "events", "nodes", "token",
 ]  # fmt: skip
 """`deployment/control/operations.py` has the arguments and the reply of each."""
 

@@ -20,6 +20,11 @@ def select_access_options(options: Mapping[str, Any]) -> dict[str, Any]:
     return {name: options[name] for name in _ACCESS_OPTIONS if name in options}
 
 
+def drop_access_options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the other options, which must not undo the login that the `Sentinel` has chosen."""
+    return {name: value for name, value in options.items() if name not in _ACCESS_OPTIONS}
+
+
 class PrimaryClient(Redis):
     """A blocking client of the primary, whose `close` also closes the connections to the sentinels.
 

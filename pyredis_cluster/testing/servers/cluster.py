@@ -12,7 +12,12 @@ from typing import TYPE_CHECKING, Any, SupportsIndex, cast
 
 from pyredis_cluster.config.bind import client_host, is_loopback_alias
 from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owner
-from pyredis_cluster.deployment.configuration.directives import DirectiveValue, directive_text, with_version
+from pyredis_cluster.deployment.configuration.directives import (
+    DirectiveValue,
+    directive_text,
+    with_tokens,
+    with_version,
+)
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
@@ -92,6 +97,9 @@ class Cluster(ServerGroup[ClusterNode]):
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
+    `token_user` names users who log in with tokens of AWS IAM or Microsoft Entra. `token_lifetime` and
+    `token_connection_lifetime` shorten the seconds for which a token and a connection last.
+
     `load` names an RDB file, an AOF, a data folder or a file of commands, or a list of them. Each reset
     restores that data. `load_db` loads only that database, `load_fresh_ttls` counts TTLs from the time of
     the dump, and `load_skip_errors` skips lines that fail.
@@ -129,6 +137,9 @@ class Cluster(ServerGroup[ClusterNode]):
         load_db: int | None = None,
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,
+        token_user: str | Sequence[str] = (),
+        token_lifetime: float | None = None,
+        token_connection_lifetime: float | None = None,
     ) -> None:
         require_mapping("config", config)
         profile = load_hosted_profile(hosted)
@@ -141,6 +152,7 @@ class Cluster(ServerGroup[ClusterNode]):
                 "a cluster needs at least one primary, and the number of replicas cannot be negative"
             )
         directives = with_version(config, redis_version, valkey_version, modules)
+        directives = with_tokens(directives, token_user, token_lifetime, token_connection_lifetime)
         for name, reason in _FORBIDDEN_DIRECTIVES.items():
             if name in directives:
                 raise ValueError(f"`{name}` cannot be set in the `config` of a Cluster: {reason}")

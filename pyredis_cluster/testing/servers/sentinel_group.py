@@ -9,7 +9,12 @@ from typing import TYPE_CHECKING, Any, SupportsFloat, cast
 
 from pyredis_cluster.config.bind import are_loopback, client_host
 from pyredis_cluster.deployment.announced_names import choose_watched_address, is_name_of
-from pyredis_cluster.deployment.configuration.directives import DirectiveValue, directive_text, with_version
+from pyredis_cluster.deployment.configuration.directives import (
+    DirectiveValue,
+    directive_text,
+    with_tokens,
+    with_version,
+)
 from pyredis_cluster.deployment.configuration.login import Login
 from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
 from pyredis_cluster.deployment.configuration.node_logins import add_sentinel_logins
@@ -80,6 +85,9 @@ class SentinelGroup(ServerGroup[Node]):
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
+    `token_user` names users who log in with tokens of AWS IAM or Microsoft Entra. `token_lifetime` and
+    `token_connection_lifetime` shorten the seconds for which a token and a connection last.
+
     `load` names an RDB file, an AOF, a data folder or a file of commands, or a list of them. Each reset
     restores that data. `load_db` loads only that database, `load_fresh_ttls` counts TTLs from the time of
     the dump, and `load_skip_errors` skips lines that fail.
@@ -128,6 +136,9 @@ class SentinelGroup(ServerGroup[Node]):
         load_db: int | None = None,
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,
+        token_user: str | Sequence[str] = (),
+        token_lifetime: float | None = None,
+        token_connection_lifetime: float | None = None,
     ) -> None:
         require_mapping("config", config)
         require_mapping("sentinel_config", sentinel_config)
@@ -154,6 +165,7 @@ class SentinelGroup(ServerGroup[Node]):
         self._quorum = min(sentinels, 2) if quorum is None else quorum
         self._pace_ms = min(down_after_ms, _PACE_MS)
         directives = with_version(config, redis_version, valkey_version, modules)
+        directives = with_tokens(directives, token_user, token_lifetime, token_connection_lifetime)
         sentinel_directives, options = split_sentinel_config(sentinel_config or {})
         self._sentinel_directives = with_version({}, redis_version, valkey_version) | sentinel_directives
         self._sentinel_options: dict[str, DirectiveValue] = {
@@ -352,13 +364,17 @@ class SentinelGroup(ServerGroup[Node]):
         Accepts the options of `redis.asyncio.Redis`. The passwords are set already.
         """
         from pyredis_cluster.testing.clients.originals import AsyncRedis
-        from pyredis_cluster.testing.clients.sentinels import AsyncPrimaryClient, select_access_options
+        from pyredis_cluster.testing.clients.sentinels import (
+            AsyncPrimaryClient,
+            drop_access_options,
+            select_access_options,
+        )
 
         if self.endpoint is not None:
             host, port = self.endpoint
             return AsyncRedis(host=host, port=port, **choose_login_node(self.servers).client_options(options))
         client: Redis = self.sentinel_client(**select_access_options(options)).master_for(
-            self.master_name, redis_class=AsyncPrimaryClient, **options
+            self.master_name, redis_class=AsyncPrimaryClient, **drop_access_options(options)
         )
         return client
 

@@ -6,7 +6,7 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.deployment.configuration.directives import DirectiveValue, with_version
+from pyredis_cluster.deployment.configuration.directives import DirectiveValue, with_tokens, with_version
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.shapes.base import Deployment
@@ -79,6 +79,9 @@ class Server(ServerGroup[ServerNode]):
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
+    `token_user` names users who log in with tokens of AWS IAM or Microsoft Entra. `token_lifetime` and
+    `token_connection_lifetime` shorten the seconds for which a token and a connection last.
+
     `load` names an RDB file, an AOF, a data folder or a file of commands, or a list of them. Each reset
     restores that data. `load_db` loads only that database, `load_fresh_ttls` counts TTLs from the time of
     the dump, and `load_skip_errors` skips lines that fail.
@@ -112,6 +115,9 @@ class Server(ServerGroup[ServerNode]):
         load_db: int | None = None,
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,
+        token_user: str | Sequence[str] = (),
+        token_lifetime: float | None = None,
+        token_connection_lifetime: float | None = None,
     ) -> None:
         require_mapping("config", config)
         profile = load_hosted_profile(hosted)
@@ -129,6 +135,7 @@ class Server(ServerGroup[ServerNode]):
             load_choices=LoadChoices(load_db, load_fresh_ttls, load_skip_errors),
         )
         directives = with_version(config, redis_version, valkey_version, modules)
+        directives = with_tokens(directives, token_user, token_lifetime, token_connection_lifetime)
         if "port" in directives:
             raise ValueError("the port cannot be set in `config`: use the `port` argument")
         defaults: dict[str, DirectiveValue] = {}

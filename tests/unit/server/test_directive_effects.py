@@ -46,6 +46,7 @@ ELSEWHERE = {
     "commands/test_config.py": "enable-protected-configs",
     "commands/test_maintenance.py": "maint-notifications",
     "commands/test_fault.py": "enable-fault-command",
+    "commands/test_tokens.py": "token-user token-lifetime token-connection-lifetime",
     "modules/test_choice.py": "modules",
     "commands/test_personality.py": "redis-version valkey-version",
     "integration/test_program.py": "port bind unixsocket unixsocketperm daemonize supervised pidfile "

@@ -20,7 +20,7 @@ pytest_plugins = "pytester"
         (SentinelGroup, {"sentinel": 3}, TypeError, "Did you mean 'sentinels'?"),
         (Server, {"maxmemory": "1mb"}, TypeError, "pass config={'maxmemory': ...}"),
         (Server, {"password": "x"}, TypeError, "pass config={'requirepass': ...}"),
-        (Server, {"colour": "red"}, TypeError, "load_skip_errors"),
+        (Server, {"colour": "red"}, TypeError, "token_connection_lifetime"),
         (Server, {"hosted": "elasticcache"}, ValueError, "Did you mean 'elasticache'?"),
     ],
 )

@@ -249,6 +249,26 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             " Redis 8, otherwise none]",
         ),
         grouped_option(
+            "--token-user",
+            heading=Heading.EMULATION,
+            metavar="NAME",
+            multiple=True,
+            help="Let this user log in with tokens of AWS IAM or Microsoft Entra, from loopback only."
+            " Repeatable.",
+        ),
+        grouped_option(
+            "--token-lifetime",
+            heading=Heading.EMULATION,
+            metavar="SECONDS",
+            help="Let tokens expire after this time at the latest.",
+        ),
+        grouped_option(
+            "--token-connection-lifetime",
+            heading=Heading.EMULATION,
+            metavar="SECONDS",
+            help="Close a connection this long after its last login with a token, at the latest.",
+        ),
+        grouped_option(
             "--tls",
             heading=Heading.NETWORK,
             is_flag=True,

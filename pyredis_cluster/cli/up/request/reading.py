@@ -256,13 +256,16 @@ def print_option_notes(context: click.Context) -> None:
 
 
 def _directive_words(context: click.Context) -> list[str]:
-    """Return each `--DIRECTIVE VALUE`, also those for the version and modules. Raises click.UsageError."""
+    """Return each `--DIRECTIVE VALUE`, also those that are declared as options. Raises click.UsageError."""
     words = list(context.args)
     if (emulated := _read_version(context.params)) is not None:
         directive, number = emulated.directive
         words += [f"--{directive}", number]
-    if context.params["modules"]:
-        words += ["--modules", context.params["modules"]]
+    for name in ("modules", "token_lifetime", "token_connection_lifetime"):
+        if context.params[name]:
+            words += [f"--{name.replace('_', '-')}", context.params[name]]
+    if context.params["token_user"]:
+        words += ["--token-user", " ".join(context.params["token_user"])]
     return words
 
 
