@@ -174,7 +174,8 @@ async def test_a_token_user_keeps_its_rules_but_not_its_password():
         assert (await client.call("SET", "key", "value")).startswith(b"-NOPERM")
         server.run("ACL", "DELUSER", "app")
         await server.reset()
-        assert await server.client(username="app").set("key", "value")
+        async with server.client(username="app") as own_client:
+            assert await own_client.set("key", "value")
 
 
 def test_a_token_user_survives_the_loading_of_an_acl_file(tmp_path):
