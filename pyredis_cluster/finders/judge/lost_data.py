@@ -7,14 +7,12 @@ from difflib import SequenceMatcher
 from typing import Final, NamedTuple
 
 from pyredis_cluster.finders.command_sets import DELETES
+from pyredis_cluster.finders.judge.elements import list_elements, list_removed_elements
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.finders.record.runs import SentRequest
-from pyredis_cluster.finders.values import Value
 
 _READABLE_TYPES: Final = ("string", "list", "set", "zset", "hash")
-_MIN_VALUE_LENGTH: Final = 4
-"""Shorter values, such as flags, are ignored, because two of them may well be equal by chance."""
 _MIN_SUBSTRING_LENGTH: Final = 8
 """An element of at least this length is also recognized inside a longer one, such as an id in a message."""
 _MIN_SIMILARITY: Final = 0.7
@@ -73,8 +71,8 @@ class CrashAnalysis:
 
     def _lost_elements(self, key: bytes, old_state: KeyState, remover: SentRequest) -> Iterator[Loss]:
         """Yield a loss for each element that was removed from a key, but not yet stored elsewhere."""
-        elements_at_crash = {element for state in self._at_crash.values() for element in _all_elements(state)}
-        for element in sorted(_removed_elements(old_state, self._at_crash[key])):
+        elements_at_crash = {element for state in self._at_crash.values() for element in list_elements(state)}
+        for element in sorted(list_removed_elements(old_state, self._at_crash[key])):
             if _contains(elements_at_crash, element):
                 continue
             destinations = {name for name in self._after if self._would_add(name, element)}
@@ -89,7 +87,7 @@ class CrashAnalysis:
         final_state = self._after[key]
         if final_state is None:
             return False
-        added = _all_elements(final_state) - _all_elements(self._at_crash[key])
+        added = list_elements(final_state) - list_elements(self._at_crash[key])
         if _contains(added, element):
             return True
         if final_state.type == "hash":
@@ -102,34 +100,6 @@ def _has_unrecorded_elements(state: KeyState | None) -> bool:
     if state is None:
         return False
     return state.items is None or state.type not in _READABLE_TYPES
-
-
-def _all_elements(state: KeyState | None) -> set[bytes]:
-    """Return the members, fields and values of a key."""
-    return {part for item in _recorded_items(state).items() for part in item if isinstance(part, bytes)}
-
-
-def _removed_elements(old: KeyState, new: KeyState | None) -> set[bytes]:
-    """Return the members, fields and values that were removed. Overwritten values do not count."""
-    if old.type == "string":
-        if new is not None:
-            return set()
-        return {value for value in _all_elements(old) if len(value) >= _MIN_VALUE_LENGTH}
-    kept = _recorded_items(new)
-    removed = set()
-    for name, value in _recorded_items(old).items():
-        if isinstance(name, bytes) and name not in kept:
-            removed.add(name)
-            if isinstance(value, bytes) and len(value) >= _MIN_VALUE_LENGTH:
-                removed.add(value)
-    return removed - {b""}
-
-
-def _recorded_items(state: KeyState | None) -> dict[Value, Value]:
-    """Map a key's members or fields to their scores or values, as far as they are recorded."""
-    if state is None or state.items is None:
-        return {}
-    return dict(state.items)
 
 
 def _contains(elements: set[bytes], element: bytes) -> bool:

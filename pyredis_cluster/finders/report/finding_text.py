@@ -62,33 +62,29 @@ def format_heading(finding: SearchFinding) -> str:
 
 
 def format_one_line(finding: SearchFinding, style: TextOptions) -> str:
-    """Format a finding in one line: its heading, its first location, and the error if a test has failed."""
-    first_site, *other_sites = finding.sites
-    line = f"{format_heading(finding)}, at {first_site}"
-    if other_sites:
-        line += f" and {len(other_sites)} more"
-    headline = _failure_headline(finding)
+    """Format a finding in one line: its heading, one location, and how a test has failed there, if it has."""
+    runs_with_exception = _one_run_per_exception_class(finding)
+    runs_with_text = [matched for matched in finding.runs if matched.text]
+    shown = (runs_with_exception or runs_with_text or finding.runs)[0]
+    line = f"{format_heading(finding)}, at {shown.site}"
+    if other_count := len(finding.sites) - 1:
+        line += f" and {other_count} more"
+    headline = _failure_headline(shown)
     if not headline:
         return line
+    if len(runs_with_exception) > 1:
+        headline += f" (and {counted(len(runs_with_exception) - 1, 'other error')})"
     if style.for_run:
         return f"{line}; failure: {headline}"
     return f"{line}; a test fails: {headline}"
 
 
-def _failure_headline(finding: SearchFinding) -> str:
-    """Summarize in one line how a finding's runs have failed. Return "" if they have all passed."""
-    if failed_runs := _one_run_per_exception_class(finding):
-        first, *others = failed_runs
-        headline = _truncate(first.exception, _HEADLINE_WIDTH)
-        if others:
-            headline += f" (and {counted(len(others), 'other error')})"
-        return headline
-    for matched in finding.runs:
-        if matched.text:
-            # An external command has no exception. Its text ends with its error, and its exit code or limit.
-            last_lines = matched.text.splitlines()[-2:]
-            return " ".join(_truncate(line.strip(), _HEADLINE_WIDTH) for line in last_lines)
-    return ""
+def _failure_headline(matched: MatchedRun) -> str:
+    """Summarize in one line how a run has failed. Return "" if it has passed."""
+    if matched.exception:
+        return _truncate(matched.exception, _HEADLINE_WIDTH)
+    # An external command has no exception. Its text ends with its error, and its exit code or limit.
+    return " ".join(_truncate(line.strip(), _HEADLINE_WIDTH) for line in matched.text.splitlines()[-2:])
 
 
 def format_in_full(finding: SearchFinding, style: TextOptions, replay: Replay) -> str:

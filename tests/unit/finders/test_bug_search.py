@@ -90,6 +90,29 @@ def test_a_finding_is_printed_with_its_line_example_and_replay_command_and_fails
     )
 
 
+TAKE_JOB = """
+def take(client):
+    return client.eval("return redis.call('rpoplpush', KEYS[1], KEYS[2])", 2, "jobs", "active")
+
+def test_take(retrying):
+    retrying.rpush("jobs", "job-1")
+    assert take(retrying) == b"job-1"
+"""
+
+
+def test_a_retry_that_strands_a_job_is_reported_apart_from_a_counter(search):
+    findings = search(PAY + TAKE_JOB)["findings"]
+    by_rule = {finding["rule"]: finding for finding in findings}
+    assert by_rule["harmful_retry"]["function"] == "take"
+    assert "stays in progress in active" in by_rule["harmful_retry"]["seen"][0]
+    assert "test_shop.py:16" in [run["site"] for run in by_rule["client_retry"]["runs"]]
+
+
+def test_a_comment_that_accepts_client_retry_also_accepts_harmful_retry(search):
+    commented = TAKE_JOB.replace('"active")', '"active")  # pyredis-cluster: ignore[client_retry]')
+    assert "harmful_retry" not in [finding["rule"] for finding in search(commented)["findings"]]
+
+
 @pytest.mark.parametrize(
     ("client", "work", "outcomes"),
     [

@@ -92,8 +92,8 @@ def test_a_warning_shows_its_exception_and_explains_why_it_fails_the_run(search)
     app = 'def work(r):\n    with r.lock("a", timeout=9, blocking=False): r.incr("b")'
     result = search("def test_it(retrying): app.work(retrying)", app=app)["result"]
     lines = [
-        "warning client_retry: *",
-        "*LockNotOwnedError: * (app.py:4)",
+        "warning harmful_retry: * at app.py:4, in work",
+        "*LockNotOwnedError: *",
         "Warnings fail * --redis-fault-kinds.*",
     ]
     result.stdout.fnmatch_lines(lines)

@@ -67,13 +67,13 @@ def test_a_baseline_is_advised_if_comments_in_the_project_cannot_cover_the_whole
     assert "  accept:  Use --redis-baseline FILE with --redis-baseline-update." in str(report)
 
 
-def test_a_grouped_warning_shows_a_test_failure_even_if_the_first_run_in_the_group_passed():
+def test_a_grouped_warning_shows_a_test_failure_together_with_its_own_site():
     report = report_of(
         warning("client_retry"),
         warning("client_retry", site="app.py:4", exception="KeyError: 'a'"),
         warning("client_retry", site="app.py:5", exception="LockError: not owned"),
     )
-    line = f"{RETRY}, at app.py:3 and 2 more; a test fails: KeyError: 'a' (and 1 other error)"
+    line = f"{RETRY}, at app.py:4 and 2 more; a test fails: KeyError: 'a' (and 1 other error)"
     assert line in str(report).splitlines()
 
 

@@ -8,6 +8,7 @@ from itertools import pairwise
 
 from pyredis_cluster.finders.command_sets import EVALSHAS, PUBLISHES, SCANS, SCRIPT_LOADING
 from pyredis_cluster.finders.faults import Fault, Trait
+from pyredis_cluster.finders.judge import retries
 from pyredis_cluster.finders.judge.comparison import iter_leaves
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level, Match, rule
@@ -80,6 +81,58 @@ def _is_failed_reload(requests: Sequence[SentRequest], error: Failure | None) ->
 
 @rule(
     Level.WARNING,
+    "the client's own retry does damage",
+    advice="Turn off the client's retries for this request, or make it safe to repeat.",
+    formerly=("client_retry", "stuck_lock"),
+    alias="client_retry",
+)
+def harmful_retry(evidence: Evidence) -> Match | None:
+    """A reply is lost, the client library sends the write again, and the application misses the first result.
+
+    So an element is lost, a task stays in progress, a lock shuts out its own owner, the call raises an
+    exception, or it skips a write. Each line of code gets its own finding.
+    """
+    for retry in retries.find_repeated_writes(evidence):
+        if match := _describe_damage(evidence, retry):
+            return match._replace(cause=evidence.faulted_request.caller.source)
+    return None
+
+
+def _describe_damage(evidence: Evidence, retry: retries.Retry) -> Match | None:
+    if undelivered := retries.find_undelivered(retry):
+        if undelivered.holder is None:
+            return Match(
+                "an element of {} is lost: the first attempt has removed it, and only its reply had it",
+                (undelivered.source,),
+                advice="Keep each element in Redis until it is handled, as with LMOVE or a stream's consumer"
+                " group. With the client's retries off, the application at least learns of the loss.",
+            )
+        return Match(
+            "an element stays in progress in {}, but nobody works on it: only the first reply had it",
+            (undelivered.holder,),
+            advice="Hand out again what has been in progress for too long. If something does that already,"
+            " accept this warning.",
+        )
+    if retries.has_locked_itself_out(evidence, retry):
+        return Match(
+            "the retry has found the lock {} held by its own first attempt",
+            (retry.first.keys[0],),
+            advice="Store a unique token in the lock. If SET NX fails, read the lock: if it has your token,"
+            " you hold it.",
+        )
+    if error := retries.find_new_error(evidence):
+        return Match("the write has succeeded, but after its retry the call raises {}", (error,))
+    if skipped := retries.find_skipped_write(evidence, retry):
+        return Match(
+            "the retry has found nothing left to do, so the call skips {}",
+            (skipped,),
+            advice="Do both writes in one script, or turn off the client's retries for this request.",
+        )
+    return None
+
+
+@rule(
+    Level.WARNING,
     "the client's own retry repeats a write or changes its reply",
     advice="If a repeated write does harm, make the write idempotent, or turn off the client's retries"
     " for it.",
@@ -88,48 +141,19 @@ def _is_failed_reload(requests: Sequence[SentRequest], error: Failure | None) ->
     is_routine=True,
 )
 def client_retry(evidence: Evidence) -> Match | bool:
-    """A reply is lost, and the client library sends a write again that has already run."""
+    """A reply is lost, and the client library sends a write again that has already run.
+
+    If the search can name the damage, the finding is `harmful_retry`.
+    """
     is_first_write_kept = evidence.fault is not Fault.LOST_WRITE
     if is_first_write_kept and evidence.is_applied_twice(evidence.client_repeats):
         return Match("the request came again, and changed the data again")
-    if _has_locked_itself_out(evidence):
-        return Match("the request was retried, and found the lock held by its own first attempt")
     if evidence.failure is None:
         return False
     if evidence.run.injection.listeners:
         return False  # A message that a listener has missed is the more likely cause.
-    return any(sent.has_written or sent.command in PUBLISHES for sent in _resent_by_client(evidence))
-
-
-def _has_locked_itself_out(evidence: Evidence) -> bool:
-    """Return whether the client retried the request that took a lock, and never released the lock."""
-    faulted_request = evidence.faulted_request
-    if not (faulted_request.is_claim and faulted_request.has_written and evidence.client_repeats):
-        return False
-    (lock,) = faulted_request.keys
-    is_normally_released = evidence.normal_call.after.get(evidence.counterpart_key(lock)) is None
-    return is_normally_released and evidence.call.after.get(lock) is not None
-
-
-def _resent_by_client(evidence: Evidence) -> list[SentRequest]:
-    """Return the requests that the client sent on the broken connection, and again on another one.
-
-    With a pipeline, there may be several.
-    """
-    faulted_request = evidence.faulted_request
-    if evidence.operation is None:
-        return [faulted_request] if evidence.client_repeats else []
-    requests = evidence.operation.requests
-    resent_digests = {
-        sent.digest
-        for sent in requests
-        if sent.connection != faulted_request.connection and sent.number > faulted_request.number
-    }
-    return [
-        sent
-        for sent in requests
-        if sent.connection == faulted_request.connection and sent.digest in resent_digests
-    ]
+    resent = [retry.first for retry in retries.find_retries(evidence)]
+    return any(sent.has_written or sent.command in PUBLISHES for sent in resent)
 
 
 def _request_scan_without_duplicate(evidence: Evidence) -> FollowUp | None:

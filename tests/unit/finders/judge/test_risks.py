@@ -31,8 +31,6 @@ def retried(request, fault="lost_reply", **fields):
 
 
 class TestClientRetry:
-    LOCK = "SET lock 1 NX EX 60"
-
     @pytest.mark.parametrize("is_traced", [True, False])
     def test_a_client_retry_that_changes_the_data_a_second_time_is_a_warning(self, is_traced):
         assert retried("INCR a", is_traced=is_traced) == "warning client_retry"
@@ -41,16 +39,6 @@ class TestClientRetry:
     def test_a_client_retry_is_not_reported_if_the_first_write_was_lost_or_never_arrived(self):
         assert retried("INCR a", "lost_write") is None
         assert verdict(faulted("lost_request", "INCR a", "INCR a @lost; INCR a @retry")) is None
-
-    def test_a_retried_set_nx_that_fails_on_the_clients_own_lock_is_a_warning(self):
-        normal = f"{self.LOCK}; DEL lock"
-        twice = f"{self.LOCK}; {self.LOCK} @retry"
-        assert verdict(faulted("lost_reply", normal, twice)) == "warning client_retry"
-        assert verdict(faulted("lost_reply", normal, f"{twice}; DEL lock")) is None
-        assert verdict(faulted("lost_reply", normal, twice, data=self.LOCK)) is None
-        assert verdict(faulted("lost_reply", normal, self.LOCK)) is None
-        assert verdict(faulted("lost_reply", self.LOCK, twice)) is None
-        assert verdict(faulted("lost_reply", "SET a 1; DEL a", "SET a 1; SET a 1 @retry")) is None
 
     @pytest.mark.parametrize("is_traced", [True, False])
     def test_a_test_failure_after_the_client_resends_a_write_is_reported_as_client_retry(self, is_traced):
