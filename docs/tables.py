@@ -209,7 +209,8 @@ def configuration() -> str:
         _ABOUT_DIRECTIVES,
     ]
     for title, section in SECTIONS.items():
-        pages += [f"## {title}", _directives(each for each in section if each.name in theirs)]
+        if rows := [each for each in section if each.name in theirs]:
+            pages += [f"## {title}", _directives(rows)]
     pages += [
         "## Newer than 7.2",
         "These exist from the given [version](../tasks/choosing-a-version.md) on, with its defaults."

@@ -6,7 +6,7 @@ import contextlib
 import math
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack, get_args
+from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypedDict, Unpack, get_args
 
 from pyredis_cluster.diagnosis.wording import did_you_mean
 from pyredis_cluster.execution.faults.replies import (
@@ -175,7 +175,7 @@ class NodeFaults:
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        if not 0 < seconds < math.inf:
+        if not 0 < _check_number("seconds", seconds) < math.inf:
             raise ValueError(f"`seconds` must be a finite number above 0, not {seconds}")
         return self._begin_reply_fault(Action.DELAY, requests, delay_ms=1000 * seconds)
 
@@ -189,6 +189,8 @@ class NodeFaults:
         _check_option_names(requests, Requests.__annotations__)
         if action in (Action.MOVED, Action.ASK):
             _parse_address(argument)
+            if ":" not in argument:
+                raise ValueError(f"{argument!r} is not a host:port address")
         elif not isinstance(argument, str):
             raise TypeError(f"`message` must be a str, not {argument!r}")
         fault = ReplyFault(action, argument.encode(), key=_parse_key(requests.get("key")), delay_ms=delay_ms)
@@ -238,7 +240,7 @@ class NodeFaults:
         _check_wires(names)
         _check_probability(trouble.get("drop_probability", 1.0))
         for name in ("latency_ms", "jitter_ms", "bytes_per_s", "held_bytes"):
-            if not trouble.get(name, 0) >= 0:  # type: ignore[operator]
+            if not _check_number(name, trouble.get(name, 0)) >= 0:
                 raise ValueError(f"`{name}` must be at least 0, not {trouble.get(name)}")
         peers = _parse_peers(trouble.pop("peer", None))
         if not trouble.keys() - {"only"}:
@@ -259,9 +261,9 @@ class NodeFaults:
         keepalive and TCP_USER_TIMEOUT of clients fire. Elsewhere only the data is held back, and the server's
         log says so. Returns the number of the fault. Raises ValueError if there is no such client.
         """
-        if not seconds > 0:
+        if not _check_number("seconds", seconds) > 0:
             raise ValueError(f"`seconds` must be above 0, not {seconds}")
-        if client_id is not None and client_id < 1:
+        if client_id is not None and _check_number("client_id", client_id) < 1:
             raise ValueError(f"`client_id` must be the number that CLIENT ID returns, not {client_id}")
         duration_ms = 0 if math.isinf(seconds) else 1000 * seconds
         try:
@@ -286,7 +288,7 @@ class NodeFaults:
         Each write is delayed by `seconds`, or the latest `bytes` are held back until more data follows. With
         neither, all data is held back until `heal`. Returns the number of the fault.
         """
-        if seconds < 0 or bytes < 0:
+        if _check_number("seconds", seconds) < 0 or _check_number("bytes", bytes) < 0:
             raise ValueError(f"`seconds` and `bytes` must be at least 0, not {min(seconds, bytes)}")
         blocks_all_data = not (seconds or bytes)
         return self.wire(
@@ -453,20 +455,27 @@ def _check_wires(names: Iterable[str]) -> None:
         )
 
 
+def _check_number(name: str, value: object) -> float:
+    """Return the value of the option `name`. Raises TypeError if it is not a number."""
+    if not isinstance(value, SupportsFloat):
+        raise TypeError(f"`{name}` must be a number, not {value!r}")
+    return float(value)
+
+
 def _check_times(times: int | None) -> None:
     if times is not None:
         _check_count("times", times, 1)
 
 
 def _check_count(name: str, count: int, least: int) -> None:
-    if count < least:
+    if _check_number(name, count) < least:
         raise ValueError(f"`{name}` must be at least {least}, not {count}")
     if count != math.inf and count % 1:
         raise ValueError(f"`{name}` must be a whole number, not {count}")
 
 
 def _check_probability(probability: float) -> None:
-    if not 0 < probability <= 1:
+    if not 0 < _check_number("probability", probability) <= 1:
         raise ValueError(f"the probability must be above 0 and at most 1, not {probability}")
 
 

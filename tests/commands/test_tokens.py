@@ -151,6 +151,14 @@ async def test_an_iam_login_fails_in_a_transaction():
         assert await client.call("EXEC") == b"*1\r\n" + WRONGPASS
 
 
+async def test_a_refused_client_does_not_carry_on_as_the_default_user():
+    async with Server(token_user="app") as server, peer(server.port) as client:
+        assert await client.call("AUTH", "app", iam_token(age_s=HOUR_S)) == WRONGPASS
+        assert (await client.call("GET", "key")).startswith(b"-NOAUTH")
+        assert await client.call("AUTH", "app", iam_token()) == OK
+        assert await client.call("SET", "key", "value") == OK
+
+
 async def test_a_token_from_another_host_is_refused():
     async with Server(token_user="app") as server, peer(server.port) as client:
         await client.call("PING")

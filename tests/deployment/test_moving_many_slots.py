@@ -176,3 +176,15 @@ def dump(node, value):
     payload = node.run("DUMP", KEYS[0])
     node.run("DEL", KEYS[0])
     return payload
+
+
+def test_the_timeline_shows_each_meeting_of_a_new_node_once(redis_cluster):
+    known = len(redis_cluster.events)
+    redis_cluster.add_node()
+    kinds = [event.kind for event in redis_cluster.events[known:]]
+    assert (kinds.count("met"), kinds.count("forgot")) == (12, 0)
+
+
+def test_an_address_is_refused_as_the_target(redis_cluster):
+    with pytest.raises(ValueError, match="pass one of the nodes"):
+        redis_cluster.move_slots([7], to=redis_cluster.primaries[1].address)

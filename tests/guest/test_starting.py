@@ -30,6 +30,19 @@ def test_a_time_limit_during_the_first_set_up_fails_no_later_test(pytester):
     pytester.runpytest_subprocess().assert_outcomes(failed=1, passed=1)
 
 
+@pytest.mark.level(2)
+def test_asyncio_is_imported_before_a_time_limit_can_interrupt_that(pytester, monkeypatch):
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")  # Other plugins import it, too.
+    pytester.makepyfile(
+        """
+        import sys
+        def test_first(): assert "asyncio" in sys.modules
+        def test_later(redis_server): pass
+        """
+    )
+    pytester.runpytest_subprocess("-p", "pyredis_cluster.testing.plugin").assert_outcomes(passed=2)
+
+
 def test_eventlet_is_refused_with_a_way_out(monkeypatch):
     patcher = SimpleNamespace(is_monkey_patched={"thread"}.__contains__)
     monkeypatch.setitem(sys.modules, "eventlet.patcher", patcher)

@@ -93,8 +93,10 @@ def _make_fingerprint(state: ClusterState, *, with_slots: bool) -> tuple[object,
 def _capture_view(state: ClusterState) -> _View:
     """Copy the parts of a node's cluster state whose changes are reported."""
     me = state.myself
+    # A node in a handshake has a provisional id, and may turn out to be one that is known already.
+    peers = [node for node in state.nodes.values() if node is not me and not node.flags & wire.HANDSHAKE]
     return _View(
-        {node.node_id: _capture_peer(node) for node in state.nodes.values() if node is not me},
+        {node.node_id: _capture_peer(node) for node in peers},
         _format_address(me.primary) if me.primary is not None else "",
         bytes(me.slots),
         state.ok,

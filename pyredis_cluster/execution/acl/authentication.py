@@ -70,7 +70,10 @@ class Authentication:
     def _admits(self, session: Client, name: bytes, password: bytes) -> bool:
         tokens = self._tokens
         if tokens is not None and name in tokens.users:
-            return tokens.log_in(session, name, password)
+            is_accepted = tokens.log_in(session, name, password)
+            if not is_accepted and session.user is self.default_user and self.needs_no_password:
+                self._lock_out(session)
+            return is_accepted
         user = self._users.get(name)
         is_accepted = user is not None and user.accepts(password)
         if tokens is not None and is_accepted:
@@ -78,6 +81,12 @@ class Authentication:
         elif tokens is not None:
             tokens.note_refused_password(session, name, password)
         return is_accepted
+
+    def _lock_out(self, session: Client) -> None:
+        """Treat a client as if `default` were off, so that it cannot ignore the refusal of its token."""
+        session.user = User(DEFAULT_USER, self._users.catalog)
+        session.is_authenticated = False
+        self._users.update(session)
 
     def _password_changed(self) -> None:
         self.default_user.set_only_password(self._config.data("requirepass"))

@@ -119,7 +119,7 @@ class Users:
 
         If the client must log in first, the size of its requests is limited.
         """
-        blocked = not session.is_authenticated and not self.default.is_anonymous
+        blocked = not session.is_authenticated and not session.user.is_anonymous
         session.set_gate(GATE_UNAUTHENTICATED, blocked)
         session.set_gate(GATE_RESTRICTED, not session.user.allows_everything)
         session.on_authentication(not blocked)

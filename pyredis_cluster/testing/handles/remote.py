@@ -225,8 +225,11 @@ class RemoteServerGroup(Generic[_NodeT]):
         return self._handles[node]
 
     def _unwrap(self, handle: RemoteNode) -> Any:
-        """Return the node behind a handle."""
-        return next(node for node, node_handle in self._handles.items() if node_handle is handle)
+        """Return the node behind a handle. Raises ValueError if it is not a handle of these servers."""
+        for node, node_handle in self._handles.items():
+            if node_handle is handle:
+                return node
+        raise ValueError(f"pass one of the nodes of these servers, not {handle!r}")
 
     @property
     def behind(self) -> tuple[ServerGroup[Any], LoopThread]:
