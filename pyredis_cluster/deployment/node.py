@@ -463,6 +463,11 @@ async def start_node(node: LocalNode, overrides: Overrides, changes: NodeChanges
         raise
 
 
+async def start_unchecked(node: LocalNode) -> None:
+    """Start a node with its former settings, without checking whether its addresses are free."""
+    await node._start_server()
+
+
 def begin_common_start(node: LocalNode, overrides: Overrides) -> None:
     """Prepare a node for the start of all nodes, in which no full sync needs to wait for more replicas."""
     node._set_overrides(overrides)

@@ -17,10 +17,7 @@ from functools import partial
 from typing import Final
 
 from pyredis_cluster.server.net.inheritance import not_inherited
-from pyredis_cluster.server.net.sockets import Listener, tcp_socket
-
-SocketName = tuple[str, int]
-"""An address as the directive `bind` has it, and a port."""
+from pyredis_cluster.server.net.sockets import Listener, SocketName, tcp_socket
 
 _RESET_AT_CLOSE: Final = struct.pack("ii", 1, 0)
 
@@ -92,8 +89,8 @@ class SharedPorts:
 class _BorrowedSocket(Listener):
     on_close: Callable[[], None]
 
-    def close(self) -> None:
-        """Close only this copy. `Listener.close` would shut the socket down for its owner, too."""
+    def _release(self) -> None:
+        """Close only this copy. `Listener` would shut the socket down for its owner, too."""
         if self.fileno() >= 0:
             os.close(self.detach())
             self.on_close()
@@ -111,6 +108,7 @@ def open_or_borrow(
     if name not in descriptors:
         return tcp_socket(address, port, backlog)
     borrowed = _BorrowedSocket(fileno=os.dup(descriptors[name]))
+    borrowed.name = name
     borrowed.on_close = partial(note_loan, name, False)
     borrowed.listen(backlog)
     note_loan(name, True)

@@ -14,7 +14,7 @@ from typing import Final, Generic, NamedTuple, TypeVar
 from pyredis_cluster.finders.judge.unrepeatable import explain_unrepeatable
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME
-from pyredis_cluster.finders.points import DIFFERING, RAISE_BUDGET, NotReachedError, Obstacle, Point
+from pyredis_cluster.finders.points import DIFFERING, MISTIMED, RAISE_BUDGET, NotReachedError, Obstacle, Point
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Call, Run
 from pyredis_cluster.finders.report.results import PointCounts, ReportedRun
@@ -192,7 +192,7 @@ class Engine(ABC, Generic[_Reported]):
             return
         self.tally.tried += 1
         obstacle = run.injection.obstacle
-        if obstacle is OUT_OF_SHARE or obstacle is OUT_OF_TIME:
+        if obstacle in (OUT_OF_SHARE, OUT_OF_TIME, MISTIMED):
             self.tally.skip(step.subjects, step.point.fault.kind, obstacle)
         else:
             self.tally.checked.update((subject, step.point.fault.kind) for subject in step.subjects)

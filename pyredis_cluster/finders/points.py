@@ -113,6 +113,10 @@ RAISE_RUN_LIMIT: Final = "Set a higher fault timeout."
 
 WAITS_FOR_REPLICA: Final = Obstacle("the client waits for the replica, which rules out this fault")
 DIFFERING: Final = Obstacle("the requests differ from run to run", "Make the test deterministic.")
+MISTIMED: Final = Obstacle(
+    "a delay changed what the client saw of the fault",
+    "Search on a less busy machine, or give the client longer timeouts.",
+)
 
 
 class NotReachedError(Exception):

@@ -18,6 +18,7 @@ from pyredis_cluster.finders.judge.derived import derive_evidence
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules import find_follow_up, judge
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level
+from pyredis_cluster.finders.judge.timing import mark_if_mistimed
 from pyredis_cluster.finders.judge.unrepeatable import explain_unrepeatable
 from pyredis_cluster.finders.plan.calls import (
     crash_steps,
@@ -38,7 +39,7 @@ from pyredis_cluster.finders.plan.pairs import find_unpairable_calls, pair_step,
 from pyredis_cluster.finders.plan.race_sites import function_or_shape
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wait_key
-from pyredis_cluster.finders.points import RAISE_BUDGET, Obstacle, Point
+from pyredis_cluster.finders.points import MISTIMED, RAISE_BUDGET, Obstacle, Point
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.matched_runs import MatchedRunBuilder
 from pyredis_cluster.finders.report.results import MatchedRun, Results
@@ -257,11 +258,14 @@ class Search(Engine[MatchedRun]):
         """Run the test with the step's fault, or derive the result from its normal run if that is enough.
 
         A run is discarded if it failed only because the test tried to control a node that the fault had
-        killed.
+        killed. A run in which a delay has changed the fault gets a second try, unless it has hung.
         """
         if not step.needs_run:
             return derive_evidence(step.point, self._normal_run_of[step.test]).run
-        run = await super().run(step, execute)
+        run = mark_if_mistimed(await super().run(step, execute))
+        has_hung = run.failure is not None and run.failure.is_timeout
+        if run.injection.obstacle is MISTIMED and not has_hung:
+            run = mark_if_mistimed(await super().run(step, execute))
         has_used_dead_node = run.failure is not None and run.failure.module == node_errors.__name__
         if has_used_dead_node and step.point.fault.has(Trait.OF_NODES):
             return Run(injection=Injection(step.point, obstacle=_NODE_IS_DOWN))
@@ -431,10 +435,10 @@ def _is_conclusive(evidence: Evidence) -> bool:
 
     That is so if the connection error reached the test, or if the client coped with the fault without
     repeating a write. A run is never conclusive if its calls are unknown, or if the fault met a subscribed or
-    blocked client.
+    blocked client, or was mistimed.
     """
     run = evidence.run
-    if not evidence.knows_calls or run.injection.listeners:
+    if not evidence.knows_calls or run.injection.listeners or run.injection.obstacle is MISTIMED:
         return False
     if run.connection_failures:
         return has_error_reached_test(evidence)

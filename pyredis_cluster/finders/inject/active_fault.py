@@ -11,7 +11,9 @@ from typing import TYPE_CHECKING, NamedTuple
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.finders.callers import is_application
 from pyredis_cluster.finders.faults import Trait, When
-from pyredis_cluster.finders.inject.connections import cork, withhold_replies
+from pyredis_cluster.finders.inject.connections import CORK_S, cork, withhold_replies
+from pyredis_cluster.finders.inject.delay_timer import DelayTimer
+from pyredis_cluster.finders.inject.restart import keep_ports_open
 from pyredis_cluster.finders.inject.waiters import find_waiters
 from pyredis_cluster.finders.points import NotReachedError, Obstacle, Point
 from pyredis_cluster.interpreter import real_time
@@ -39,7 +41,7 @@ class ActiveFault:
     """A fault that is being injected, with the steps that several kinds of faults have in common.
 
     `incoming` is the request that gets the fault. At first, `traffic` keeps the requests of all clients
-    waiting. This object also tracks how long the fault lasts.
+    waiting. This object also tracks how long the fault lasts, and stops `delay` during intended waits.
     """
 
     def __init__(
@@ -50,6 +52,7 @@ class ActiveFault:
         traffic: Traffic,
         listeners: Listeners,
         settings: FaultSettings,
+        delay: DelayTimer,
     ) -> None:
         self.incoming = incoming
         self.session = incoming.session
@@ -72,12 +75,17 @@ class ActiveFault:
         """Whether the request that `wake_at` waits for has arrived."""
         self.was_only_slow = False
         """Whether the client waited for a late reply and got it, without giving up."""
+        self.planned_s = 0.0
+        """The real time spent in `keep_active`, up to its limits."""
+        self.has_reply_come_alone = False
+        """Whether the client got its reply well before a fault that was to come with it; see `cork`."""
         self.events: list[Event] = []
         """The timeline up to the end of the test, if the fault lasted that long.
 
         It is saved here to leave out the later events, which only undo the fault.
         """
         self._loop = asyncio.get_running_loop()
+        self._delay = delay
         self._deadline_s: float | None = None
         """The monotonic time at which the current `keep_active` ends, if it has a limit."""
         self._skipped_s: dict[object, float] = {}
@@ -97,11 +105,17 @@ class ActiveFault:
         try:
             if point.when is not When.BEFORE:
                 await self._reply_before_fault()
+                if self.when is When.AFTER and not point.fault.has(Trait.SILENT):
+                    # This runs when `cause` has killed the node, and the connection closes.
+                    self._loop.call_soon(self._check_cork, real_time.monotonic())
             elif point.fault.has(Trait.OF_NODES):
                 await self.shard.catch_up()
             await cause(self)
         finally:
             self.shard.deployment.on_end.remove(self.end)
+
+    def _check_cork(self, corked_at_s: float) -> None:
+        self.has_reply_come_alone = real_time.monotonic() - corked_at_s >= CORK_S
 
     def wake_at(self, is_awaited: Callable[[Session, IncomingRequest | None], bool]) -> None:
         """Make `keep_active` return at the first request for which `is_awaited` is true."""
@@ -162,7 +176,13 @@ class ActiveFault:
                 self._wake_up.set()
         self.traffic.suspended_client = self.session if keeps_client_waiting else None
         self.traffic.resume()
+        self._delay.stop()
+        began_s = real_time.monotonic()
         await self._wait_until_woken(limit_s)
+        waited_s = real_time.monotonic() - began_s
+        self.planned_s += min(waited_s, limit_s)
+        self._delay.add(max(waited_s - limit_s, 0))  # The timer is late if the process has stood still.
+        self._delay.start()
         if not self.is_over:
             self._wake_up.clear()  # The fault may call `keep_active` again.
         elif not self.events:
@@ -203,7 +223,9 @@ class ActiveFault:
 
     async def _wait_for_reply(self) -> None:
         """Wait until the request is no longer blocked. Raises MissingError if the test ends first."""
+        self._delay.stop()  # The client would wait without the fault, too.
         await until(lambda: self.session.blocked is None or self.is_over, math.inf, "")
+        self._delay.start()
         if self.session.blocked is not None:
             raise MissingError("the request was still waiting when the test ended")
 
@@ -236,6 +258,10 @@ class ActiveFault:
             self.listeners.add(find_waiters(sessions))
 
     async def kill_primary(self) -> None:
-        """Kill the node that has received the request, and wait for the failover if it has replicas."""
+        """Kill the node that has received the request, and wait for the failover.
+
+        Connections to an endpoint wait for the new primary.
+        """
         self.track_listeners([self.shard.node])
-        await self.shard.replace_primary(self.shard.node.kill)
+        with keep_ports_open(self.shard.node, only_endpoint=True):
+            await self.shard.replace_primary(self.shard.node.kill)

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
 
 _BACKLOG: Final = 128
+CORK_S: Final = 0.2
+"""Linux sends corked output after this time."""
 
 
 @contextlib.contextmanager

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.finders.inject.active_fault import ActiveFault, FaultSettings
+from pyredis_cluster.finders.inject.delay_timer import DelayTimer
 from pyredis_cluster.finders.points import NotReachedError, Obstacle, Point
-from pyredis_cluster.finders.record.runs import Injection, SentRequest
+from pyredis_cluster.finders.record.runs import Injection, SentRequest, Timing
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.server.errors import MissingError, StartError, StateError
@@ -70,6 +71,8 @@ class FaultDriver:
         self.loop: asyncio.AbstractEventLoop | None = None
         self._task: asyncio.Task[None] | None = None
         self._delayed_request: PendingRequest | None = None
+        self._delay = DelayTimer()
+        self._final_timing: Timing | None = None
 
     def update_injection(self, **fields: Any) -> None:
         """Update the record of the fault's outcome, `injection`, with these field values."""
@@ -86,12 +89,14 @@ class FaultDriver:
             traffic=self._traffic,
             listeners=self._listeners,
             settings=self._settings,
+            delay=self._delay,
         )
         self.delay_requests_during(request, self.active.run(point, cause))
 
     def delay_requests_during(self, request: PendingRequest, work: Coroutine[Any, Any, None]) -> None:
         """Make this request and all others wait, while the coroutine `work` changes the servers in a task."""
         self._delayed_request = request
+        self._delay.start()
         self._traffic.stop()
         self._traffic.hold(request.incoming.session, request.incoming.argv)
         self.loop = asyncio.get_running_loop()
@@ -129,6 +134,7 @@ class FaultDriver:
             with self._own_errors.record():
                 raise
         finally:
+            self._delay.stop()
             self._traffic.suspended_client = None
             self._traffic.resume()
 
@@ -139,7 +145,18 @@ class FaultDriver:
         if only_temporary:
             self.loop.call_soon_threadsafe(self.active.end_if_temporary)
         else:
+            self._freeze_timing()
             self.loop.call_soon_threadsafe(self.active.end)
+
+    def _freeze_timing(self) -> Timing:
+        """Return the fault's timing at the end of the test. Later delays have no effect on its result."""
+        if self._final_timing is None:
+            delay_s = self._delay.read_s()
+            if self.active is None:
+                self._final_timing = Timing(delay_s)
+            else:
+                self._final_timing = Timing(delay_s, self.active.planned_s, self.active.has_reply_come_alone)
+        return self._final_timing
 
     def backoff_pauses(self, seconds: float) -> Iterator[float]:
         """Yield the durations that a client should really sleep, in place of a retry pause of `seconds`.
@@ -173,7 +190,9 @@ class FaultDriver:
 
     def record(self) -> Injection:
         """Return the fault's outcome, with the timeline and whether disconnected clients have reconnected."""
-        injection = self.injection._replace(events=self._events(), listeners=self._listeners.record())
+        injection = self.injection._replace(
+            events=self._events(), listeners=self._listeners.record(), timing=self._freeze_timing()
+        )
         if self.active is None:
             return injection
         return injection._replace(when=self.active.when, was_only_slow=self.active.was_only_slow)

@@ -19,7 +19,7 @@ from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.connections import kill_silently, withhold_replies
 from pyredis_cluster.finders.inject.fault_kind import AsyncFaultKind, FaultKind
 from pyredis_cluster.finders.inject.reordering import can_reorder, reorder_replies
-from pyredis_cluster.finders.inject.restart import Restart
+from pyredis_cluster.finders.inject.restart import Restart, restart_at_once, restart_from_files
 from pyredis_cluster.finders.inject.waiters import find_waiters
 from pyredis_cluster.finders.points import WAITS_FOR_REPLICA, NotReachedError, Obstacle, RequestPosition
 
@@ -176,8 +176,13 @@ class Kill(AsyncFaultKind):
         return shard.is_replaced_on_death() or shard.is_standalone_with_aof()
 
     async def cause(self, active: ActiveFault) -> None:
-        await active.kill_primary()
-        await active.shard.restart_node()
+        if active.shard.is_standalone_with_aof():
+            active.track_listeners([active.shard.node])
+            await restart_from_files(active.shard.node)
+            await active.shard.wait_until_healthy()
+        else:
+            await active.kill_primary()
+            await active.shard.restart_node()
 
 
 @declare(Fault.DEAD)
@@ -295,7 +300,7 @@ class ServerRestart(AsyncFaultKind):
 
     async def cause(self, active: ActiveFault) -> None:
         active.track_listeners([active.shard.node])
-        await Restart(active.shard.node).recover()
+        await restart_at_once(active.shard)
         await active.shard.wait_until_healthy()
 
 

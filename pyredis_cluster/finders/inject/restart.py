@@ -2,7 +2,51 @@
 
 from __future__ import annotations
 
-from pyredis_cluster.deployment.node import LocalNode, kill_keeping_data, run_internal
+import asyncio
+import contextlib
+from collections.abc import Iterator
+
+from pyredis_cluster.deployment.node import LocalNode, kill_keeping_data, run_internal, start_unchecked
+from pyredis_cluster.finders.inject.shard import Shard
+
+
+@contextlib.contextmanager
+def keep_ports_open(node: LocalNode, *, only_endpoint: bool = False) -> Iterator[None]:
+    """Make new connections to a node wait during the block, which must kill it and start its successor.
+
+    Otherwise, the machine's speed would decide whether a client that reconnects at once is refused, gets
+    LOADING, or is served.
+    """
+    network = node.server.network
+    listeners = node.server.listeners.sockets
+    if only_endpoint:
+        listeners = [each for each in listeners if each.port and each.port == node.endpoint_port]
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(network.kept_sockets.keep(listeners))
+        for port in {each.port for each in listeners}:
+            stack.enter_context(network.holding(port))
+        yield
+
+
+async def restart_at_once(shard: Shard) -> None:
+    """Restart the shard's node as `Restart` does, while new connections wait.
+
+    Raises StartError, and MissingError if the test stops the servers meanwhile.
+    """
+    node = shard.node
+    with keep_ports_open(node):
+        restart = Restart(node)
+        await asyncio.sleep(0)  # Let the old connections close before the start, which may take long.
+        shard.require_running()
+        await start_unchecked(node)  # A check would mistake the open ports for those of another program.
+        restart.restore_settings()
+
+
+async def restart_from_files(node: LocalNode) -> None:
+    """Kill a node, and start it with the files on its disk, while new connections wait. Raises StartError."""
+    with keep_ports_open(node):
+        node.kill()
+        await start_unchecked(node)
 
 
 class Restart:
@@ -26,6 +70,10 @@ class Restart:
         if self._node.is_up:
             return
         await self._node.start()
+        self.restore_settings()
+
+    def restore_settings(self) -> None:
+        """Give the started node its earlier settings, users and role."""
         old = self._old_server
         new = self._node.server
         if old.config.is_sentinel:

@@ -10,6 +10,7 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Final
 
+from pyredis_cluster.finders.inject.delay_timer import DelayTimer
 from pyredis_cluster.interpreter import real_time
 from pyredis_cluster.server.faults.network import faulty_connection_of
 
@@ -35,23 +36,19 @@ class Traffic:
         self._resumed: asyncio.Event | None = None
         """The event that `resume` will set; None while requests are running normally."""
         self._waiting_clients: list[Session] = []
-        self._stopped_at_s: float | None = None
-        self._earlier_stops_s = 0.0
+        self._stops = DelayTimer()
         self.suspended_client: Session | None = None
         """A client whose requests keep waiting even after `resume`."""
 
     def stopped_s(self) -> float:
         """Return the total seconds for which traffic was stopped. Any thread may call this."""
-        stopped_at_s = self._stopped_at_s
-        if stopped_at_s is None:
-            return self._earlier_stops_s
-        return self._earlier_stops_s + real_time.monotonic() - stopped_at_s
+        return self._stops.read_s()
 
     def stop(self) -> None:
         """Make all further requests wait until `resume` is called."""
         if self._resumed is None:
             self._resumed = asyncio.Event()
-            self._stopped_at_s = real_time.monotonic()
+            self._stops.start()
         self._on_stop(self._resumed)
 
     @contextlib.contextmanager
@@ -114,8 +111,7 @@ class Traffic:
         resumed = self._resumed
         self._resumed = None
         if resumed is not None:
-            self._earlier_stops_s = self.stopped_s()
-            self._stopped_at_s = None
+            self._stops.stop()
             resumed.set()
         for session in self._waiting_clients.copy():
             if session is not self.suspended_client:

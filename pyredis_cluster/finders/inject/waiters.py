@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.execution.declarations.command import BLOCKING
 from pyredis_cluster.finders.command_sets import PUBLISHES
+from pyredis_cluster.finders.inject.load_timeout import LoadAwareTimeout
 from pyredis_cluster.finders.record.runs import Listener
 from pyredis_cluster.interpreter import real_time
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.finders.record.incoming import IncomingRequest
 
 _RESUBSCRIBE_GRACE_S: Final = 0.4
-"""How long a renewed subscription must last before we trust that it will stay.
+"""How long a renewed subscription must last before we trust that it will stay, on an idle machine.
 
 redis-py subscribes again before it raises the connection error, and the application may then close the
 connection.
@@ -36,8 +36,9 @@ class Waiter:
     missing: set[bytes]
     _subscribers: dict[bytes, Session] = field(default_factory=dict)
     """For each channel that was subscribed to again, the connection that did so last."""
-    _grace_ends_s: float = -math.inf
-    """The monotonic time from which the newest of those subscriptions is trusted to stay."""
+    _resubscribed_at_s: float | None = None
+    """The monotonic time of the newest of those subscriptions."""
+    _grace: LoadAwareTimeout = field(default_factory=LoadAwareTimeout)
     _has_missed_last_message: bool = False
 
     def record(self) -> Listener:
@@ -63,7 +64,10 @@ class Waiter:
         """
         if self.missing or incoming.entry.command.name not in PUBLISHES:
             return False
-        return real_time.monotonic() < self._grace_ends_s
+        if self._resubscribed_at_s is None:
+            return False
+        elapsed_s = real_time.monotonic() - self._resubscribed_at_s
+        return not self._grace.is_exceeded(elapsed_s, _RESUBSCRIBE_GRACE_S)
 
     def would_miss(self, incoming: IncomingRequest) -> bool:
         """Return whether this request publishes or writes something that the absent client may miss."""
@@ -85,7 +89,7 @@ class Waiter:
         for channel in incoming.channels:
             if channel in self.missing or channel in self._subscribers:
                 self._subscribers[channel] = incoming.session
-                self._grace_ends_s = real_time.monotonic() + _RESUBSCRIBE_GRACE_S
+                self._resubscribed_at_s = real_time.monotonic()
         if incoming.entry.command.flags & BLOCKING:
             self.missing.difference_update(incoming.keys)
         else:

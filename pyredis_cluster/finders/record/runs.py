@@ -254,6 +254,17 @@ class Listener(NamedTuple):
         return self.request[0].lower().decode(errors="replace") in SUBSCRIBES
 
 
+class Timing(NamedTuple):
+    """The real time that a fault has taken before the end of its test."""
+
+    delay_s: float = 0.0
+    """The time for changing the servers, as in a failover. On an infinitely fast machine, it would be 0."""
+    planned_s: float = 0.0
+    """The time for which the fault was left in place on purpose, as in an outage."""
+    has_reply_come_alone: bool = False
+    """Whether the client had time for another request before a fault that was to come with its reply."""
+
+
 class Injection(NamedTuple):
     """The record of how the fault at `point` was injected.
 
@@ -272,6 +283,7 @@ class Injection(NamedTuple):
     """The keys that expired while the fault lasted."""
     was_only_slow: bool = False
     """Whether the client has simply waited for a delayed reply, without giving up on it."""
+    timing: Timing = Timing()
 
 
 class SecondCall(NamedTuple):

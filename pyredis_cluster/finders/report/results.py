@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 from typing import Any, Final, NamedTuple
 
-from pyredis_cluster.finders.points import Obstacle
+from pyredis_cluster.finders.points import MISTIMED, Obstacle
 
 _INTERRUPTED: Final = "after the interruption"
 
@@ -84,6 +84,11 @@ class MissedFault(NamedTuple):
     reason: str
     advice: str
 
+    @property
+    def is_mistimed(self) -> bool:
+        """Whether the fault was injected, but did not reach the client as intended."""
+        return self.reason == MISTIMED.reason
+
 
 @dataclass
 class PointCounts:
@@ -115,9 +120,16 @@ class PointCounts:
 
     @property
     def unchecked(self) -> list[MissedFault]:
-        """The faults that were skipped in a function, and that no other run has tried there either."""
+        """The faults that were skipped in a function, and that no other run has tried there either.
+
+        A mistimed fault is always listed, because a faster machine might have found a bug with it.
+        """
         skipped = [MissedFault(*fields) for fields in self.skipped]
-        return sorted(missed for missed in skipped if (missed.function, missed.kind) not in self.checked)
+        return sorted(
+            missed
+            for missed in skipped
+            if missed.is_mistimed or (missed.function, missed.kind) not in self.checked
+        )
 
 
 @dataclass

@@ -12,7 +12,8 @@ from pyredis_cluster.finders.report.unchecked import checked_functions, function
 class Topic(NamedTuple):
     """Kinds of faults that the report counts together.
 
-    A function is checked if any of them was tried in it, but only partly if one of `main_kinds` was skipped.
+    A function is checked if any of them was tried in it, but only partly if one of `main_kinds` was skipped,
+    or if a fault was mistimed.
     """
 
     name: str
@@ -57,8 +58,9 @@ class TopicCoverage(NamedTuple):
         # A search that has stopped early does not record what it had left to try.
         if not (results.is_interrupted or results.errors):
             missed &= split_pairs(fault.function for fault in skipped)
-        lack_main_kind = split_pairs(fault.function for fault in skipped if fault.kind in topic.main_kinds)
-        return cls(checked, missed, names - checked - missed, partly_checked=checked & lack_main_kind)
+        gaps = [fault for fault in skipped if fault.kind in topic.main_kinds or fault.is_mistimed]
+        with_gap = split_pairs(fault.function for fault in gaps)
+        return cls(checked, missed, names - checked - missed, partly_checked=checked & with_gap)
 
 
 def counted_names(results: Results, topic: Topic) -> set[str]:

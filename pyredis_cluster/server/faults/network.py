@@ -97,6 +97,7 @@ class FaultyNetwork(Network, OutputDelays):
         # The constructor of the base class is not called, since `shared` has all that it would create.
         self.loop = shared.loop
         self.has_local_replicas = shared.has_local_replicas
+        self.kept_sockets = shared.kept_sockets
         self._shared = shared
         self._random = random
         self._wire = wire

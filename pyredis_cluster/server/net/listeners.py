@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.server.net.sockets import unix_socket
+from pyredis_cluster.server.net.sockets import Listener, unix_socket
 from pyredis_cluster.socket_errors import reason_of
 
 if TYPE_CHECKING:
@@ -68,6 +68,11 @@ class Listeners:
     def kinds(self) -> list[str]:
         """The kinds of open sockets, `tcp`, `unix` and `tls`, in the order in which Redis lists them."""
         return [kind for kind, sockets in self._open.items() if sockets]
+
+    @property
+    def sockets(self) -> list[Listener]:
+        """The open sockets, including those of the endpoint. There are none in a simulated network."""
+        return [each.listener for each in self._all() if isinstance(each.listener, Listener)]
 
     def open(self) -> None:
         """Open all configured sockets. Raises `ListenError`."""
@@ -139,14 +144,15 @@ class Listeners:
         return [each for sockets in (*self._open.values(), self._endpoint) for each in sockets]
 
     def close(self) -> None:
-        """Close all listening sockets, and remove the file of the Unix socket."""
+        """Close all listening sockets, and remove the file of the Unix socket, unless that is kept."""
+        keeps_file = any(each.is_kept for each in self.sockets if each.name == (self.unix_path, 0))
         for kind in self._open:
             self._close(kind)
         self._close_endpoint()
-        if self.unix_path:
+        if self.unix_path and not keeps_file:
             with contextlib.suppress(OSError):
                 os.unlink(self._config.locate(self.unix_path))
-            self.unix_path = ""
+        self.unix_path = ""
 
     def _close(self, kind: str) -> None:
         for each in self._open[kind]:
@@ -173,7 +179,7 @@ class Listeners:
 
     def _open_unix(self, path: str) -> None:
         try:
-            listener = unix_socket(
+            listener = self._network.kept_sockets.take((path, 0)) or unix_socket(
                 path, self._config.integer("unixsocketperm"), self._config.integer("tcp-backlog")
             )
         except OSError as error:

@@ -16,6 +16,7 @@ from pyredis_cluster.interpreter.threads import start_thread
 from pyredis_cluster.server.net.accepting import Accepting as Accepting
 from pyredis_cluster.server.net.accepting import Serve, accept_with
 from pyredis_cluster.server.net.inheritance import not_inherited
+from pyredis_cluster.server.net.kept_sockets import KeptSockets
 from pyredis_cluster.server.net.local_links import LocalAccepting, LocalLinks
 from pyredis_cluster.server.net.proactor import adapted
 from pyredis_cluster.server.net.refusals import Refusals
@@ -66,6 +67,7 @@ class Network:
         self.loop = loop
         self.open_socket: Callable[[str, int, int], socket.socket] = tcp_socket
         """Returns a listening socket for an address, a port and a backlog."""
+        self.kept_sockets = KeptSockets()
         self.refusals = Refusals(monotonic)
         self._links = LocalLinks(loop)
         self._held: dict[int, dict[socket.socket, Serve]] = {}
@@ -146,7 +148,8 @@ class Network:
         With `local`, servers of this event loop connect to it without sockets. Raises OSError, whose
         `filename` is the name of the system call that failed.
         """
-        accepting = self.accept(self.open_socket(address, port, backlog), factory, failed)
+        listener = self.kept_sockets.take((address, port)) or self.open_socket(address, port, backlog)
+        accepting = self.accept(listener, factory, failed)
         return _AcceptingBoth(accepting, self._links.offer(address, port, factory)) if local else accepting
 
     async def connect(

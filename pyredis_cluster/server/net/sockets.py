@@ -13,12 +13,23 @@ from typing import Any
 from pyredis_cluster.server.net.originals import Socket
 from pyredis_cluster.socket_errors import reason_of
 
+SocketName = tuple[str, int]
+"""An address as the directive `bind` has it, and a port. For a Unix socket, its path and 0."""
+
 
 class Listener(Socket):
     """A socket whose `accept` is faster, because it does not convert family and type to enums each time."""
 
     family = _socket.socket.family  # type: ignore[assignment]
     type = _socket.socket.type  # type: ignore[assignment]
+    name: SocketName
+    is_kept = False
+    """Whether `close` leaves the socket open for the next server; see `KeptSockets`."""
+
+    @property
+    def port(self) -> int:
+        """The port in `name`."""
+        return self.name[1]
 
     def accept(self) -> tuple[socket.socket, Any]:
         """Like the inherited method, which would use a test's replacement of `socket.socket`."""
@@ -26,6 +37,11 @@ class Listener(Socket):
         return Socket(self.family, self.type, self.proto, descriptor), address
 
     def close(self) -> None:
+        """Close the socket, unless it is kept."""
+        if not self.is_kept:
+            self._release()
+
+    def _release(self) -> None:
         """On Linux, free the port even if a process that has just been forked still has a copy."""
         with contextlib.suppress(OSError):
             self.shutdown(socket.SHUT_RDWR)
@@ -49,6 +65,7 @@ def tcp_socket(address: str, port: int, backlog: int) -> socket.socket:
     except ValueError:
         raise OSError(socket.EAI_NONAME, "Name or service not known") from None
     listener = Listener(family, socket.SOCK_STREAM)
+    listener.name = (address, port)
     try:
         if family == socket.AF_INET6:
             listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
@@ -80,7 +97,8 @@ def unix_socket(path: str, permissions: int, backlog: int) -> socket.socket:
         raise OSError(errno.EAFNOSUPPORT, "Unix sockets do not exist on this platform")
     with contextlib.suppress(OSError):
         os.unlink(path)
-    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    listener = Listener(socket.AF_UNIX, socket.SOCK_STREAM)
+    listener.name = (path, 0)
     try:
         _bind_and_listen(listener, path, backlog, permissions)
     except OSError:

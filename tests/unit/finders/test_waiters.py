@@ -40,8 +40,11 @@ def test_a_subscriber_is_recorded_as_absent_if_it_resubscribes_but_leaves_withou
     assert waiter.record().is_absent == is_absent
 
 
-@pytest.mark.parametrize(("later_s", "must_wait"), [(0.1, True), (1, False)])
-def test_a_publish_is_delayed_if_a_client_has_only_just_resubscribed(monkeypatch, later_s, must_wait):
+@pytest.mark.parametrize(("later_s", "slowdown", "must_wait"), [(0.1, 1, True), (1, 1, False), (1, 3, True)])
+def test_a_publish_is_delayed_if_a_client_has_only_just_resubscribed(
+    monkeypatch, later_s, slowdown, must_wait
+):
+    monkeypatch.setattr(waiters.LoadAwareTimeout, "slowdown", slowdown)
     monkeypatch.setattr(waiters, "real_time", SimpleNamespace(monotonic=iter([0, later_s]).__next__))
     waiter = waiters.Waiter([b"SUBSCRIBE", b"news"], {b"news"})
     waiter.note_request(arrival_of(b"subscribe", [b"news"]))

@@ -51,9 +51,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.control.server import ControlServer
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
     from pyredis_cluster.deployment.safety_copy import UserFolder
-    from pyredis_cluster.deployment.shared_ports import SharedPorts, SocketName
+    from pyredis_cluster.deployment.shared_ports import SharedPorts
     from pyredis_cluster.execution.faults.wire import WireTrouble
     from pyredis_cluster.execution.interfaces.control import Operation
+    from pyredis_cluster.server.net.sockets import SocketName
 
 _READINESS_POLL_S: Final = 0.5
 
