@@ -156,8 +156,9 @@ def _describe_failure(
     lines = output.excerpt(normal_lines)
     # The report of --find-bugs may cut out the middle of the text, so the error line must come last.
     is_search = normal_lines is not None
-    if error_line and (is_search or error_line not in lines):
-        lines = [line for line in lines if line != error_line]
+    is_quoted = any(error_line in line for line in lines)
+    if error_line and (is_search or not is_quoted):
+        lines = [line for line in lines if line.strip() != error_line.strip()]
         lines.append(error_line)
     text = "\n".join([*lines, f"(exit code {exit_code})"])
     return Failure(
@@ -166,15 +167,16 @@ def _describe_failure(
 
 
 def _find_logged_error(run: Run, output: CapturedOutput, normal_lines: Collection[str] | None) -> str:
-    """Return the last output line that mentions an exception or one of the run's error replies, or "".
+    """Return the output's failed assertion, or a line with an exception or an error reply, or "".
 
     Lines in `normal_lines`, which the normal run printed too, are skipped.
     """
-    lines = output.lines
-    if normal_lines is not None:
-        lines = [line for line in lines if _strip_varying_parts(line) not in normal_lines]
+
+    def is_new(line: str) -> bool:
+        return normal_lines is None or _strip_varying_parts(line) not in normal_lines
+
     codes = {sent.reply.code for sent in run.requests if isinstance(sent.reply, ErrorReply)}
-    return _strip_timestamps(last_exception(lines, codes))
+    return _strip_timestamps(last_exception(output.lines, codes, is_new))[:_MAX_LINE_LENGTH]
 
 
 @contextlib.contextmanager

@@ -6,8 +6,10 @@ The result is only used to order, group and describe findings. It never hides on
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import Final
+
+from pyredis_cluster.finders.record.runner_output import failed_assertion
 
 _STACK_TRACE_LINE: Final = re.compile(r"\s|$|[}\]]|Node\.js v")
 """Matches the lines that Node and Java print after an error."""
@@ -35,17 +37,21 @@ def last_error(lines: Sequence[str]) -> str:
     return last if _EXCEPTION_LINE.search(last) else ""
 
 
-def last_exception(lines: Sequence[str], codes: Collection[str]) -> str:
+def last_exception(lines: Sequence[str], codes: Collection[str], is_new: Callable[[str], bool]) -> str:
     """Return the line of the output that best explains a failure, or "" if no line looks like an error.
 
     That is the last line with one of the error `codes` that the server has sent, such as NOSCRIPT. Without
-    one, it is the last line that names an exception, or else the last error message.
+    one, it is the failed assertion of a test runner, the last line that names an exception, or else the last
+    error message. `is_new` says whether a line is absent from the output of the run without a fault.
     """
-    lines_with_code = [line for line in lines if any(f"{code} " in line for code in codes)]
+    new_lines = [line for line in lines if is_new(line)]
+    lines_with_code = [line for line in new_lines if any(f"{code} " in line for code in codes)]
     if lines_with_code:
         return lines_with_code[-1]
+    if assertion := failed_assertion(lines, is_new):
+        return assertion
     for pattern in (_EXCEPTION_LINE, _ERROR_MESSAGE_LINE):
-        for line in reversed(lines):
+        for line in reversed(new_lines):
             if pattern.search(line):
                 return line
     return ""
