@@ -84,6 +84,13 @@ class Scripting(interface.Scripting):
         function = self.functions.find(argv[1])
         return function.flags if function is not None else None
 
+    @property
+    def last_missing_sha(self) -> bytes:
+        return self.scripts.last_missing_sha
+
+    def cached_shas(self) -> list[bytes]:
+        return list(self.scripts.known)
+
     def figures(self) -> ScriptingFigures:
         scripts, functions = self.scripts, self.functions
         codes = self._server.function_libraries

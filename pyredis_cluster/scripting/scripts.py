@@ -35,6 +35,7 @@ class Scripts:
         self._has_flags = has(engine.version, "7.0.0")
         self._no_script = _NO_SCRIPT.encode()
         self.known: dict[bytes, Code] = {}
+        self.last_missing_sha = b""
         self.cache_memory = Share(tally)
         """The memory of the sources of all known scripts, and of the table that holds them."""
         self.compiled_memory = Share(tally)
@@ -83,6 +84,7 @@ class Scripts:
         """Look up a script to run by its SHA1, ignoring case. Raises NOSCRIPT if there is none."""
         script = self.use(sha) or self.use(sha.lower())
         if script is None:
+            self.last_missing_sha = sha.lower()
             raise CommandError(self._no_script)
         return script
 

@@ -35,6 +35,13 @@ class Scripting(Protocol):
     def busy_refusal(self) -> CommandError:
         """The BUSY error for requests that are refused while a script runs."""
 
+    @property
+    def last_missing_sha(self) -> bytes:
+        """The SHA1 for which EVALSHA has last replied NOSCRIPT, in lower case; empty if there is none."""
+
+    def cached_shas(self) -> list[bytes]:
+        """The SHA1 of each cached script."""
+
     def figures(self) -> ScriptingFigures:
         """Statistics for INFO."""
 

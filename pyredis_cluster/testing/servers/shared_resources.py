@@ -106,6 +106,8 @@ class SharedResources:
         """Carries out FAULT commands that act on the whole group of servers."""
         self.deployment: Deployment[Any] | None = None
         self.clients = OpenClients()
+        self.flushed_scripts: set[bytes] = set()
+        """The SHA1 of each script that the fixtures have removed between tests."""
         self.command_replies: dict[object, dict[str, Any]] = {}
         """The reply to COMMAND, as each kind of cluster client has parsed it."""
         self.timeline = Timeline(self.loop.time)
