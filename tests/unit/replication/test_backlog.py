@@ -36,7 +36,7 @@ def test_an_empty_one_begins_with_the_next_byte() -> None:
     assert backlog.since(43) is None
 
 
-def test_what_is_held_can_be_had_from_any_byte() -> None:
+def test_the_backlog_can_be_read_from_any_offset_that_it_holds() -> None:
     backlog = fed(1 << 20, 10, CHUNK, 3, 5, start_offset=5)
     whole = numbered(6, 18 + CHUNK)
     for offset in (6, 7, 15, 16, 17, 5 + CHUNK, 20 + CHUNK, 21 + CHUNK, 23 + CHUNK):
@@ -53,7 +53,7 @@ def test_the_oldest_goes_but_never_below_the_size() -> None:
     assert text(backlog.since(backlog.first_offset)) == numbered(backlog.first_offset, backlog.length)
 
 
-def test_what_a_replica_has_not_had_stays() -> None:
+def test_the_backlog_exceeds_its_size_to_keep_data_that_a_replica_still_needs() -> None:
     backlog = fed(CHUNK, 10)
     backlog.keep_from(5)
     for _ in range(20):
@@ -88,7 +88,7 @@ def test_pieces_are_shared_and_not_copied() -> None:
 
 
 @pytest.mark.level(2)
-def test_what_is_long_goes_bit_by_bit_too() -> None:
+def test_a_write_larger_than_the_backlog_is_trimmed_to_its_size() -> None:
     backlog = fed(10 * CHUNK, 100 * CHUNK)
     assert 10 * CHUNK <= backlog.length <= 11 * CHUNK
     assert text(backlog.since(backlog.first_offset)) == numbered(backlog.first_offset, backlog.length)
@@ -112,7 +112,7 @@ def test_a_limit_ends_after_whole_pieces() -> None:
     limit_bytes=st.none() | st.integers(1, 50_000),
     data=st.data(),
 )
-def test_it_is_always_the_end_of_the_stream(
+def test_the_backlog_always_holds_the_end_of_the_stream(
     size: int,
     start_offset: int,
     pieces: list[int],

@@ -72,7 +72,7 @@ def test_forced_when_time_is_up() -> None:
     assert failover.aborted("why") == "FAILOVER to 10.0.0.1:1 aborted: why"
 
 
-def test_it_is_over() -> None:
+def test_a_cleared_failover_chooses_no_replica() -> None:
     failover = waiting("10.0.0.1", 1)
     failover.clear()
     assert state_of(failover) == "NONE"

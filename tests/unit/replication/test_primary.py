@@ -33,7 +33,7 @@ def history(*, has_backlog: bool = True) -> History:
 @pytest.mark.parametrize(
     ("replid", "offset"), [(OWN, 51), (OWN, 80), (OWN, 101), (OWN.upper(), 101), (OLD, 51), (OLD, 61)]
 )
-def test_a_replica_whose_rest_is_held_goes_on(replid: str, offset: int) -> None:
+def test_a_partial_sync_is_accepted_if_the_backlog_has_the_offset(replid: str, offset: int) -> None:
     assert refusal_to_resume(history(), replid, offset, NAME) is None
 
 
@@ -66,13 +66,13 @@ def test_a_replica_whose_rest_is_held_goes_on(replid: str, offset: int) -> None:
         ),
     ],
 )
-def test_anything_else_needs_all_data(replid: str, offset: int, notice: str) -> None:
+def test_a_partial_sync_is_refused_for_an_unknown_id_or_offset(replid: str, offset: int, notice: str) -> None:
     refusal = refusal_to_resume(history(), replid, offset, NAME)
     assert refusal is not None
     assert (refusal.notice, refusal.warning) == (notice, None)
 
 
-def test_a_replica_that_is_ahead_of_us_is_warned_of() -> None:
+def test_an_offset_beyond_the_primarys_causes_a_warning() -> None:
     refusal = refusal_to_resume(history(), OWN, 102, NAME)
     assert refusal is not None
     assert refusal.warning == (
@@ -81,7 +81,7 @@ def test_a_replica_that_is_ahead_of_us_is_warned_of() -> None:
     )
 
 
-def test_without_a_backlog_nobody_goes_on() -> None:
+def test_a_partial_sync_is_refused_without_a_backlog() -> None:
     refusal = refusal_to_resume(history(has_backlog=False), OWN, 101, NAME)
     assert refusal is not None
     assert "for lack of backlog" in refusal.notice
@@ -93,7 +93,7 @@ def online(ack_offset: int, *, aof_offset: int = 0, ack_time_ms: int = 0) -> Rep
     return replica
 
 
-def test_only_replicas_that_are_online_have_anything() -> None:
+def test_only_online_replicas_count_as_having_acknowledged_an_offset() -> None:
     waiting = Replica("10.0.0.2", state=ReplicaState.WAIT_BGSAVE_END, ack_offset=500, aof_offset=500)
     replicas = [online(10, aof_offset=10), online(20), waiting]
     assert [acknowledged(replicas, offset) for offset in (0, 10, 11, 20, 21)] == [2, 2, 1, 1, 0]
@@ -108,7 +108,7 @@ def test_acknowledgements_never_go_back() -> None:
     assert (replica.ack_offset, replica.aof_offset) == (30, 15)
 
 
-def test_a_good_replica_was_heard_of_lately() -> None:
+def test_a_replica_is_good_only_if_its_last_acknowledgement_is_recent() -> None:
     replicas = [online(1, ack_time_ms=1000), online(1, ack_time_ms=8000), Replica("10.0.0.3")]
     assert good_replicas(replicas, 10, 9000) == 2
     assert good_replicas(replicas, 7, 9000) == 1
@@ -121,7 +121,7 @@ def waiting(since_ms: int) -> Replica:
     return Replica("10.0.0.1", state=ReplicaState.WAIT_BGSAVE_START, since_ms=since_ms)
 
 
-def test_without_a_file_one_waits_for_others() -> None:
+def test_a_diskless_sync_waits_for_more_replicas_until_its_delay_has_passed() -> None:
     settings = SyncSettings(diskless=True, delay_s=5, max_replicas=0)
     replicas = [waiting(1000), waiting(4000), online(1)]
     assert ready_to_sync(replicas, settings, 5900) == []
@@ -129,13 +129,13 @@ def test_without_a_file_one_waits_for_others() -> None:
     assert ready_to_sync([online(1)], settings, 99_000) == []
 
 
-def test_enough_replicas_are_not_waited_for() -> None:
+def test_a_diskless_sync_starts_early_once_the_maximum_of_replicas_waits() -> None:
     settings = SyncSettings(diskless=True, delay_s=60, max_replicas=2)
     assert ready_to_sync([waiting(0)], settings, 1000) == []
     assert len(ready_to_sync([waiting(0), waiting(900)], settings, 1000)) == 2
 
 
-def test_with_a_file_nobody_waits() -> None:
+def test_a_sync_through_a_file_starts_without_delay() -> None:
     settings = SyncSettings(diskless=False, delay_s=60, max_replicas=0)
     assert len(ready_to_sync([waiting(1000)], settings, 1000)) == 1
 
@@ -154,7 +154,7 @@ def test_the_stream_is_kept_from_the_snapshot_on() -> None:
     assert replica.takes_stream
 
 
-def test_one_that_wants_only_data_needs_no_stream() -> None:
+def test_an_rdb_only_replica_needs_no_replication_stream() -> None:
     replica = waiting(0)
     replica.wants_only_data = True
     replica.begin_full_sync(77)
@@ -171,7 +171,7 @@ def saved_for(*, eof: bool = False, new_id: bool = False, only_data: bool = Fals
     )
 
 
-def test_who_can_share_a_snapshot() -> None:
+def test_a_replica_shares_a_snapshot_only_if_it_supports_its_format() -> None:
     plain, able = saved_for(), saved_for(eof=True, new_id=True)
     assert able.accepts_snapshot_of(plain)
     assert not plain.accepts_snapshot_of(able)
@@ -181,7 +181,7 @@ def test_who_can_share_a_snapshot() -> None:
     assert saved_for(only_data=True).accepts_snapshot_of(plain)
 
 
-def test_what_it_is_called() -> None:
+def test_a_replica_is_named_by_its_announced_address_and_port() -> None:
     replica = Replica("10.0.0.1")
     assert replica.name == "10.0.0.1:<unknown-replica-port>"
     replica.listening_port = 6380
@@ -191,7 +191,7 @@ def test_what_it_is_called() -> None:
     assert replica.shown_host == "2001:db8::1"
 
 
-def test_what_its_state_is_called() -> None:
+def test_replica_states_have_the_names_that_redis_shows() -> None:
     assert [state.shown for state in ReplicaState] == ["wait_bgsave", "wait_bgsave", "send_bulk", "online"]
     assert Replica("h").shown_state == ""
 

@@ -306,7 +306,7 @@ def test_a_broken_stream_cannot_be_resumed(link: Link) -> None:
     assert link.receive(b"+PONG\r\n+OK\r\n+OK\r\n")[-1] == sent("PSYNC", "?", "-1")
 
 
-def test_continue_that_nobody_asked_for(link: Link) -> None:
+def test_an_unrequested_continue_closes_the_link(link: Link) -> None:
     link.until_psync()
     assert link.receive(b"+CONTINUE\r\n") == [Disconnect()]
 

@@ -108,7 +108,7 @@ def test_line_ends_keep_the_link_alive_and_count() -> None:
         (b"*" * 70_000, b"too big mbulk count string"),
     ],
 )
-def test_what_is_no_stream_is_refused(data: bytes, reason: bytes) -> None:
+def test_a_malformed_stream_raises_a_protocol_error(data: bytes, reason: bytes) -> None:
     with pytest.raises(ProtocolError) as caught:
         fed(*[data[place : place + 1000] for place in range(0, len(data), 1000)])
     assert caught.value.reason == reason

@@ -47,7 +47,7 @@ def test_every_place_to_cut_the_mark() -> None:
 
 
 @pytest.mark.parametrize("head", [b"$%d\r\n" % len(DATA), b"$EOF:%b\r\n" % MARK])
-def test_what_follows_is_the_stream(head: bytes) -> None:
+def test_bytes_after_the_snapshot_are_kept_for_the_stream(head: bytes) -> None:
     transfer = Transfer()
     end = MARK if b"EOF" in head else b""
     assert transfer.feed(head + DATA + end + b"*1\r\n$4\r\nPING\r\n") == DATA

@@ -105,7 +105,7 @@ async def test_a_connection_is_closed_when_it_was_not_used_for_ten_seconds() -> 
         await until(lambda: not other.clients.connections)
 
 
-async def test_one_that_the_other_side_has_closed_is_made_anew() -> None:
+async def test_migrate_reconnects_if_the_target_has_closed_the_cached_connection() -> None:
     async with serving() as source, serving() as other, peer(source) as here, peer(other) as there:
         for key in ("a", "b"):
             await here.call("SET", key, "v")
@@ -115,7 +115,7 @@ async def test_one_that_the_other_side_has_closed_is_made_anew() -> None:
 
 
 @pytest.mark.level(2)
-async def test_nobody_is_served_until_the_time_is_up() -> None:
+async def test_a_stalled_migrate_blocks_all_clients_until_its_timeout() -> None:
     async with serving() as source, peer(source) as here, peer(source) as bystander, target(never) as port:
         await here.call("SET", "k", "v")
         here.send(b"MIGRATE 127.0.0.1 %d k 0 300\r\nPING\r\n" % port)
@@ -147,7 +147,9 @@ async def test_nobody_is_served_until_the_time_is_up() -> None:
         ((b"-no newline",), READING),
     ],
 )
-async def test_what_the_other_side_may_say(lines: tuple[bytes, ...], told: bytes) -> None:
+async def test_migrate_deletes_the_key_only_if_the_target_accepts_it(
+    lines: tuple[bytes, ...], told: bytes
+) -> None:
     async with serving() as source, peer(source) as here, target(saying(*lines)) as port:
         await here.call("SET", "k", "v")
         assert await here.call("MIGRATE", "127.0.0.1", port, "k", 0, 5000) == told
@@ -191,7 +193,7 @@ async def test_an_other_side_that_does_not_read() -> None:
         ("\xff..", "1", CONNECTING),
     ],
 )
-async def test_nobody_there(host: str, port: str, told: bytes) -> None:
+async def test_migrate_keeps_the_key_if_the_target_is_unreachable(host: str, port: str, told: bytes) -> None:
     async with serving() as source, peer(source) as here:
         await here.call("SET", "k", "v")
         assert await here.call("MIGRATE", host, port, "k", 0, 5000) == told

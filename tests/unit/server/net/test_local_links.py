@@ -84,7 +84,7 @@ class Pair:
         self.is_connected = self.links.connect(lambda: self.client, host, 17000)
 
 
-def test_what_is_written_arrives_in_order_and_at_once() -> None:
+def test_writes_arrive_together_and_in_order() -> None:
     pair = Pair()
     assert pair.client.transport.get_extra_info("peername") == PLACE
     assert pair.server.transport.get_extra_info("sockname") == PLACE
@@ -112,11 +112,13 @@ def test_what_is_written_arrives_in_order_and_at_once() -> None:
         ("192.0.2.1", "192.0.2.1", True),
     ],
 )
-def test_who_is_found(bind: str, host: str, found: bool) -> None:
+def test_a_connection_succeeds_only_if_the_host_matches_the_bound_address(
+    bind: str, host: str, found: bool
+) -> None:
     assert Pair(bind, host).is_connected is found
 
 
-def test_nobody_is_found_after_the_end() -> None:
+def test_a_closed_listener_refuses_new_connections_but_keeps_old_ones() -> None:
     pair = Pair()
     other = pair.links.offer("127.0.0.1", 17000, End)
     pair.accepting.close()
@@ -128,7 +130,7 @@ def test_nobody_is_found_after_the_end() -> None:
     assert pair.server.seen == ["made", b"still there"]
 
 
-def test_who_does_not_accept_has_connections_wait() -> None:
+def test_connections_wait_while_the_listener_is_paused() -> None:
     pair = Pair(paused=True)
     pair.client.transport.write(b"early")
     pair.loop.run()
@@ -145,7 +147,7 @@ def test_connections_that_were_never_accepted_end_with_the_listener() -> None:
     assert pair.client.seen == ["made", "eof", "lost"]
 
 
-def test_who_does_not_read_gets_it_all_later() -> None:
+def test_data_and_eof_are_delivered_when_reading_resumes() -> None:
     pair = Pair()
     pair.server.transport.pause_reading()
     assert not pair.server.transport.is_reading()
@@ -159,7 +161,7 @@ def test_who_does_not_read_gets_it_all_later() -> None:
     assert pair.server.seen == ["made", b"one", "eof", "lost"]
 
 
-def test_writers_are_told_when_nobody_reads_what_they_write() -> None:
+def test_a_writer_is_paused_while_its_peer_does_not_read() -> None:
     pair = Pair()
     pair.server.transport.pause_reading()
     for _ in range(3):
@@ -173,7 +175,7 @@ def test_writers_are_told_when_nobody_reads_what_they_write() -> None:
     assert pair.client.transport.get_write_buffer_size() == 0
 
 
-def test_who_is_gone_gets_nothing() -> None:
+def test_an_aborted_connection_neither_sends_nor_receives() -> None:
     pair = Pair()
     pair.server.transport.abort()
     pair.server.transport.abort()

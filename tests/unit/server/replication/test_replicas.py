@@ -77,7 +77,7 @@ class TestFullSynchronisation:
 
         run(scenario)
 
-    def test_who_comes_while_one_is_sent_data_waits_for_the_next(self) -> None:
+    def test_a_replica_that_arrives_during_a_diskless_sync_waits_for_the_next(self) -> None:
         async def scenario(world: World) -> None:
             server = await world.serve(repl_diskless_sync_delay=0)
             client = await world.peer(server)
@@ -98,7 +98,7 @@ class TestFullSynchronisation:
 
         run(scenario)
 
-    def test_the_snapshot_ends_when_nobody_wants_it_any_more(self) -> None:
+    def test_the_snapshot_is_cancelled_when_its_last_replica_disconnects(self) -> None:
         async def scenario(world: World) -> None:
             server = await world.serve(repl_diskless_sync_delay=0)
             client = await world.peer(server)
@@ -172,7 +172,7 @@ class TestFullSynchronisation:
 
         run(scenario)
 
-    def test_who_comes_while_the_file_is_written_shares_it_with_its_stream(self) -> None:
+    def test_a_replica_that_arrives_during_the_save_shares_the_file_and_the_stream(self) -> None:
         async def scenario(world: World) -> None:
             server = await world.serve(repl_diskless_sync=False, rdb_key_save_delay=1000)
             client = await world.peer(server)
@@ -228,7 +228,7 @@ class TestFullSynchronisation:
 
         run(scenario)
 
-    def test_who_wants_only_data_is_sent_away_with_it(self) -> None:
+    def test_an_rdb_only_replica_is_disconnected_after_the_snapshot(self) -> None:
         async def scenario(world: World) -> None:
             _, client, replica = await world.pair()
             await client.call("SET", "k", "v")
@@ -271,7 +271,7 @@ class TestPartialSynchronisation:
 
         run(scenario)
 
-    def test_one_that_is_too_old_or_from_elsewhere_gets_everything(self) -> None:
+    def test_a_replica_with_an_unknown_offset_or_id_gets_a_full_sync(self) -> None:
         async def scenario(world: World) -> None:
             server, client, replica = await world.pair(repl_backlog_size="16kb")
             await replica.full_sync()
@@ -349,7 +349,7 @@ class TestReplicaConnection:
 
         run(scenario)
 
-    def test_it_is_shown_and_ended_as_a_replica(self) -> None:
+    def test_client_list_and_client_kill_treat_the_link_as_a_replica(self) -> None:
         async def scenario(world: World) -> None:
             server, client, replica = await world.pair()
             await replica.full_sync()
@@ -393,7 +393,7 @@ class TestReplicaConnection:
 
         run(scenario)
 
-    def test_one_that_takes_nothing_is_ended_by_its_output_limit(self) -> None:
+    def test_a_replica_that_does_not_read_is_disconnected_at_its_output_limit(self) -> None:
         async def scenario(world: World) -> None:
             server, client, replica = await world.pair(
                 repl_backlog_size="16kb",
@@ -473,7 +473,7 @@ class TestTime:
 
         run(scenario)
 
-    def test_one_that_loads_is_alive_while_it_sends_line_ends(self) -> None:
+    def test_a_loading_replica_does_not_time_out_while_it_sends_newlines(self) -> None:
         async def scenario(world: World) -> None:
             server = await world.serve(repl_diskless_sync_delay=0, repl_timeout=5)
             replica = await world.replica(server)
@@ -489,7 +489,7 @@ class TestTime:
 
         run(scenario)
 
-    def test_one_that_takes_nothing_of_the_data_is_timed_out(self) -> None:
+    def test_a_replica_that_does_not_read_the_snapshot_times_out(self) -> None:
         async def scenario(world: World) -> None:
             server, client, replica = await world.pair(repl_timeout=5)
             await client.call("DEBUG", "POPULATE", 1000, "key", 1000)
@@ -502,7 +502,7 @@ class TestTime:
 
         run(scenario)
 
-    def test_one_that_does_not_take_the_end_of_the_data_is_timed_out(self) -> None:
+    def test_a_replica_that_does_not_read_the_end_of_the_snapshot_times_out(self) -> None:
         async def scenario(world: World) -> None:
             server = await world.serve(repl_diskless_sync_delay=2, repl_timeout=5)
             replica = await world.replica(server)
@@ -527,7 +527,7 @@ class TestTime:
 
         run(scenario)
 
-    def test_the_backlog_goes_when_nobody_has_wanted_it_for_long(self) -> None:
+    def test_the_backlog_is_freed_after_its_ttl_without_replicas(self) -> None:
         async def scenario(world: World) -> None:
             server, client, replica = await world.pair(repl_backlog_ttl=60)
             await replica.full_sync()
@@ -698,7 +698,7 @@ class TestWait:
 
         run(scenario)
 
-    def test_what_a_client_got_by_waiting_for_it_is_its_own(self) -> None:
+    def test_wait_covers_the_pop_that_served_a_blocked_client(self) -> None:
         async def scenario(world: World) -> None:
             server = await world.serve(repl_diskless_sync_delay=0)
             client, other = await world.peer(server), await world.peer(server)
@@ -770,7 +770,7 @@ class TestShutdown:
 
         run(scenario)
 
-    def test_waits_for_nobody_when_told_to_end_now(self) -> None:
+    def test_shutdown_now_does_not_wait_for_replicas(self) -> None:
         async def scenario(world: World) -> None:
             server, client, replica = await world.pair()
             await replica.full_sync()

@@ -257,7 +257,7 @@ def test_failover_begins_as_soon_as_a_replica_has_all_data(is_behind: bool) -> N
     run(scenario)
 
 
-def test_nobody_catches_up() -> None:
+def test_writes_resume_if_no_replica_catches_up_before_the_failover_times_out() -> None:
     async def scenario(world: World) -> None:
         server = await world.serve(repl_diskless_sync_delay=0)
         client = await world.peer(server)
