@@ -27,7 +27,7 @@ from pyredis_cluster.finders.frameworks.base import ThreadSetUp
 from pyredis_cluster.finders.inject.load_timeout import Stopwatch
 from pyredis_cluster.finders.inject.schedule import CallAborted, Schedule
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
-from pyredis_cluster.finders.record.failures import Failure
+from pyredis_cluster.finders.record.failures import Failure, is_ordinary_error
 from pyredis_cluster.finders.record.gates import GATE
 from pyredis_cluster.finders.record.incoming import IncomingRequest
 from pyredis_cluster.finders.record.recorder import Recorder
@@ -115,12 +115,15 @@ class ScheduledCall:
     def _track_call(self) -> Iterator[None]:
         """Make the block's Redis requests wait for the schedule, and store the call's result or exception.
 
-        The exception is not propagated. On exit, tell the schedule that the call has ended.
+        Only a request to stop, such as KeyboardInterrupt, is propagated. On exit, tell the schedule that the
+        call has ended.
         """
         token = GATE.set(self)
         try:
             yield
-        except (CallAborted, BaseExceptionGroup, Exception) as error:
+        except BaseException as error:
+            if not (is_ordinary_error(error) or isinstance(error, CallAborted | BaseExceptionGroup)):
+                raise
             self.error = error
             if not self._schedule.is_abandoned:  # Otherwise, the error may come from our aborting it.
                 self._outcome = (None, error)
@@ -244,6 +247,8 @@ class CallScheduler:
         That call may be a task worker that installs signal handlers, which only the main thread can do.
         """
         self.reset: Callable[[], object] = lambda: None
+        self.is_lock_awaited: Callable[[], bool] = lambda: False
+        """Returns whether a call is known to wait for a lock that another call holds."""
         self._current: _CurrentRun | None = None
 
     @contextlib.asynccontextmanager
@@ -299,6 +304,7 @@ class CallScheduler:
         timeout_s = self._timeout_s + allowance_s
         schedule = Schedule(len(self._calls), plan, real_time.monotonic, timeout_s, is_serial=is_serial)
         schedule.stop_at = stop_at
+        schedule.is_lock_awaited = self.is_lock_awaited
         schedule.stall_s += allowance_s
         return schedule
 

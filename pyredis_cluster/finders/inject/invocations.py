@@ -112,7 +112,7 @@ def snapshot_arguments(invocations: Iterable[partial[Any]], packages: Collection
     restored, such as a transaction.
     """
     arguments = [argument for invocation in invocations for argument in all_arguments(invocation)]
-    own_objects = [argument for argument in arguments if _is_application_object(argument, packages)]
+    own_objects = [argument for argument in arguments if is_application_object(argument, packages)]
     attribute_dicts = [instance_dict(instance) for instance in own_objects]
     values: list[Any] = [*arguments, *attribute_dicts]
     for attributes in attribute_dicts:
@@ -163,7 +163,7 @@ def is_project_module(module: object) -> bool:
     return isinstance(path, str) and PROJECT.is_project_file(path)
 
 
-def _is_application_object(value: object, packages: Collection[str]) -> bool:
+def is_application_object(value: object, packages: Collection[str]) -> bool:
     """Return whether an object's class is the application's, so that its attributes may be restored.
 
     The class and its bases must come from the project or `packages`, apart from basic ones such as `object`

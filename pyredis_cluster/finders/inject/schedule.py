@@ -66,6 +66,8 @@ class Schedule:
         self._is_serial = is_serial
         self.timeout_s = timeout_s
         self.stall_s = _STALL_S
+        self.is_lock_awaited: Callable[[], bool] = lambda: False
+        """Returns whether a call is known to wait for another's lock. It then loses its turn at once."""
         self.load_timeout = LoadAwareTimeout()
         self.changed = threading.Condition()
         self.wake_tasks: list[Callable[[], None]] = []
@@ -162,10 +164,10 @@ class Schedule:
     def _is_working(self, turn: Turn) -> bool:
         """Return whether the call that had this turn is still busy.
 
-        It is not busy if it waits for its next turn, or is blocked in a command such as BLPOP.
+        It is not busy if it waits for its next turn or for a lock, or is blocked in a command such as BLPOP.
         """
         is_blocked = any(sent.keys and sent.ending is When.WAITING for sent in turn.requests)
-        return turn.call_number not in self._waiting and not is_blocked
+        return turn.call_number not in self._waiting and not is_blocked and not self.is_lock_awaited()
 
     def _is_polling(self, call_number: int) -> bool:
         """Return whether a call keeps sending the same request while no data changes.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import dis
 import re
 import traceback
@@ -19,6 +20,9 @@ AllowedErrors = bool | type[BaseException] | tuple[type[BaseException], ...]
 
 _CRASH_ERRORS: Final = (TypeError, AttributeError, LookupError, NameError)
 """The exceptions that usually come from a programming mistake."""
+_STOPPING_CLASSES: Final = (KeyboardInterrupt, SystemExit, GeneratorExit, asyncio.CancelledError)
+_STOPPING_PACKAGES: Final = frozenset({"_pytest", "pyredis_cluster", "gevent", "greenlet", "trio"})
+"""The packages that use a BaseException to end a test, a call or a task."""
 _MAX_LINES: Final = 12
 _CONNECTION_ERRORS: Final = frozenset({"ConnectionError", "TimeoutError", "ClusterDownError", "ClosingError"})
 """The names of the base classes of connection errors, in Python and in the client libraries."""
@@ -114,6 +118,19 @@ class Failure:
         return self.line, strip_varying_parts(self.text)
 
 
+def is_ordinary_error(error: BaseException) -> bool:
+    """Return whether an exception is a result of the code that raised it, and no request to stop.
+
+    That is any Exception, and an application's own subclass of BaseException. KeyboardInterrupt, SystemExit,
+    CancelledError, and the exceptions of `pytest.fail` and `pytest.skip` are not ordinary.
+    """
+    if isinstance(error, Exception):
+        return True
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(is_ordinary_error, error.exceptions))
+    return not isinstance(error, _STOPPING_CLASSES) and _packages_of(error).isdisjoint(_STOPPING_PACKAGES)
+
+
 def is_connection_error(error: BaseException) -> bool:
     """Return whether this is a connection error or timeout, or was raised because of one."""
     if _is_assertion(error):
@@ -178,8 +195,8 @@ def _find_raiser(error: BaseException) -> tuple[Role, bool]:
 
 
 def _is_assertion(error: BaseException) -> bool:
-    """Return whether this is an AssertionError, or a BaseException such as that of `pytest.fail`."""
-    return isinstance(error, AssertionError) or not isinstance(error, Exception)
+    """Return whether this is an AssertionError, or stops the test as `pytest.fail` does."""
+    return isinstance(error, AssertionError) or not is_ordinary_error(error)
 
 
 def _class_names(error: BaseException) -> frozenset[str]:
@@ -216,5 +233,9 @@ def _walk_causes(error: BaseException, *, also_context: bool = False) -> Iterato
 
 def _is_client_error(error: BaseException) -> bool:
     """Return whether this is Python's ConnectionError, or an exception of a Redis client library."""
-    packages = {base.__module__.partition(".")[0] for base in type(error).__mro__}
-    return isinstance(error, ConnectionError) or not packages.isdisjoint(CLIENT_LIBRARIES)
+    return isinstance(error, ConnectionError) or not _packages_of(error).isdisjoint(CLIENT_LIBRARIES)
+
+
+def _packages_of(error: BaseException) -> set[str]:
+    """Return the top-level packages that define the exception's class and its bases."""
+    return {base.__module__.partition(".")[0] for base in type(error).__mro__}

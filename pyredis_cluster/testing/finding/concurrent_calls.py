@@ -20,6 +20,7 @@ from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.guard.guard import Guard, run_own_code
 from pyredis_cluster.finders.guard.patch_snapshot import PatchSnapshot
 from pyredis_cluster.finders.inject.call_scheduler import CallScheduler
+from pyredis_cluster.finders.inject.held_locks import HeldLocks
 from pyredis_cluster.finders.inject.invocations import (
     all_arguments,
     capture_invocation,
@@ -97,6 +98,8 @@ class PairTracer(Tracer):
         self._scheduled_searches: list[tuple[asyncio.AbstractEventLoop, contextvars.Context]] = []
         """The loop and context of an asynchronous search that the next request will start. At most one."""
         self._search_future: Future[None] | None = None
+        self._held_locks: HeldLocks | None = None
+        """Only for asynchronous calls, because a blocking call is paused before it can acquire a lock."""
         self.obstacle: Obstacle | None = DIFFERING
         """Why the pair was not fully searched, or None. The default applies if the test never reaches it."""
         self._races: dict[object, Race] = {}
@@ -212,6 +215,10 @@ class PairTracer(Tracer):
             # Within a trace function, Python would not call the guard's profile function.
             sys.call_tracing(at_once, (self._search(in_tasks=False),))
         elif loop := current_loop():
+            arguments = [
+                value for start in self._starts.values() for value in all_arguments(start.invocation)
+            ]
+            self._held_locks = HeldLocks(arguments, self._packages)
             self._scheduled_searches.append((loop, contextvars.copy_context()))
             GATE.set(self)
 
@@ -281,6 +288,8 @@ class PairTracer(Tracer):
             self._starts[paired].restore_arguments()
         # This comes last, so that objects which both calls use end up as `call` found them.
         self._starts[call].restore_arguments()
+        if self._held_locks is not None:  # The restored arguments have their old locks again.
+            run_own_code(self._held_locks.renew)
 
     async def _search(self, *, in_tasks: bool) -> None:
         """Search for races while side effects are blocked, and then restore the data and the arguments."""
@@ -294,6 +303,9 @@ class PairTracer(Tracer):
         with self._cleanup as cleanup:
             invocations = [start.invocation for start in self._starts.values()]
             cleanup.callback(snapshot_arguments(invocations, self._packages))
+            if self._held_locks is not None:
+                cleanup.enter_context(self._held_locks.replace())
+                scheduler.is_lock_awaited = self._held_locks.is_awaited
             cleanup.callback(self._apply_thread_settings)
             cleanup.callback(self._starts[self._later_call].restore_data)
             cleanup.enter_context(install_gates(scheduler))

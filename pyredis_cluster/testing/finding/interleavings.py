@@ -18,7 +18,7 @@ from pyredis_cluster.printable import printable
 from pyredis_cluster.testing.finding.saved_data import save_data
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
-Errors = type[Exception] | tuple[type[Exception], ...]
+Errors = type[BaseException] | tuple[type[BaseException], ...]
 
 
 def try_interleavings(
