@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import linecache
+import logging
 import operator
 import os
 import sys
@@ -26,8 +27,18 @@ _DEPTH: Final = 3
 """How many attributes or items are followed from a name, as in `app.config["MAIL"]["HOST"]`."""
 _MAX_ENTRIES: Final = 2000
 """A dictionary with more entries is assumed to hold data, not settings, and is skipped."""
-_ASSERTING_PREFIXES: Final = ("raises", "warns", "assert", "subTest")
-"""Context managers whose names start like this only assert, and do not affect the code in their block."""
+_OBSERVING_PREFIXES: Final = (
+    "raises",
+    "warns",
+    "assert",
+    "subTest",
+    "at_level",
+    "deprecated_call",
+    "catch_warnings",
+)
+"""Context managers whose names start like this only assert, or capture logs or warnings."""
+_WARNINGS_MODULES: Final = ("warnings", "_py_warnings")
+"""Capturing warnings, as `pytest.warns` does, replaces functions in these modules."""
 _DATA_TYPES: Final = (type(None), int, float, str, bytes, tuple, list, dict, set, frozenset)
 
 _ChangeFilter = Callable[[object, object], bool]
@@ -63,6 +74,8 @@ class PatchSnapshot:
         for argument in arguments:
             self._snapshot_value(argument, _is_replaced, _DEPTH)
         for module in modules:
+            if vars(module).get("__name__") in _WARNINGS_MODULES:
+                continue
             self._snapshot_namespace(module, vars(module), _is_patched, depth=0)
             for value in list(vars(module).values()):
                 if issubclass(type(value), type):
@@ -101,6 +114,9 @@ class PatchSnapshot:
             self._context_variables[value] = value.get(None)
         elif issubclass(value_type, (threading.local, SimpleNamespace)):
             self._snapshot_namespace(value, vars(value), counts_as_patch, depth)
+        elif issubclass(value_type, logging.Logger):
+            # `assertLogs` and `caplog` change its level and handlers. The guard checks the handlers itself.
+            self._snapshot_namespace(value, instance_dict(value), _is_patched, depth=0)
         elif issubclass(value_type, dict):
             if dict.__len__(value) <= _MAX_ENTRIES:
                 self._snapshot_namespace(value, value, counts_as_patch, depth)
@@ -191,7 +207,7 @@ def _with_blocks(source: str) -> list[range]:
     for node in ast.walk(tree):
         if not isinstance(node, ast.With | ast.AsyncWith):
             continue
-        if all(name.startswith(_ASSERTING_PREFIXES) for name in _context_manager_names(node)):
+        if all(name.startswith(_OBSERVING_PREFIXES) for name in _context_manager_names(node)):
             continue
         assert node.end_lineno is not None
         blocks.append(range(node.body[0].lineno, node.end_lineno + 1))
@@ -201,6 +217,8 @@ def _with_blocks(source: str) -> list[range]:
 def _context_manager_names(statement: ast.With | ast.AsyncWith) -> Iterator[str]:
     """Yield the name of each context manager, such as `raises` for `pytest.raises(KeyError)`."""
     for item in statement.items:
-        function, _, _ = ast.unparse(item.context_expr).partition("(")
-        _, _, name = function.rpartition(".")
+        expression = item.context_expr
+        if isinstance(expression, ast.Call):
+            expression = expression.func
+        _, _, name = ast.unparse(expression).rpartition(".")
         yield name

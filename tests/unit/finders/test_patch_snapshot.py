@@ -2,6 +2,7 @@
 
 import contextlib
 import contextvars
+import logging
 import smtplib
 import sys
 import threading
@@ -29,6 +30,7 @@ def app(monkeypatch):
         settings={"mail": {"host": "test"}},
         tenant=contextvars.ContextVar("tenant"),
         local=threading.local(),
+        log=logging.Logger("app"),
         count=1,
         cache=None,
     )
@@ -50,6 +52,7 @@ def app(monkeypatch):
         ("app.local.is_dry_run = False", True),
         ("app.count += 1", False),
         ("app.cache = {}", False),
+        ("app.log.propagate = False", False),
         ("order.gateway = object()", True),
         ("order.state = 'paid'", False),
         ("monkeypatch.setattr('smtplib.SMTP.sendmail', print)", True),
