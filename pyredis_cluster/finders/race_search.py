@@ -20,15 +20,20 @@ NOT_SERIAL: Final = Obstacle(
     "the two calls fail or hang even one after the other",
     "The calls may depend on their thread, or on state outside Redis. Use try_interleavings instead.",
 )
+_STUCK_IN_SERIAL: Final = NOT_SERIAL._replace(is_hang=True)
 _DIVERGED: Final = Obstacle(
     "the calls behave differently when they are repeated",
     "The calls may use up state outside Redis, such as a row. Use try_interleavings instead.",
 )
 _STUCK: Final = Obstacle(
-    "the two calls hang when they overlap", "This may be a deadlock. Use try_interleavings instead."
+    "the two calls hang when they overlap",
+    "This may be a deadlock. Use try_interleavings instead.",
+    is_hang=True,
 )
 _PROBE_IS_STUCK: Final = Obstacle(
-    "the calls hang if another field of their record has changed", "Use try_interleavings instead."
+    "the calls hang if another field of their record has changed",
+    "Use try_interleavings instead.",
+    is_hang=True,
 )
 _VALUE_IS_RANDOM: Final = Obstacle(
     "the calls overwrite a value that varies between runs",
@@ -196,7 +201,9 @@ def _check_serial(scheduled: ScheduledRun, first: int, original: Call | None) ->
     # The application's own errors are raised on purpose, or are crashes in its code. Any other error comes
     # from compiled code, as when a SQLite connection is used in the wrong thread.
     are_own_errors = all(error.is_deliberate or error.crash_location for error in errors)
-    if scheduled.is_stuck or not are_own_errors:
+    if scheduled.is_stuck:
+        raise NotReachedError(_STUCK_IN_SERIAL)
+    if not are_own_errors:
         raise NotReachedError(NOT_SERIAL)
     if original is not None and _fails_only_when_repeated(call, original):
         raise NotReachedError(NOT_SERIAL)

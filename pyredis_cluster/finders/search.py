@@ -27,6 +27,7 @@ from pyredis_cluster.finders.plan.calls import (
     select_tests_to_trace,
 )
 from pyredis_cluster.finders.plan.choice import FaultChoice
+from pyredis_cluster.finders.plan.hanging_calls import HangingCalls
 from pyredis_cluster.finders.plan.order import (
     application_requests,
     build_plan,
@@ -141,6 +142,7 @@ class Search(Engine[MatchedRun]):
             self._tests_to_trace.extend(select_tests_to_trace(tests) if traces else tests)
         self._settled_keys: set[object] = set()
         """The `variant_key` of each settled case: a fault whose result would be the same in any test."""
+        self._hanging_calls = HangingCalls()
         self._follow_ups: dict[object, Run] = {}
         """The additional runs that rules have requested, by test and `FollowUp.question`."""
         self.results.missing_packages = missing_packages(request.harmless_packages)
@@ -304,14 +306,16 @@ class Search(Engine[MatchedRun]):
         """Return the reason to skip a step, or None if it should run.
 
         A step is skipped if an equivalent one has already shown the result, if its fault would clash with the
-        test's own faults, or if it would take too long. Before returning None, this makes the test's normal
-        run if there is none yet.
+        test's own faults, if its calls keep hanging, or if it would take too long. Before returning None,
+        this makes the test's normal run if there is none yet.
         """
         if self._request.only is None:
             if variant_key(step) in self._settled_keys:
                 return _ALREADY_SETTLED
             if step.test.run.has_own_faults and step.point.fault.has(Trait.OF_NODES):
                 return _OWN_FAULTS
+            if obstacle := self._hanging_calls.find_obstacle(step):
+                return obstacle
         if step.needs_run and (obstacle := self._time.find_obstacle(step, hangs)):
             return obstacle
         if step.test not in self._normal_run_of:
@@ -331,6 +335,7 @@ class Search(Engine[MatchedRun]):
     async def judge(self, step: Step, run: Run, execute: Execute) -> MatchedRun | None:
         """Apply the rules to a step's run. Return the record for the report, or None if no rule matches."""
         self._time.note(step, run)
+        self._hanging_calls.note(step, run)
         if run.faulted_request is None:
             obstacle = run.injection.obstacle
             if obstacle is not None and obstacle.is_our_failure:

@@ -161,8 +161,6 @@ class TimeBudget:
 
         `hangs` is the number of similar steps that have timed out.
         """
-        if step.test.run.duration_s > self.left_s:
-            return OUT_OF_TIME
         max_hangs = 1 if self._is_hurried else _MAX_HANGS
         if hangs >= max_hangs:
             kind = step.point.fault.kind
@@ -172,6 +170,8 @@ class TimeBudget:
             return Obstacle(f"because an earlier {kind} fault caused a hang", advice)
         if self._is_hurried and wait_key(step) in self._long_wait_keys:
             return Obstacle("because they would repeat a long wait", RAISE_BUDGET)
+        if step.test.run.duration_s > self.left_s:  # This comes last: more time lifts no other obstacle.
+            return OUT_OF_TIME
         return None
 
     def should_postpone(self, step: Step) -> bool:

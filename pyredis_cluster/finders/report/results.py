@@ -8,7 +8,8 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 from typing import Any, Final, NamedTuple
 
-from pyredis_cluster.finders.points import MISTIMED, Obstacle
+from pyredis_cluster.finders.faults import Fault
+from pyredis_cluster.finders.points import MISTIMED, RAISE_BUDGET, RAISE_TIME_LIMIT, Obstacle
 
 _INTERRUPTED: Final = "after the interruption"
 
@@ -89,6 +90,16 @@ class MissedFault(NamedTuple):
         """Whether the fault was injected, but did not reach the client as intended."""
         return self.reason == MISTIMED.reason
 
+    @property
+    def is_race(self) -> bool:
+        """Whether a race search was skipped."""
+        return self.kind == Fault.CONCURRENT_CALL.kind
+
+    @property
+    def is_beyond_limit(self) -> bool:
+        """Whether the reason is the search's time limit or budget."""
+        return self.advice in (RAISE_TIME_LIMIT, RAISE_BUDGET)
+
 
 @dataclass
 class PointCounts:
@@ -123,13 +134,23 @@ class PointCounts:
         """The faults that were skipped in a function, and that no other run has tried there either.
 
         A mistimed fault is always listed, because a faster machine might have found a bug with it.
+
+        If each race search that was begun in a function has met an obstacle, the time limit and budget are
+        not listed for its races. Raising them would most likely lead to the same obstacle.
         """
         skipped = [MissedFault(*fields) for fields in self.skipped]
-        return sorted(
-            missed
+        obstructed = {
+            missed.function
             for missed in skipped
-            if missed.is_mistimed or (missed.function, missed.kind) not in self.checked
-        )
+            if missed.is_race and missed.reason in self.not_reached and not missed.is_beyond_limit
+        }
+        unchecked = []
+        for missed in sorted(skipped):
+            has_other_cause = missed.is_race and missed.is_beyond_limit and missed.function in obstructed
+            is_checked = (missed.function, missed.kind) in self.checked
+            if missed.is_mistimed or not (is_checked or has_other_cause):
+                unchecked.append(missed)
+        return unchecked
 
 
 @dataclass

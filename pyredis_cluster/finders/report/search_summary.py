@@ -18,7 +18,7 @@ _LABEL_WIDTH: Final = max(len(f"{topic.name}: ") for topic in TOPICS)
 
 
 def summary_lines(results: Results, findings: SearchFindings, style: TextOptions) -> Iterator[str]:
-    """Yield at most six short lines: the counts, one line for each topic, and suggestions."""
+    """Yield at most six lines: the counts, one line for each topic, and suggestions."""
     yield f"{_findings_text(findings)}. {_status_sentence(results, style)}".rstrip()
     if results.chosen and results.requests:
         for topic in TOPICS:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
@@ -20,10 +21,12 @@ from pyredis_cluster.finders.report.unchecked import (
 
 _MAX_LINES: Final = 2
 _WIDTH: Final = 100
+_LONG_PATH: Final = re.compile(r"(?<!\S)(?=\S*[/\\])(?P<head>\S{12})\S{4,}(?P<tail>\S{25})(?!\S)")
+"""A word of more than 40 characters that contains a slash or backslash."""
 
 
 def suggestion_lines(results: Results, style: TextOptions) -> list[str]:
-    """Return the most useful suggestions that fit on two short lines."""
+    """Return the most useful suggestions that fit on two lines."""
     lines: list[str] = []
     for sentences in dict.fromkeys(_suggestions(results, style)):
         one_line = " ".join(sentences)
@@ -40,7 +43,7 @@ def _suggestions(results: Results, style: TextOptions) -> Iterator[tuple[str, ..
         if advice := option_advice(gap, results, style):
             yield (advice,)
         else:
-            yield _shorten(_gap_sentence(gap)), gap.advice
+            yield _shorten_paths(_gap_sentence(gap)), gap.advice
     if not results.tried:  # The report has already listed all requirements.
         return
     for need, kinds in unmet_requirements(results.chosen, results.possible).items():
@@ -63,15 +66,19 @@ def _sort_gaps(results: Results) -> list[CoverageGap]:
             counted_gaps.append(replace(gap, names=names))
         else:
             other_gaps.append(gap)
-    return sorted(counted_gaps, key=lambda gap: (_rank(gap), -len(gap.names))) + sorted(other_gaps, key=_rank)
+    return sorted(counted_gaps, key=_rank) + sorted(other_gaps, key=_rank)
 
 
-def _rank(gap: CoverageGap) -> int:
-    """Return a sort key that puts skipped races first, and gaps without any main kind of fault last."""
+def _rank(gap: CoverageGap) -> tuple[int, int]:
+    """Return a sort key that puts skipped races first, and gaps without any main kind of fault last.
+
+    Within a topic, the gap that keeps the most functions from that topic's faults comes first.
+    """
     for position, topic in enumerate(TOPICS):
-        if gap.kinds.intersection(topic.main_kinds):
-            return position
-    return len(TOPICS)
+        names = {name for name, kind in gap.faults if kind in topic.main_kinds}
+        if count := len(names & gap.names):
+            return position, -count
+    return len(TOPICS), -len(gap.names)
 
 
 def _gap_sentence(gap: CoverageGap) -> str:
@@ -80,9 +87,8 @@ def _gap_sentence(gap: CoverageGap) -> str:
     return f"{label} in {count_names(gap.names)}: {gap.reason}."
 
 
-def _shorten(line: str) -> str:
-    """Shorten a long line, but keep its end, which may be a file name or an address."""
+def _shorten_paths(line: str) -> str:
+    """If a line is too long, leave out the middle of its long paths. All other words stay whole."""
     if len(line) <= _WIDTH:
         return line
-    tail = "..." + line[-_WIDTH // 4 :]
-    return line[: _WIDTH - len(tail)] + tail
+    return _LONG_PATH.sub(r"\g<head>...\g<tail>", line)

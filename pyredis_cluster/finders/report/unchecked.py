@@ -54,6 +54,8 @@ class CoverageGap:
     advice: str
     names: set[str] = field(default_factory=set)
     kinds: set[str] = field(default_factory=set)
+    faults: set[tuple[str, str]] = field(default_factory=set)
+    """A pair (name, kind) for each kind of fault that was skipped in a function."""
 
 
 def split_pairs(names: Iterable[str]) -> set[str]:
@@ -125,6 +127,7 @@ def group_gaps(results: Results) -> list[CoverageGap]:
         gap = gaps.setdefault((reason, advice), CoverageGap(reason, advice))
         gap.names.add(name)
         gap.kinds.add(kind)
+        gap.faults.add((name, kind))
     return sorted(gaps.values(), key=lambda gap: (-len(gap.names), gap.reason))
 
 

@@ -143,6 +143,13 @@ def test_the_first_suggestion_concerns_the_functions_that_the_summary_counts(res
     assert lines_of(results)[4] == "Not checked for races in 1 function: they hang. Fix it."
 
 
+def test_more_time_is_not_the_first_suggestion_if_an_obstacle_keeps_more_functions_from_races(results):
+    results.skip(["a.py::g", "a.py::h"], "concurrent_call", Obstacle("they fork", "Do not."))
+    results.skip(["a.py::f with a.py::g"], "concurrent_call", OUT_OF_TIME)
+    results.skip(results.functions, "black_hole", OUT_OF_TIME)
+    assert lines_of(results)[4] == "Not checked for races in 2 functions: they fork. Do not."
+
+
 def test_an_interrupted_search_does_not_claim_that_there_was_nothing_to_try(results):
     results.interrupt()
     assert lines_of(results)[:3] == [
@@ -171,6 +178,16 @@ def test_unrepeatable_tests_are_counted_and_are_listed_if_the_search_fails(resul
     assert "  test_a: KeyError" in lines_of(results)
 
 
+def test_a_long_reason_without_a_path_is_shown_in_full(results):
+    reason = "the test changes patches, settings or contexts between the calls"
+    results.skip(["a.py::g", "a.py::f with a.py::g"], "concurrent_call", Obstacle(reason, "Do not."))
+    report = str(SearchReport(results, str, for_run=False, strict_option="", is_verbose=False))
+    assert report.splitlines()[-2:] == [
+        f"Not checked for races in 1 function and 1 pair: {reason}.",
+        "Do not.",
+    ]
+
+
 def test_of_many_long_reasons_the_summary_shows_the_main_one_and_verbose_shows_all(results):
     for port in range(6380, 6400):
         obstacle = Obstacle(f"they use the server at 127.0.0.1:{port}", "Use ours.")
@@ -179,10 +196,9 @@ def test_of_many_long_reasons_the_summary_shows_the_main_one_and_verbose_shows_a
     obstacle = Obstacle(f"they write {'/deep' * 99}/out.txt", "Mock it.")
     results.skip(["a.py::g", "a.py::h"], "concurrent_call", obstacle)
 
-    reason, advice = lines_of(results)[4:]
-    assert reason.startswith("Not checked for races in 2 functions: they write /deep")
-    assert reason.endswith("/out.txt.")
-    assert advice == "Mock it."
+    line = lines_of(results)[4]
+    assert line.startswith("Not checked for races in 2 functions: they write /deep")
+    assert line.endswith("/out.txt. Mock it.")
     details = {"  a.py::h", "  Use ours.", "4 of 9 points tried in 2 tests; 20 not reached."}
     assert details <= set(lines_of(results, is_verbose=True))
 
