@@ -100,12 +100,12 @@ def _find_holder(request: SentRequest, element: bytes) -> bytes | None:
 
 def has_locked_itself_out(evidence: Evidence, retry: Retry) -> bool:
     """Return whether a retried SET NX has left the call waiting for its own lock, or never releasing it."""
-    if not retry.first.is_claim:
+    if not retry.first.is_claim or retry.again.has_written:
         return False
     (lock,) = retry.first.keys
     call = evidence.call
     refusals = [sent for sent in call.requests if sent.digest == retry.first.digest and not sent.has_written]
-    if evidence.knows_calls and len(refusals) > 1:
+    if evidence.is_cut_short or (evidence.knows_calls and len(refusals) > 1):
         return True
     is_normally_released = evidence.normal_call.after.get(evidence.counterpart_key(lock)) is None
     return is_normally_released and call.after.get(lock) is not None

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.finders.judge.examples import CALLER, CLOSED, call, error, faulted, match_of, verdict
+from tests.unit.finders.judge.examples import CALLER, CLOSED, HANG, call, error, faulted, match_of, verdict
 
 HARMFUL = "warning harmful_retry"
 LOCK = "SET lock 1 NX EX 60"
@@ -85,6 +85,7 @@ def test_a_retried_set_nx_is_harmful_if_the_lock_is_never_released():
 def test_a_retried_set_nx_is_harmful_if_the_call_waits_for_the_lock():
     waiting = f"{twice(LOCK)}; {LOCK}"
     assert "held by its own first attempt" in damage_of(faulted("lost_reply", LOCK, waiting))
+    assert "held by its own first attempt" in damage_of(retried(LOCK, failure=HANG))
 
 
 @pytest.mark.parametrize(
