@@ -59,8 +59,10 @@ def find_repeated_writes(evidence: Evidence) -> list[Retry]:
 def find_undelivered(retry: Retry) -> Undelivered | None:
     """Find an element that the first attempt took out of a key, and that the retry does not hand over."""
     first, answered = retry.first, retry.answered
+    if first.command == "xreadgroup" and not answered.reply:
+        return None  # It has only created its consumer.
     if first.command in CONSUMING:
-        return _find_consumed(first) if answered.reply else None
+        return _find_consumed(first)
     # The keys may have other names in the normal run, but they have the same order.
     for key, answered_key in zip(first.before, answered.before, strict=False):
         is_handed_over = _list_removed(answered, answered_key).intersection(_iter_strings(answered.reply))

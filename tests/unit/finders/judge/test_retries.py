@@ -68,6 +68,16 @@ def test_a_retry_that_withholds_no_element_is_not_harmful(request_, fault, expec
     assert verdict(retried(request_, fault, data=JOBS)) == expected
 
 
+def test_a_pop_loses_an_element_even_if_the_normal_run_found_none():
+    run = "RPUSH jobs job; RPOP jobs @fault; RPOP jobs @retry"
+    assert verdict(faulted("lost_reply", "RPOP jobs", run)) == HARMFUL
+
+
+def test_a_consumer_that_gets_no_entry_strands_none():
+    request = "XREADGROUP GROUP g c STREAMS jobs >"
+    assert verdict(retried(request, data="XGROUP CREATE jobs g 0 MKSTREAM")) is None
+
+
 def test_a_pop_is_repeated_with_the_rest_of_its_pipeline():
     run = "LPOP jobs; GET b @piped @lost; LPOP jobs @retry; GET b @piped"
     assert verdict(faulted("lost_request", "LPOP jobs; GET b @piped", run, data=JOBS)) == HARMFUL
