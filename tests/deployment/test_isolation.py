@@ -39,6 +39,7 @@ CONFIG = {
 UNPROTECTED = {"enable-debug-command": True, "enable-protected-configs": True}
 CHANGES_NOTHING = re.compile(
     r".*\|help|acl.(cat|dryrun)|cluster.(count-.*|replicas|slaves)|command\|.*|fault.(events|list|nodes|wait)"
+    r"|fault.(hits|token)"
     r"|latency.(doctor|graph)|memory.(malloc-stats|purge)|module.list|pfselftest|script.show"
     r"|sentinel.(ckquorum|get-.*|info-cache|masters?|myid|pending-scripts|replicas|sentinels|slaves)"
     r"|sentinel.(primary|primaries)|cluster.getslotmigrations"
