@@ -61,7 +61,7 @@ def find_undelivered(retry: Retry) -> Undelivered | None:
     first, answered = retry.first, retry.answered
     if first.command == "xreadgroup" and not answered.reply:
         return None  # It has only created its consumer.
-    if first.command in CONSUMING:
+    if first.command in CONSUMING or first.command == "getdel":
         return _find_consumed(first)
     # The keys may have other names in the normal run, but they have the same order.
     for key, answered_key in zip(first.before, answered.before, strict=False):
@@ -85,6 +85,14 @@ def _find_consumed(request: SentRequest) -> Undelivered | None:
     changed_keys = (key for key in request.keys if request.before.get(key) != request.after.get(key))
     source = next(changed_keys, request.keys[0])
     return Undelivered(source, source if request.command == "xreadgroup" else None)
+
+
+def is_fetched_later(evidence: Evidence, retry: Retry, holder: bytes) -> bool:
+    """Return whether the call reads the element back from the key to which the first attempt has moved it."""
+    first = retry.first
+    moved = list_elements(first.after.get(holder)) - list_elements(first.before.get(holder))
+    later = [sent for sent in evidence.call.requests if sent.number > retry.again.number]
+    return any(holder in sent.keys and moved.intersection(_iter_strings(sent.reply)) for sent in later)
 
 
 def _iter_strings(reply: Value) -> Iterator[bytes]:

@@ -87,12 +87,14 @@ def _drop_duplicates(findings: list[SearchFinding]) -> list[SearchFinding]:
     return kept
 
 
-def _rank_as_example(matched: MatchedRun) -> tuple[str, bool, bool, list[int]]:
+def _rank_as_example(matched: MatchedRun) -> tuple[str, bool, bool, bool, list[int]]:
     """Return a sort key for choosing the run that a finding shows as its example.
 
-    It prefers errors, then runs that fail the search, then confirmed ones, and then simple ones.
+    It prefers errors, then runs that fail the search, then confirmed ones, and then simple ones. A finding of
+    many lines first prefers a run in which the test fails, so that its replay shows the failure it quotes.
     """
-    return matched.level, not matched.fails, not matched.is_confirmed, matched.complexity
+    lacks_failure = RULES[matched.rule].is_general and not matched.text
+    return matched.level, not matched.fails, not matched.is_confirmed, lacks_failure, matched.complexity
 
 
 def _position_in_report(finding: SearchFinding) -> tuple[str, int, str]:

@@ -104,7 +104,7 @@ def test_a_retry_that_strands_a_job_is_reported_apart_from_a_counter(search):
     findings = search(PAY + TAKE_JOB)["findings"]
     by_rule = {finding["rule"]: finding for finding in findings}
     assert by_rule["harmful_retry"]["function"] == "take"
-    assert "stays in progress in active" in by_rule["harmful_retry"]["seen"][0]
+    assert "stays in progress in the key active" in by_rule["harmful_retry"]["seen"][0]
     assert "test_shop.py:16" in [run["site"] for run in by_rule["client_retry"]["runs"]]
 
 

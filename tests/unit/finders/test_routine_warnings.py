@@ -1,6 +1,7 @@
 """Routine warnings get one line each, after the other findings."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -75,6 +76,13 @@ def test_a_grouped_warning_shows_a_test_failure_together_with_its_own_site():
     )
     line = f"{RETRY}, at app.py:4 and 2 more; a test fails: KeyError: 'a' (and 1 other error)"
     assert line in str(report).splitlines()
+
+
+def test_the_replay_of_a_grouped_warning_is_that_of_a_failed_test():
+    failed = replace(
+        warning("client_retry", site="app.py:4", exception="KeyError: 'a'"), point="lost_reply:del:1"
+    )
+    assert "  replay:  lost_reply:del:1" in str(report_of(warning("client_retry"), failed, is_verbose=True))
 
 
 @pytest.mark.parametrize(

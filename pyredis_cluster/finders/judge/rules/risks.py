@@ -82,7 +82,8 @@ def _is_failed_reload(requests: Sequence[SentRequest], error: Failure | None) ->
 @rule(
     Level.WARNING,
     "the client's own retry does damage",
-    advice="Turn off the client's retries for this request, or make it safe to repeat.",
+    advice="Make the request safe to repeat, or send it through a client without retries, such as redis-py"
+    " with retry=None.",
     formerly=("client_retry", "stuck_lock"),
     alias="client_retry",
 )
@@ -99,32 +100,33 @@ def harmful_retry(evidence: Evidence) -> Match | None:
 
 
 def _describe_damage(evidence: Evidence, retry: retries.Retry) -> Match | None:
-    if undelivered := retries.find_undelivered(retry):
-        if undelivered.holder is None:
-            return Match(
-                "an element of {} is lost: the first attempt has removed it, and only its reply had it",
-                (undelivered.source,),
-                advice="Keep each element in Redis until it is handled, as with LMOVE or a stream's consumer"
-                " group. With the client's retries off, the application at least learns of the loss.",
-            )
+    source, holder = retries.find_undelivered(retry) or (None, None)
+    if source is not None and holder is None:
         return Match(
-            "an element stays in progress in {}, but nobody works on it: only the first reply had it",
-            (undelivered.holder,),
-            advice="Hand out again what has been in progress for too long. If something does that already,"
-            " accept this warning.",
+            "data from the key {} is lost: the first attempt has removed it, and only its reply had it",
+            (source,),
+            advice="If the data matters, keep it in Redis until it is handled, as with LMOVE, and hand it out"
+            " again after a timeout. A client without retries at least raises an error.",
+        )
+    if holder is not None and not retries.is_fetched_later(evidence, retry, holder):
+        return Match(
+            "a task stays in progress in the key {}, but nobody works on it: only the first reply had it",
+            (holder,),
+            advice="Hand out again what has been in progress for too long; in a stream, use XAUTOCLAIM. If"
+            " something does that already, accept this warning.",
         )
     if retries.has_locked_itself_out(evidence, retry):
         return Match(
-            "the retry has found the lock {} held by its own first attempt",
+            "the retry has found the key {} locked by its own first attempt",
             (retry.first.keys[0],),
-            advice="Store a unique token in the lock. If SET NX fails, read the lock: if it has your token,"
-            " you hold it.",
+            advice="If SET NX fails, read the lock: if it has this call's unique token, the call holds it."
+            " With a library's lock, use a client without retries.",
         )
     if error := retries.find_new_error(evidence):
         return Match("the write has succeeded, but after its retry the call raises {}", (error,))
     if skipped := retries.find_skipped_write(evidence, retry):
         return Match(
-            "the retry has found nothing left to do, so the call skips {}",
+            "the retry has replied as if another client had made the change, so the call skips {}",
             (skipped,),
             advice="Do both writes in one script, or turn off the client's retries for this request.",
         )
@@ -143,7 +145,8 @@ def _describe_damage(evidence: Evidence, retry: retries.Retry) -> Match | None:
 def client_retry(evidence: Evidence) -> Match | bool:
     """A reply is lost, and the client library sends a write again that has already run.
 
-    If the search can name the damage, the finding is `harmful_retry`.
+    So a counter grows twice, or a job is queued twice. Only you can tell whether that matters. For the kinds
+    of damage that the search can recognize, the finding is `harmful_retry`.
     """
     is_first_write_kept = evidence.fault is not Fault.LOST_WRITE
     if is_first_write_kept and evidence.is_applied_twice(evidence.client_repeats):

@@ -33,13 +33,13 @@ def damage_of(evidence):
         ("RPUSH jobs only", "LPOP jobs"),
         ("RPUSH jobs " + "same " * 300, "LPOP jobs"),
         ("ZADD jobs 1 job-1", "ZPOPMIN jobs"),
-        ("SET jobs job-1", "GETDEL jobs"),
+        ("SET jobs 1", "GETDEL jobs"),
         (JOBS, "EVAL return(redis.call('lpop',KEYS[1])) 1 jobs"),
     ],
 )
 def test_a_retried_pop_loses_an_element_even_if_the_test_passes(data, request_, is_traced):
     damage = damage_of(retried(request_, data=data, is_traced=is_traced))
-    assert damage.startswith("an element of b'jobs' is lost")
+    assert damage.startswith("data from the key b'jobs' is lost")
 
 
 @pytest.mark.parametrize(
@@ -51,7 +51,9 @@ def test_a_retried_pop_loses_an_element_even_if_the_test_passes(data, request_, 
     ],
 )
 def test_a_retried_move_strands_a_task(data, request_, holder):
-    assert damage_of(retried(request_, data=data)).startswith(f"an element stays in progress in b'{holder}'")
+    assert damage_of(retried(request_, data=data)).startswith(
+        f"a task stays in progress in the key b'{holder}'"
+    )
 
 
 @pytest.mark.parametrize(
@@ -78,6 +80,13 @@ def test_a_consumer_that_gets_no_entry_strands_none():
     assert verdict(retried(request, data="XGROUP CREATE jobs g 0 MKSTREAM")) is None
 
 
+@pytest.mark.parametrize(("then", "expected"), [("LINDEX active 0", None), ("LLEN active", HARMFUL)])
+def test_a_task_is_not_stranded_if_the_call_reads_it_back(then, expected):
+    move = "RPOPLPUSH jobs active"
+    evidence = faulted("lost_reply", f"{move}; {then}", f"{twice(move)}; {then}", data="RPUSH jobs job")
+    assert verdict(evidence) == expected
+
+
 def test_a_pop_is_repeated_with_the_rest_of_its_pipeline():
     run = "LPOP jobs; GET b @piped @lost; LPOP jobs @retry; GET b @piped"
     assert verdict(faulted("lost_request", "LPOP jobs; GET b @piped", run, data=JOBS)) == HARMFUL
@@ -85,7 +94,7 @@ def test_a_pop_is_repeated_with_the_rest_of_its_pipeline():
 
 def test_a_retried_set_nx_is_harmful_if_the_lock_is_never_released():
     normal = f"{LOCK}; DEL lock"
-    assert "held by its own first attempt" in damage_of(faulted("lost_reply", normal, twice(LOCK)))
+    assert "locked by its own first attempt" in damage_of(faulted("lost_reply", normal, twice(LOCK)))
     assert verdict(faulted("lost_reply", normal, f"{twice(LOCK)}; DEL lock")) is None
     assert verdict(faulted("lost_reply", normal, twice(LOCK), data=LOCK)) is None
     assert verdict(faulted("lost_reply", normal, LOCK)) is None
@@ -94,8 +103,8 @@ def test_a_retried_set_nx_is_harmful_if_the_lock_is_never_released():
 
 def test_a_retried_set_nx_is_harmful_if_the_call_waits_for_the_lock():
     waiting = f"{twice(LOCK)}; {LOCK}"
-    assert "held by its own first attempt" in damage_of(faulted("lost_reply", LOCK, waiting))
-    assert "held by its own first attempt" in damage_of(retried(LOCK, failure=HANG))
+    assert "locked by its own first attempt" in damage_of(faulted("lost_reply", LOCK, waiting))
+    assert "locked by its own first attempt" in damage_of(retried(LOCK, failure=HANG))
 
 
 @pytest.mark.parametrize(
