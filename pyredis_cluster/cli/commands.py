@@ -38,6 +38,7 @@ if TYPE_CHECKING:
 _NEWER_OPTIONS = (
     *("endpoint", "hosted", "load", "load_db", "load_fresh_ttls", "load_skip_errors"),
     *("master_name", "sentinel_port", "sentinel_password", "quorum", "down_after_ms", "cluster_port"),
+    *("token_user", "token_lifetime", "token_connection_lifetime"),
 )
 """The options that were added to `up` after the first release that had --detach."""
 
