@@ -92,6 +92,8 @@ class UnseenWatch:
         file = PROJECT.file_of(frame)
         if file.role in (Role.MACHINERY, Role.CLIENT):
             return True
+        if _is_asked_for_warning_registry(frame):
+            return False
         is_from_known_package = file.is_project_code or self._check_library(frame)
         # Any function can also reach the running event loop, which may be compiled.
         values = [*reachable_from(frame, with_items=file.is_project_code), asyncio._get_running_loop()]
@@ -194,6 +196,17 @@ class UnseenWatch:
             return
         advice = _MOCK_IT if _is_standard(package) else f"Mock it, or {_harmless_package_hint(package)}."
         self._policy.report_effect(Obstacle(reason, advice))
+
+
+def _is_asked_for_warning_registry(frame: FrameType) -> bool:
+    """Return whether a frame only answers `assertWarns`, which asks every imported module for an attribute.
+
+    That runs the `__getattr__` of packages such as numpy, although the test does not use them. The calls that
+    this function makes are still checked.
+    """
+    if frame.f_code.co_name != "__getattr__":
+        return False
+    return any(type(value) is str and value == "__warningregistry__" for value in frame.f_locals.values())
 
 
 def _is_needed_by_orm(package: str) -> bool:

@@ -279,3 +279,15 @@ def test_a_uvloop_connection_to_a_server_in_this_process_is_not_a_side_effect(bo
         transport.close()
         loop.run_until_complete(asyncio.sleep(0))
     assert (obstacle, effects) == (None, [])
+
+
+def test_a_module_is_not_used_just_because_assert_warns_asks_it_for_an_attribute(boundary, effects):
+    watch = UnseenWatch(boundary, ())
+
+    def __getattr__(name, compiled=ctypes.c_int):  # noqa: N807
+        return watch.check_python_call(sys._getframe())
+
+    is_exempt_from_now_on = __getattr__("__warningregistry__")
+    assert (effects, is_exempt_from_now_on) == ([], False)
+    __getattr__("zeros")
+    assert effects
