@@ -26,6 +26,7 @@ from pyredis_cluster.deployment.configuration.loading import load_config, load_v
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.log import Log, write_to_stdout
 from pyredis_cluster.server.process import (
+    LingeringSockets,
     PidFile,
     Supervisor,
     Syslog,
@@ -231,7 +232,7 @@ async def _run_server(
     gc.enable()
     server.shows_logo = is_logo_wanted(config)
     server.supervised_by = supervisor.name
-    server.stopping.start_again = start_again
+    _close_clients_at_exit(server, start_again)
     if pid_file is not None:
         server.stopping.on_stop.append(pid_file.remove)
     server.stopping.on_stop.append(lambda: supervisor.tell("STOPPING=1\n"))
@@ -253,6 +254,21 @@ async def _run_server(
     supervisor.tell("READY=1\n")
     await server.stopped.wait()
     return server.stopping.exit_code
+
+
+def _close_clients_at_exit(server: Server, start_again: Callable[[float], None]) -> None:
+    """Let a shutdown leave the clients connected until the process exits, or until it calls `start_again`."""
+    sockets = LingeringSockets()
+
+    def hold() -> None:
+        sockets.hold(each.session.fd for each in server.clients.connections if each.session is not None)
+
+    def restart(delay_s: float) -> None:
+        sockets.release()
+        start_again(delay_s)
+
+    server.stopping.on_stop.append(hold)
+    server.stopping.start_again = restart
 
 
 def limit_clients(config: Config, log: Log) -> None:

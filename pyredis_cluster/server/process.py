@@ -9,7 +9,7 @@ import signal
 import socket
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from io import FileIO
 from typing import TYPE_CHECKING
 
@@ -50,6 +50,29 @@ class PidFile:
         self._log.notice("Removing the pid file.")
         with contextlib.suppress(OSError):
             os.unlink(self._log.locate(self.path))
+
+
+class LingeringSockets:
+    """Keeps the connections of a stopped server open until the process exits.
+
+    Redis leaves it to the system to close them. So a client that sees the end of its connection after
+    SHUTDOWN can rely on the process being gone, whereas Python needs some more milliseconds to exit.
+    """
+
+    def __init__(self) -> None:
+        self._copies: list[int] = []
+
+    def hold(self, descriptors: Iterable[int]) -> None:
+        """Keep these sockets open. Do nothing on Windows, which would reset them at the exit."""
+        if sys.platform != "win32":
+            for descriptor in descriptors:
+                with contextlib.suppress(OSError):
+                    self._copies.append(os.dup(descriptor))
+
+    def release(self) -> None:
+        """Let the sockets close now, because the process goes on."""
+        while self._copies:
+            os.close(self._copies.pop())
 
 
 def daemonize() -> Callable[[], None]:

@@ -183,6 +183,17 @@ class TestStartAndEnd:
             assert process.wait() == 0
             assert process.text().endswith("# Redis is now ready to exit, bye bye...\n")
 
+    @posix_only
+    def test_a_connection_ends_only_when_the_process_exits(self, tmp_path: Path, port: int) -> None:
+        (tmp_path / "sitecustomize.py").write_text(
+            "import atexit\natexit.register(lambda: print('last words', sum(range(2_000_000)), flush=True))\n"
+        )
+        environment = {"PYTHONPATH": str(tmp_path)}
+        with started(OURS, *plain(port), directory=tmp_path, environment=environment) as process:
+            with connect(port) as client, pytest.raises(ConnectionClosedError):
+                client.call("SHUTDOWN", "NOSAVE")
+            assert "last words" in process.text()
+
     def test_start_without_arguments_warns_of_the_default_config(self, tmp_path: Path) -> None:
         try:
             connect_probe = socket.create_server(("127.0.0.1", 6379))
