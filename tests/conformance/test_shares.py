@@ -76,6 +76,17 @@ def fill(client, keys, policy):
         usage = ("FREQ", 1 if key.is_cold else 5) if "lfu" in policy else ("IDLETIME", 100 * key.is_cold)
         requests += [("SELECT", key.database), ("RESTORE", key.name, end_ms, dump, "ABSTTL", *usage)]
     assert set(client.pipeline(requests)) == {b"+OK\r\n"}
+    if "lru" in policy:
+        touch_at_once(client, [key for key in keys if not key.is_cold])
+
+
+def touch_at_once(client, keys):
+    """Give the keys the same idle time, even if a new second has begun while they were written."""
+    client.call("MULTI")
+    for database in range(2):
+        client.call("SELECT", database)
+        client.call("TOUCH", *(key.name for key in keys if key.database == database))
+    assert sum(int(each.value) for each in client.ask("EXEC").items[1::2]) == len(keys)
 
 
 @pytest.mark.parametrize("policy", POLICIES)
@@ -110,10 +121,9 @@ def test_eviction_takes_the_same_kinds_of_keys(servers, policy):
         shares = {
             name: statistics.mean(key.name not in left for key in group) for name, group in groups.items()
         }
-        if "lru" not in policy:  # There, it matters whether a new second begins while the keys are written.
-            gone = [key.name not in left for key in keys]
-            early, late = gone[: KEY_COUNT // 2], gone[KEY_COUNT // 2 :]
-            shares["early rather than late"] = statistics.mean(early) - statistics.mean(late)
+        gone = [key.name not in left for key in keys]
+        early, late = gone[: KEY_COUNT // 2], gone[KEY_COUNT // 2 :]
+        shares["early rather than late"] = statistics.mean(early) - statistics.mean(late)
         return shares
 
     compare(servers, measure)
@@ -122,7 +132,7 @@ def test_eviction_takes_the_same_kinds_of_keys(servers, policy):
 def test_the_frequency_counter_grows_as_fast(servers):
     def measure(client, random):
         client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu", "lfu-decay-time", 0)
-        names = draw_names(random, 300)
+        names = draw_names(random, 1000)
         client.pipeline([("SET", name, "value") for name in names] + [("GET", name) for name in names * 30])
         counters = [int(client.ask("OBJECT", "FREQ", name).value) for name in names]
         return {
@@ -135,6 +145,8 @@ def test_the_frequency_counter_grows_as_fast(servers):
 # Random picks
 
 PICK_COUNT = 2000
+DRAW_COUNT = 5
+"""How often the names are drawn. The order of a few names in one hash table is too small a sample."""
 ADDERS = {
     "SPOP": lambda name, index: ("SADD", "key", name),
     "SRANDMEMBER": lambda name, index: ("SADD", "key", name),
@@ -167,17 +179,22 @@ def test_random_elements_have_the_same_biases(servers, command, container, count
     if command == "SPOP" and count == "with repetitions":
         words = (command, "key", size // 2)
 
-    def measure(client, random):
-        names = draw_names(random, size, are_numbers=are_numbers)
+    def measure_one_draw(client, names):
+        client.call("FLUSHALL")
         client.pipeline([ADDERS[command](name, index) for index, name in enumerate(names)])
         client.call("COPY", "key", "original")
         replies = []
-        while sum(map(len, replies)) < PICK_COUNT:
+        while sum(map(len, replies)) < PICK_COUNT / DRAW_COUNT:
             reply = client.ask(*words)
             replies.append([each.value for each in reply.items] or [reply.value])
             if command == "SPOP":
                 client.call("COPY", "original", "key", "REPLACE")
         return describe_picks(replies, names)
+
+    def measure(client, random):
+        draws = [draw_names(random, size, are_numbers=are_numbers) for _ in range(DRAW_COUNT)]
+        results = [measure_one_draw(client, names) for names in draws]
+        return {name: statistics.mean(shares[name] for shares in results) for name in results[0]}
 
     compare(servers, measure)
 
