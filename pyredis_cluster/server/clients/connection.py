@@ -159,7 +159,7 @@ class ClientConnection(PacedProtocol):
         if state.propagation.batch or state.before_replies:
             if state.delays_output is not None:
                 state.delays_output(session)  # now, so that the replies wait for no later fsync than the next
-            self._server.deliver_effects()
+            self._stream.deliver_writes_of(session)
         out = session.out
         if not out:
             self._unanswered_bytes += len(data)

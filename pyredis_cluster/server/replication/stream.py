@@ -43,6 +43,7 @@ class ReplicationStream:
         self.is_sending_due = False
         """Whether the replicas are about to get `_unsent`. Until then, replies must wait."""
         self._waiting_replies: dict[Callable[[], None], None] = {}
+        self._last_writer_id: int | None = None
         self._config.on_change("repl-backlog-size", self._resize)
         self._config.on_change("appendonly", self.attach_or_detach)
         server.stopping.on_stop.append(self.send_now)
@@ -183,6 +184,21 @@ class ReplicationStream:
         replication.backlog.keep_from(first + 1 if first < replication.offset else None)
 
     # Sending the stream to replicas
+
+    def deliver_writes_of(self, session: Session) -> None:
+        """Pass on the changes that a client's requests have just made.
+
+        The replicas get the changes of several clients together, in the next turn of the event loop. But a
+        client that writes twice in a row is probably the only writer, so it is spared that turn.
+        """
+        is_only_writer = session.id == self._last_writer_id and not self.is_sending_due
+        self._last_writer_id = session.id
+        if is_only_writer and self._outputs:
+            self.is_sending_due = True  # so that `feed` schedules nothing
+            self._server.deliver_effects()
+            self._send()
+        else:
+            self._server.deliver_effects()
 
     def reply_afterwards(self, send_replies: Callable[[], None]) -> None:
         """Call `send_replies` when the replicas have been sent this turn's changes; see `is_sending_due`.

@@ -10,6 +10,7 @@ from pyredis_cluster import SentinelGroup
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.replication.replica_output import ReplicaOutput
+from pyredis_cluster.server.replication.stream import ReplicationStream
 from tests.support.inloop import peer
 from tests.support.wire import encode
 
@@ -58,6 +59,21 @@ async def test_the_stream_comes_before_the_reply(primary, writes, words):
     assert writes == ["stream", "reply"]
 
 
+async def test_the_replies_of_the_only_writer_follow_the_stream_without_a_wait(primary, writes, monkeypatch):
+    reply_afterwards = ReplicationStream.reply_afterwards
+
+    def note_wait(stream, send_replies):
+        writes.append("wait")
+        reply_afterwards(stream, send_replies)
+
+    async with peer(primary.port) as client:
+        await client.call("SET", "key", "first")
+        monkeypatch.setattr(ReplicationStream, "reply_afterwards", note_wait)
+        for value in ("second", "third"):
+            assert await client.call("SET", "key", value) == b"+OK\r\n"
+    assert writes == ["stream", "reply"] * 3
+
+
 async def test_the_stream_comes_first_after_a_pause(primary, writes):
     async with peer(primary.port) as client:
         primary.run("CLIENT", "PAUSE", 60_000, "WRITE")
@@ -76,11 +92,18 @@ async def test_the_stream_comes_first_after_a_pause(primary, writes):
     ],
     ids=["blocked client", "subscriber"],
 )
-async def test_the_stream_comes_before_the_output_for_another_client(primary, writes, waiting, waking):
+@pytest.mark.parametrize("earlier_writes", [0, 1], ids=["first write", "only writer"])
+async def test_the_stream_comes_before_the_output_for_another_client(
+    primary, writes, waiting, waking, earlier_writes
+):
     reader, listener = await asyncio.open_connection(primary.host, primary.port)
     listener.write(encode(["PING"]) + encode(waiting))
     await reader.readuntil(b"+PONG")
-    _, writer = await asyncio.open_connection(primary.host, primary.port)
+    replies, writer = await asyncio.open_connection(primary.host, primary.port)
+    for _ in range(earlier_writes):
+        writer.write(encode(["SET", "key", "earlier"]))
+        await replies.readline()
+    writes.clear()
     writer.write(encode(["SET", "key", "value"]) + encode(waking))
     await reader.readuntil(b"+OK")
     assert writes == ["stream", "reply", "reply"]
