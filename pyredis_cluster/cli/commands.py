@@ -35,12 +35,11 @@ if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
     from pyredis_cluster.cli.up.background.selection import ClusterSelector
 
-_NEWER_OPTIONS = (
-    *("endpoint", "hosted", "load", "load_db", "load_fresh_ttls", "load_skip_errors"),
-    *("master_name", "sentinel_port", "sentinel_password", "quorum", "down_after_ms", "cluster_port"),
-    *("token_user", "token_lifetime", "token_connection_lifetime"),
+_FIRST_OPTIONS = (
+    *("primaries", "replicas", "standalone", "sentinels", "port", "bind", "announce", "directory"),
+    *("config_file", "redis_version", "valkey_version", "modules", "tls", "processes", "web"),
 )
-"""The options that were added to `up` after the first release that had --detach."""
+"""The options that `up` had in the first release with --detach."""
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
@@ -122,12 +121,7 @@ def up(
         from pyredis_cluster.cli.up.background import detaching
 
         check_options(context)
-        # The summary shows whether a running cluster has the same options. Leave out the newer options that
-        # were not given, so that it still matches for a cluster that an earlier release started.
-        for option in _NEWER_OPTIONS:
-            if options[option] in (None, ()) or options[option] is False:
-                del options[option]
-        summary = json.dumps([options, context.args], sort_keys=True)
+        summary = _summarize(options, context.args)
         words = ["up", "--in-background", *words]
         return detaching.detach(
             words, summary, name, as_json=is_json, files=context.params["load"], paths=given_paths(context)
@@ -138,6 +132,19 @@ def up(
         if in_background:
             return bring_up_detached(request, name)
         return bring_up_here(request, as_json=is_json, parent_pid=parent_pid)
+
+
+def _summarize(options: dict[str, object], directives: list[str]) -> str:
+    """Return a text that shows whether a running cluster has the same options.
+
+    Newer options count only if they are given, so that it also matches a cluster of an earlier release.
+    """
+    summarized = {
+        name: value
+        for name, value in options.items()
+        if name in _FIRST_OPTIONS or (value not in (None, ()) and value is not False)
+    }
+    return json.dumps([summarized, directives], sort_keys=True)
 
 
 def _parent_pid(*, detach: bool) -> int:
