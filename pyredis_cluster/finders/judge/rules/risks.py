@@ -100,21 +100,22 @@ def harmful_retry(evidence: Evidence) -> Match | None:
 
 
 def _describe_damage(evidence: Evidence, retry: retries.Retry) -> Match | None:
-    source, holder = retries.find_undelivered(retry) or (None, None)
-    if source is not None and holder is None:
-        return Match(
-            "data from the key {} is lost: the first attempt has removed it, and only its reply had it",
-            (source,),
-            advice="If the data matters, keep it in Redis until it is handled, as with LMOVE, and hand it out"
-            " again after a timeout. A client without retries at least raises an error.",
-        )
-    if holder is not None and not retries.is_fetched_later(evidence, retry, holder):
-        return Match(
-            "a task stays in progress in the key {}, but nobody works on it: only the first reply had it",
-            (holder,),
-            advice="Hand out again what has been in progress for too long; in a stream, use XAUTOCLAIM. If"
-            " something does that already, accept this warning.",
-        )
+    if undelivered := retries.find_undelivered(retry):
+        source, holder = undelivered
+        if holder is None:
+            return Match(
+                "data from the key {} is lost: the first attempt has removed it, and only its reply had it",
+                (source,),
+                advice="If the data matters, keep it in Redis until it is handled, as with LMOVE, and hand it"
+                " out again after a timeout. A client without retries at least raises an error.",
+            )
+        if not retries.is_fetched_later(evidence, retry, holder):
+            return Match(
+                "a task stays in progress in the key {}, but nobody works on it: only the first reply had it",
+                (holder,),
+                advice="Hand out again what has been in progress for too long; in a stream, use XAUTOCLAIM."
+                " If something does that already, accept this warning.",
+            )
     if retries.has_locked_itself_out(evidence, retry):
         return Match(
             "the retry has found the key {} locked by its own first attempt",
