@@ -112,15 +112,17 @@ async def test_aborted_load_tells_nobody() -> None:
 
 
 async def test_garbage_is_not_looked_for_meanwhile() -> None:
-    ends: list[Exception | None] = []
-    async with serving(key_load_delay=1000) as server, serving(key_load_delay=3000) as other:
-        server.loading.exempt_objects = other.loading.exempt_objects = gc.freeze
-        server.loading.begin(DATA, is_replica=True, done=ends.append)
-        other.loading.begin(DATA, is_replica=True, done=ends.append)
-        await until(lambda: len(ends) == 1)
-        assert not gc.get_threshold()[0]
-        await until(lambda: len(ends) == 2)
-        assert gc.get_threshold()[0]
+    is_collecting_at_end: list[bool] = []
+
+    def note_end(error: Exception | None) -> None:
+        is_collecting_at_end.append(gc.get_threshold()[0] > 0)
+
+    async with serving(key_load_delay=1000) as server, serving(key_load_delay=1000) as other:
+        for each in (server, other):
+            each.loading.exempt_objects = gc.freeze
+            each.loading.begin(DATA, is_replica=True, done=note_end)
+        await until(lambda: len(is_collecting_at_end) == 2)
+    assert is_collecting_at_end == [False, True]
 
 
 async def test_memory_of_what_was_loaded_counts() -> None:
