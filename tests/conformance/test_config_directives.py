@@ -34,12 +34,16 @@ NOT_TRIED = {
     "tls-port",  # needs certificates; test_tls_directives.py has them
     "tls-cluster",
     "tls-replication",
-    "redis-version",  # only in our server; for developers, so CONFIG GET * hides it
+    # Only our server has the rest, and CONFIG GET * hides them.
+    "redis-version",
     "valkey-version",
-    "maint-notifications",  # only in our server; CONFIG GET * hides it
-    "enable-fault-command",  # only in our server; CONFIG GET * hides it
-    "modules",  # only in our server; CONFIG GET * hides it
-    "cluster-announce-to-clients",  # only in our server; CONFIG GET * hides it
+    "maint-notifications",
+    "enable-fault-command",
+    "modules",
+    "cluster-announce-to-clients",
+    "token-user",
+    "token-lifetime",
+    "token-connection-lifetime",
 }
 VALUES = [
     *b"yes|NO||0|1|-1|007|12|99999999999999999999|9223372036854775807|18446744073709551615|-100|100".split(

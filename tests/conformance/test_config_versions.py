@@ -18,6 +18,7 @@ OURS = (
     "maint-",
     "enable-fault-",
     "cluster-announce-to-clients",
+    "token-",
 )
 OF_THE_BUILD = ("tls-", "rdma-", "lua-enable-deprecated-api")
 CHECKED_LATER = ("dir", "locale-collate", "vset-", "search-", "ts-", "bf-", "cf-")
