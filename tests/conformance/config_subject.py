@@ -15,6 +15,18 @@ from tests.support.servers import Program
 from tests.support.wire import ConnectionClosedError, RawClient, parse
 
 START_LIMIT_S = 30.0
+OUR_OWN_DIRECTIVES = (
+    "redis-version",
+    "valkey-version",
+    "maint-notifications",
+    "enable-fault-command",
+    "modules",
+    "cluster-announce-to-clients",
+    "token-user",
+    "token-lifetime",
+    "token-connection-lifetime",
+)
+"""No real server has these, so CONFIG GET * hides them."""
 
 
 class RefusedStartError(Exception):

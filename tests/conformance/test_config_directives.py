@@ -10,7 +10,13 @@ from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.directives import DIRECTIVES, names_of
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.version import DEFAULT
-from tests.conformance.config_subject import our_config, our_values, real_server, real_values
+from tests.conformance.config_subject import (
+    OUR_OWN_DIRECTIVES,
+    our_config,
+    our_values,
+    real_server,
+    real_values,
+)
 from tests.support.ports import free_port
 from tests.support.servers import Program
 from tests.support.wire import parse
@@ -34,16 +40,7 @@ NOT_TRIED = {
     "tls-port",  # needs certificates; test_tls_directives.py has them
     "tls-cluster",
     "tls-replication",
-    # Only our server has the rest, and CONFIG GET * hides them.
-    "redis-version",
-    "valkey-version",
-    "maint-notifications",
-    "enable-fault-command",
-    "modules",
-    "cluster-announce-to-clients",
-    "token-user",
-    "token-lifetime",
-    "token-connection-lifetime",
+    *OUR_OWN_DIRECTIVES,
 }
 VALUES = [
     *b"yes|NO||0|1|-1|007|12|99999999999999999999|9223372036854775807|18446744073709551615|-100|100".split(

@@ -7,19 +7,11 @@ import pytest
 from pyredis_cluster.config.directives import NAMES, other_names
 from pyredis_cluster.config.loader import ConfigFileError, load_text
 from pyredis_cluster.version import RELEASES, directive_for, name_of, version
+from tests.conformance.config_subject import OUR_OWN_DIRECTIVES
 from tests.support.servers import real_program
 
 pytestmark = [pytest.mark.level(3), pytest.mark.real_server]
 
-OURS = (
-    "redis-version",
-    "valkey-version",
-    "modules",
-    "maint-",
-    "enable-fault-",
-    "cluster-announce-to-clients",
-    "token-",
-)
 OF_THE_BUILD = ("tls-", "rdma-", "lua-enable-deprecated-api")
 CHECKED_LATER = ("dir", "locale-collate", "vset-", "search-", "ts-", "bf-", "cf-")
 """`load_text` has no directories. Real servers check the others after they have read the file."""
@@ -30,7 +22,7 @@ UNCHECKED_IN_6_2 = ("save", "unixsocketperm")
 def test_each_directive_in_a_file(name, tmp_path):
     """A wrong second line shows whether the first one was accepted. No real 8.4 is to be had."""
     program = real_program(name)
-    left_out = OURS + OF_THE_BUILD + CHECKED_LATER + (UNCHECKED_IN_6_2 if name == "6.2" else ())
+    left_out = OUR_OWN_DIRECTIVES + OF_THE_BUILD + CHECKED_LATER + (UNCHECKED_IN_6_2 if name == "6.2" else ())
     if program.version == "9.1.0":
         left_out += ("sanitize-dump-payload",)  # ignored since 9.1.2, which is emulated
     differing = {}
