@@ -141,7 +141,10 @@ def two_deposits(servers, deposit):
     first, second = servers.client(), servers.client()
     early = threading.Thread(target=deposit, args=[first])
     early.start()
-    early.join(0.4)  # Undisturbed, the first deposit is over before the second begins.
+    # Undisturbed, the first deposit is over before the second begins. Wait for it in short steps, so that a
+    # stall of the whole process uses up only one of them.
+    for _ in range(8):
+        early.join(0.05)
     deposit(second)
     early.join()
     assert servers.run("GET", "balance") == b"10"
