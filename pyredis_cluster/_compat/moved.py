@@ -158,7 +158,9 @@ MOVED: dict[str, str] = {
     "commands.newer.lists": "commands.lists.elements",
     "commands.newer.memory": "commands.server.memory",
     "commands.newer.migration.redis": "commands.cluster.migration.redis",
-    "commands.newer.migration.shared": "commands.cluster.migration.shared",
+    "commands.newer.migration.shared": (
+        "commands.cluster.migration.shared execution.interfaces.slot_migrations"
+    ),
     "commands.newer.migration.valkey": "commands.cluster.migration.valkey",
     "commands.newer.objects": "commands.keys.object",
     "commands.newer.past_times": "commands.strings.values commands.arguments.expiry commands.keys.expiry",

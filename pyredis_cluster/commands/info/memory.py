@@ -49,7 +49,7 @@ def memory(server: ServerState, facts: Facts) -> str:
         "rss_overhead_bytes:0\r\n"
         f"mem_fragmentation_ratio:{fragmentation}\r\n"
         f"mem_fragmentation_bytes:{report.fragmentation_bytes}\r\n"
-        f"mem_not_counted_for_evict:{replication.uncounted}\r\n"
+        f"mem_not_counted_for_evict:{report.uncounted}\r\n"
         f"mem_replication_backlog:{replication.backlog}\r\n"
         f"mem_total_replication_buffers:{replication.buffers}\r\n"
         f"mem_clients_slaves:{replication.replicas}\r\n"

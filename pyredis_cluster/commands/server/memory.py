@@ -18,6 +18,7 @@ from pyredis_cluster.execution.declarations.help import help_lines
 from pyredis_cluster.execution.declarations.keyspec import RO, KeyRange
 from pyredis_cluster.execution.declarations.wrappers import around, inserted, with_worded_report
 from pyredis_cluster.execution.interfaces.scripting import ScriptingFigures
+from pyredis_cluster.execution.interfaces.slot_migrations import figure
 from pyredis_cluster.execution.memory.report import MemoryReport, key_bytes, look
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer
@@ -271,11 +272,16 @@ memory.since(
 memory.since("8.10.0", "MEMORY STATS", wrap=with_zeros("script.VMs", "hash.templates"))
 
 
-memory.since(
-    "valkey-9.0.0",
-    "MEMORY STATS",
-    wrap=with_zeros("cluster.links", "cluster.slot_import", "cluster.slot_export"),
-)
+def _with_slot_migrations(older: HandlerOf[dict[str, Any]], call: Call, argv: list[bytes]) -> Reply:
+    """MEMORY STATS with the buffers of Valkey's atomic slot migrations."""
+    buffers: dict[str, Reply] = {
+        "cluster.slot_import": figure(call.server, "unapplied_bytes"),
+        "cluster.slot_export": figure(call.server, "unsent_bytes"),
+    }
+    return inserted(older(call, argv), "cluster.links", buffers)
+
+
+memory.since("valkey-9.0.0", "MEMORY STATS", wrap=around(_with_slot_migrations))
 memory.since("valkey-9.1.0", "MEMORY STATS", wrap=with_zeros("replication.backlog", "replicas.repl.buffer"))
 
 

@@ -61,7 +61,10 @@ class BufferCron:
         self._rest = (0, 0)
         """The second of the last run, and the bytes that the server had sent and received until then."""
         self._measured: dict[Session, tuple[int, int]] = {}
-        """`ClientMemory.total` and `own` of each client when it was last measured, except replicas."""
+        """`ClientMemory.total` and `own` of each client when it was last measured.
+
+        Replicas and slot exports are left out, because their output is counted separately.
+        """
         self._measured_bytes = 0
         self.own_bytes = 0
         """The sum of `ClientMemory.own`. `measure` brings it up to date."""
@@ -69,7 +72,7 @@ class BufferCron:
         """The clients that may hold an unfinished request or unsent output."""
 
     def client_bytes(self) -> int:
-        """Call `measure`, and return the sum of `ClientMemory.total` for all connections except replicas."""
+        """Call `measure`, and return the sum of `ClientMemory.total`, without replicas and slot exports."""
         self.measure()
         return self._measured_bytes
 
@@ -99,7 +102,8 @@ class BufferCron:
     def _measure(self, session: Session) -> ClientMemory:
         memory = client_memory(session)
         self.forget(session)
-        if session.id in self._server.sessions and not session.gate & GATE_REPLICA:
+        is_counted_separately = session.gate & GATE_REPLICA or session.is_slot_export
+        if session.id in self._server.sessions and not is_counted_separately:
             self._measured[session] = memory.total, memory.own
             self._measured_bytes += memory.total
             self.own_bytes += memory.own

@@ -38,6 +38,8 @@ class Client:
     """Whether the requests come from this replica's primary."""
     link_flags = b"M"
     """The flags that CLIENT LIST shows if this session applies a replication stream (see `obeys`)."""
+    is_slot_export = False
+    """Whether this is the link on which an atomic migration sends slots to another node."""
     is_script = False
     """Whether the requests are the commands of scripts."""
 

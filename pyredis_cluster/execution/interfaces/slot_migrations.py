@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
+    from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
     from pyredis_cluster.persistence.rdb.form import RdbOptions
     from pyredis_cluster.persistence.rdb.slot_imports import SlotImport
@@ -58,3 +59,8 @@ class SlotMigrations(Protocol):
 
     def figures(self) -> dict[str, int]:
         """For INFO: `tasks`, `exports`, `unsent_bytes`, `unapplied_bytes`, `unapplied_peak`, `snapshots`."""
+
+
+def figure(server: ServerState, name: str) -> int:
+    """One of `SlotMigrations.figures`, such as `tasks`; 0 on a server without atomic slot migration."""
+    return server.slot_migrations.figures()[name] if server.slot_migrations is not None else 0

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.execution.clients.memory import client_memory
 from pyredis_cluster.execution.interfaces.scripting import ScriptingFigures
+from pyredis_cluster.execution.interfaces.slot_migrations import figure
 from pyredis_cluster.execution.memory.replication import ReplicationMemory, replication_memory
 from pyredis_cluster.keyspace.size_counts import SizeCounts
 from pyredis_cluster.keyspace.split_table import dicts_of
@@ -72,10 +73,16 @@ class MemoryReport:
     replication: ReplicationMemory
     databases: dict[int, DatabaseOverhead]
     overhead: int
-    """The empty server, clients, replication, cluster links, scripts, and the tables of keys.
+    """The empty server, clients, replication, cluster links, slot exports, scripts, and the tables of keys.
 
     As in Redis, the rest counts as data, even if it is a log or a user.
     """
+    slot_exports: int = 0
+
+    @property
+    def uncounted(self) -> int:
+        """The part of `used` that does not count towards `maxmemory`: output that waits for other servers."""
+        return self.replication.uncounted + self.slot_exports
 
     @property
     def dataset(self) -> int:
@@ -114,7 +121,8 @@ def look(server: ServerState, facts: Mapping[str, str]) -> MemoryReport:
     clients, replication = client_bytes(server), replication_memory(server)
     scripting = server.scripting.figures() if server.scripting is not None else ScriptingFigures()
     cluster_links = int(facts.get("mem_cluster_links", 0))
-    base = _base_bytes(replication, cluster_links)
+    slot_exports = _export_bytes(server)
+    base = _base_bytes(replication, cluster_links, slot_exports)
     filled = [database for database in server.keyspace.databases if database.values]
     tables = {database.index: _overhead(database) for database in filled}
     used = base + _held_bytes(server, filled)
@@ -130,6 +138,7 @@ def look(server: ServerState, facts: Mapping[str, str]) -> MemoryReport:
         startup=STARTUP_BYTES,
         clients=clients,
         cluster_links=cluster_links,
+        slot_exports=slot_exports,
         scripting=scripting,
         key_count=sum([len(database.values) for database in filled]),
         replication=replication,
@@ -142,7 +151,8 @@ def used_bytes(server: ServerState) -> int:
     """`used_memory`: exact if there is a memory limit, else an estimate from a sample of values."""
     filled = [database for database in server.keyspace.databases if database.values]
     server.buffer_cron.measure()
-    return _base_bytes(replication_memory(server), link_bytes(server)) + _held_bytes(server, filled)
+    base = _base_bytes(replication_memory(server), link_bytes(server), _export_bytes(server))
+    return base + _held_bytes(server, filled)
 
 
 def _held_bytes(server: ServerState, filled: list[Database]) -> int:
@@ -150,9 +160,14 @@ def _held_bytes(server: ServerState, filled: list[Database]) -> int:
     return server.buffer_cron.own_bytes + server.tally.total + _data_bytes(server, filled)
 
 
-def _base_bytes(replication: ReplicationMemory, cluster_links: int) -> int:
+def _base_bytes(replication: ReplicationMemory, cluster_links: int, slot_exports: int) -> int:
     """The memory of an empty server without clients, and of its connections to other servers."""
-    return STARTUP_BYTES + replication.backlog + replication.replicas + cluster_links
+    return STARTUP_BYTES + replication.backlog + replication.replicas + cluster_links + slot_exports
+
+
+def _export_bytes(server: ServerState) -> int:
+    """The data that atomic slot migrations have not sent to their targets yet."""
+    return figure(server, "unsent_bytes")
 
 
 def link_bytes(server: ServerState) -> int:
@@ -216,7 +231,7 @@ def _overhead(database: Database) -> DatabaseOverhead:
 
 
 def client_bytes(server: ServerState) -> int:
-    """The memory of all connections with their buffers, except replicas."""
+    """The memory of all connections with their buffers, except replicas and slot exports."""
     return server.buffer_cron.client_bytes()
 
 

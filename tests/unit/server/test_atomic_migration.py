@@ -315,6 +315,34 @@ async def test_changes_during_the_snapshot_count_towards_the_output_limit(s):
 
 
 @scenario()
+async def test_changes_for_a_stalled_target_do_not_count_towards_maxmemory(s):
+    async def memory():
+        text = (await s.call(s.source, "INFO memory")).decode()
+        return {name: int(value) for name, value in re.findall(r"(\w+):(\d+)\r", text)}
+
+    await s.call(s.source, "SET c stays")
+    await s.begin()
+    limit = (await memory())["used_memory"] + 1_000_000
+    await s.call(s.source, f"CONFIG SET maxmemory-policy allkeys-lru maxmemory {limit}")
+    s.world.network.partition([s.source.address], [s.target.address])
+    client = await s.world.connect(s.source)
+    for _ in range(100):
+        assert await client.call("SET", "b", "x" * 100_000) == b"OK"
+    await asyncio.sleep(1.1)
+    assert await s.call(s.source, "GET c") == b"stays"
+
+    figures = await memory()
+    unsent = figures["mem_cluster_slot_export" if s.is_valkey else "mem_cluster_slot_migration_output_buffer"]
+    assert unsent > 2_000_000
+    assert figures["mem_not_counted_for_evict"] == unsent
+    assert figures["used_memory"] - unsent < limit < figures["used_memory"]
+    assert figures["used_memory_overhead"] > unsent > 10 * figures["mem_clients_normal"]
+    if s.is_valkey:
+        stats = await s.call(s.source, "MEMORY STATS")
+        assert stats[stats.index(b"cluster.slot_export") + 1] == unsent
+
+
+@scenario()
 async def test_only_the_latest_migrations_are_listed(s):
     length = (
         "cluster-slot-migration-log-max-len" if s.is_valkey else "cluster-slot-migration-max-archived-tasks"

@@ -5,13 +5,14 @@ from __future__ import annotations
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.commands.cluster.migration.shared import FLAGS, REDIS, figure, migrations_of
+from pyredis_cluster.commands.cluster.migration.shared import FLAGS, REDIS, migrations_of
 from pyredis_cluster.commands.info.additions import InfoAdditions
 from pyredis_cluster.commands.info.fields import Fields
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import WRITE, Category, HandlerOf
 from pyredis_cluster.execution.declarations.group import Group
 from pyredis_cluster.execution.declarations.wrappers import around
+from pyredis_cluster.execution.interfaces.slot_migrations import figure
 from pyredis_cluster.execution.replication.slot_trimming import trim_slots
 from pyredis_cluster.protocol.errors import CommandError, wrong_arity
 from pyredis_cluster.protocol.numbers import integer

@@ -14,7 +14,6 @@ from pyredis_cluster.protocol.reply import Reply
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.slot_migrations import SlotMigrations
-    from pyredis_cluster.execution.server_state import ServerState
 
 
 REDIS: Final = "8.4.0"
@@ -30,11 +29,6 @@ def migrations_of(call: Call) -> SlotMigrations:
     cluster_node(call)
     assert call.server.slot_migrations is not None
     return call.server.slot_migrations
-
-
-def figure(server: ServerState, name: str) -> int:
-    """The slot migration statistic `name` for INFO, such as `tasks`; 0 outside a cluster."""
-    return server.slot_migrations.figures()[name] if server.slot_migrations is not None else 0
 
 
 def _setslot(older: Handler, call: Call, argv: list[bytes]) -> Reply:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.commands.cluster.migration.shared import FLAGS, VALKEY, figure, migrations_of
+from pyredis_cluster.commands.cluster.migration.shared import FLAGS, VALKEY, migrations_of
 from pyredis_cluster.commands.info.additions import InfoAdditions
 from pyredis_cluster.commands.info.fields import Fields
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import MAY_REPLICATE, Handler
 from pyredis_cluster.execution.declarations.group import Group
 from pyredis_cluster.execution.declarations.wrappers import around
+from pyredis_cluster.execution.interfaces.slot_migrations import figure
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import OK, Reply
 

@@ -56,7 +56,7 @@ class _LinkSession(ReplaySession):
     It also represents the migration's connection in CLIENT LIST and CLIENT KILL.
     """
 
-    __slots__ = ("link_flags",)
+    __slots__ = ("is_slot_export", "link_flags")
 
 
 class Channel:
@@ -75,6 +75,7 @@ class Channel:
         self._parser = StreamParser()
         self._session = _LinkSession(state, self.link, state.new_session_id(), self._failed)
         self._session.link_flags = flags
+        self._session.is_slot_export = not job.is_import
 
     def adopt(self, client: Session) -> None:
         """Take over the connection of `client`, which has asked for the migration."""
