@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.inloop import Peer, peer, serving
+from tests.support.inloop import Peer, peer, serving, until
 
 
 async def fields(client: Peer) -> dict[str, int]:
@@ -23,6 +23,7 @@ async def test_work_of_the_event_loop() -> None:
         client.writer.write(b"PING\r\n" * 500)
         for _ in range(500):
             await client.read()
+        await until(lambda: server.cron.runs > runs)
         after = await fields(client)
         assert after["cycles"] >= before["cycles"] + 20 + server.cron.runs - runs
         for name in ("duration_sum", "duration_cmd_sum", "duration_aof_sum"):
