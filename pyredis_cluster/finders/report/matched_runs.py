@@ -97,7 +97,7 @@ class MatchedRunBuilder:
             timeline=summarize_timeline(run.injection.events),
             advice=match.advice or rule.advice,
             complexity=_complexity_rank(evidence),
-            shows_in_test=failure is not None and rule.shows_in_test,
+            shows_in_test=failure is not None and not failure.is_timeout and rule.shows_in_test,
         )
 
     def _rank_match(self, step: Step, evidence: Evidence, rule: Rule, match: Match) -> _RankedMatch:

@@ -74,7 +74,10 @@ class MatchedRun(ReportedRun):
     complexity: list[int]
     """A sort key for how complicated the run is. The report shows the simplest run of each finding."""
     shows_in_test: bool
-    """Whether the bug makes the test itself fail, so that it can be replayed without the search."""
+    """Whether the bug makes the test itself fail, so that it can be replayed without the search.
+
+    A timeout does not count: without the search's time limit, the test might pass after a long wait.
+    """
 
 
 class MissedFault(NamedTuple):

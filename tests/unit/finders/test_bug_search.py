@@ -108,6 +108,25 @@ def test_a_retry_that_strands_a_job_is_reported_apart_from_a_counter(search):
     assert "test_shop.py:16" in [run["site"] for run in by_rule["client_retry"]["runs"]]
 
 
+WAIT_FOR_LOCK = """
+def work(client):
+    while not client.set("lock", 1, nx=True, ex=5):
+        time.sleep(0.05)
+    client.delete("lock")
+
+def test_work(retrying):
+    work(retrying)
+"""
+
+
+def test_the_replay_of_a_run_that_timed_out_fails_although_the_wait_would_end(search):
+    options = ["--redis-fault-at=lost_reply:set:1", "--redis-fault-timeout=1"]
+    [finding] = search(WAIT_FOR_LOCK, *options)["findings"]
+    assert "timed out" in finding["text"]
+    assert "--redis-find-bugs" in finding["replay"].split()
+    assert search(WAIT_FOR_LOCK, *finding["replay"].split()[1:])["result"].ret == 1
+
+
 def test_a_comment_that_accepts_client_retry_also_accepts_harmful_retry(search):
     commented = TAKE_JOB.replace('"active")', '"active")  # pyredis-cluster: ignore[client_retry]')
     assert "harmful_retry" not in [finding["rule"] for finding in search(commented)["findings"]]
