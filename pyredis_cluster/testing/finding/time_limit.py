@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import signal
 import sys
 import threading
@@ -18,6 +19,7 @@ from typing import Any, Final
 from pyredis_cluster.finders import greenlets
 from pyredis_cluster.finders.project import PROJECT
 from pyredis_cluster.finders.record.failures import TookTooLong
+from pyredis_cluster.finders.stacks import ASYNC_CODE, frames_from
 from pyredis_cluster.interpreter.threads import Flag, start_thread, thread_id
 
 if sys.platform == "win32":
@@ -33,6 +35,8 @@ _SIGNALS_BEFORE_TRACING: Final = 2
 """A test that survives this many signals catches even BaseException, and is stopped by a trace function."""
 _UNINTERRUPTIBLE_MODULES: Final = (__name__, "contextlib", "pluggy", "_pytest.fixtures", "_pytest.runner")
 """We never raise in these modules, as that would skip the cleanup of a `with` block, hook or fixture."""
+_SIGNALS_OF_GRACE: Final = 20
+"""For this many signals, our own context managers may go on with their setup or cleanup."""
 
 
 class FixtureTookTooLongError(TookTooLong, Exception):
@@ -103,6 +107,26 @@ def _signal_thread(thread_id: int) -> None:
         signal.raise_signal(_SIGNAL)
 
 
+def _is_in_own_setup_or_cleanup(frame: FrameType) -> bool:
+    """Return whether this stack is entering or leaving one of our synchronous context managers.
+
+    They install interceptors, patch clients and lend servers. If that stopped halfway, it would affect all
+    later tests of the process.
+    """
+    for callee, caller in itertools.pairwise(frames_from(frame)):
+        if not _module_of(callee).startswith("pyredis_cluster."):
+            continue
+        if callee.f_code.co_name in ("__enter__", "__exit__"):
+            return True
+        if _module_of(caller) == "contextlib" and not caller.f_code.co_flags & ASYNC_CODE:
+            return True
+    return False
+
+
+def _module_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__"))
+
+
 def _silence_tasks() -> None:
     """Keep asyncio from logging "Task exception was never retrieved" for our error.
 
@@ -151,7 +175,9 @@ class _Alarm:
         """Raise the error in the interrupted code, if the signal is ours and it is safe to raise there."""
         if self.signal_count == 0 or self.has_run_ended.is_set or frame is None:
             return
-        if str(frame.f_globals.get("__name__")).startswith(_UNINTERRUPTIBLE_MODULES):
+        if _module_of(frame).startswith(_UNINTERRUPTIBLE_MODULES):
+            return
+        if self.signal_count <= _SIGNALS_OF_GRACE and _is_in_own_setup_or_cleanup(frame):
             return
         if self.signal_count > _SIGNALS_BEFORE_TRACING:
             self._trace_user_frames(frame)

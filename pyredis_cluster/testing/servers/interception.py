@@ -78,8 +78,9 @@ class Interception:
     @contextlib.contextmanager
     def intercept_with(self, interceptor: Interceptor) -> Iterator[None]:
         """During the block, pass the requests of all servers to `interceptor`, including new servers."""
-        self._set_interceptors((*self.interceptors, interceptor))
         try:
+            # This waits for the servers' thread, where Ctrl-C or a timeout may interrupt it.
+            self._set_interceptors((*self.interceptors, interceptor))
             yield
         finally:
             remaining = tuple(other for other in self.interceptors if other is not interceptor)
