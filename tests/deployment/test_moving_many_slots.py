@@ -9,6 +9,7 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster
+from pyredis_cluster.deployment.node import get_cluster_driver
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.slots import key_slot
 from tests.support.inloop import peer
@@ -155,6 +156,37 @@ async def test_no_key_is_lost_after_trouble_in_the_middle(version, trouble, repa
         assert sum(node.run("DBSIZE") for node in cluster.primaries) == len(KEYS) + LARGE
         assert cluster.node_for(300).run("CLUSTER", "COUNTKEYSINSLOT", 300) >= LARGE
         assert [cluster.node_for(key).run("GET", key) for key in KEYS] == KEYS
+
+
+async def announce_in_each_turn(node):
+    """Keep a message of this node unread on the bus at all times."""
+    while True:
+        get_cluster_driver(node).announce()
+        await asyncio.sleep(0)
+
+
+@pytest.mark.parametrize("is_finished", [False, True], ids=["open", "just finished"])
+@pytest.mark.parametrize("method", ["move_slots", "half_migrate"])
+@pytest.mark.parametrize("index", [0, 2], ids=["back", "onward"])
+async def test_an_old_bus_message_does_not_end_the_next_migration_of_a_slot(is_finished, method, index):
+    async with Cluster(replicas_per_primary=0, valkey_version="9.1") as cluster:
+        source, stopover, to = cluster.primaries[0], cluster.primaries[1], cluster.primaries[index]
+        keys = [TAG + b"%d" % number for number in range(20)]
+        source.run("MSET", *[word for key in keys for word in (key, "value")])
+        migration = await cluster.half_migrate(300, stopover, moved=1)
+        announcing = asyncio.ensure_future(announce_in_each_turn(stopover))
+        try:
+            await asyncio.sleep(0)
+            if is_finished:
+                await migration.finish()
+            if method == "move_slots":
+                await cluster.move_slots([300], to)
+            else:
+                await (await cluster.half_migrate(300, to)).finish()
+        finally:
+            announcing.cancel()
+        await cluster.wait_ready()
+        assert (cluster.node_for(300), to.run("DBSIZE")) == (to, len(keys))
 
 
 async def test_a_key_on_both_nodes_moves_only_if_the_values_are_equal():

@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 
 from pyredis_cluster.deployment.cluster.key_transfer import stall_clients, transfer_keys
 from pyredis_cluster.deployment.cluster.membership import get_node_id
-from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owners, set_slots
+from pyredis_cluster.deployment.cluster.slot_migration import drain_bus, find_slot_owners, set_slots
 from pyredis_cluster.deployment.events.timeline import NodeObserver
 from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver
 from pyredis_cluster.deployment.waiting import until
@@ -56,6 +56,7 @@ async def move_in_groups(slots: Sequence[int], to: Member, primaries: Sequence[M
     await _update_importers(slots, primaries)
     waiting = deque(slots)
     while waiting:
+        await drain_bus()
         primaries = [node for node in primaries if node.is_up]
         group = await _plan_group(list(islice(waiting, _SLOTS_PER_GROUP)), to, primaries)
         if group.source is group.target:  # An interrupted move may have left the slots open on other nodes.

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import math
 from collections.abc import Iterable, Sequence
-from typing import Generic, TypeVar
+from typing import Final, Generic, TypeVar
 
 from pyredis_cluster.deployment.cluster.key_transfer import stall_clients, transfer_keys
 from pyredis_cluster.deployment.cluster.membership import get_node_id
@@ -13,6 +14,9 @@ from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.server.errors import MissingError
 
 _MemberT = TypeVar("_MemberT", bound=Member)
+
+_TURNS_TO_DELIVER: Final = 3
+"""A message needs this many iterations of the event loop to be written, noticed and read."""
 
 
 async def find_slot_owner(slot: int, primaries: Iterable[_MemberT]) -> _MemberT:
@@ -52,6 +56,16 @@ def _get_target_id(node: LocalNode, slot: int) -> str:
     """Return the id of the node to which `node` is migrating a slot, or "" if the slot is not migrating."""
     target = get_cluster_driver(node).core.state.migrating_to.get(slot)
     return target.node_id if target is not None else ""
+
+
+async def drain_bus() -> None:
+    """Let the nodes read what is on the cluster bus. Call this before a slot is opened.
+
+    A Valkey node that is importing a slot takes it as soon as a message of the source does not claim it. So
+    what the source has sent before it got the slot must arrive before the import begins.
+    """
+    for _ in range(_TURNS_TO_DELIVER):
+        await asyncio.sleep(0)
 
 
 class MigrationSteps(Generic[_MemberT]):

@@ -12,6 +12,7 @@ from pyredis_cluster.deployment.cluster import founding, membership, promotion
 from pyredis_cluster.deployment.cluster.slot_groups import move_in_groups, summing_up_slot_events
 from pyredis_cluster.deployment.cluster.slot_migration import (
     MigrationSteps,
+    drain_bus,
     find_migration_target,
     find_slot_owner,
     find_slot_owners,
@@ -315,6 +316,7 @@ class ClusterDeployment(Deployment[MemberT]):
         finish it.
         """
         source = await prepare_migration_source(slot, to, await self._check_migration([slot], to), steps)
+        await drain_bus()
         migration = steps(slot, source, to)
         if atomic:
             from pyredis_cluster.deployment.cluster.atomic_migration import AtomicMigration, agree_on_secret
