@@ -22,6 +22,8 @@ from tests.support.program import wait_until
 NUMBERS = st.sampled_from(range(12))
 TAGS = st.sampled_from(list(SLOTS))
 MAX_ADDED_NODES = 2
+INTERRUPTIONS = {"kill", "pause", "isolate", "restart", "move"}
+"""The operations after which a replica has to catch up."""
 UPGRADES = {
     "6.2": ["7.0", "7.2"],
     "7.0": ["7.2", "valkey-8.0"],
@@ -52,11 +54,14 @@ class Operations(RuleBasedStateMachine):
         self.uses_fault = isinstance(driver, ByFault)
         self.has_returned_node = False
         """Whether a node has come back since the last `wait_ready`, which operations then require."""
+        self.has_interrupted_node = False
+        """Whether one of `INTERRUPTIONS` has run since the last reset."""
 
     def do(self, operation, *arguments):
         """Run an operation of the driver. FAULT goes to a server that it does not name, if there is one."""
         if currently_in_test_context():
             note(f"    {operation}{arguments}")
+        self.has_interrupted_node |= operation in INTERRUPTIONS
         if self.uses_fault:
             servers = filter(self.model.answers, self.model.primary_of)
             self.driver.port = min(servers, key=lambda port: port in arguments)
@@ -265,6 +270,7 @@ class Operations(RuleBasedStateMachine):
                 self.heal()
                 self.start_all()
             self.do("reset")
+        self.has_interrupted_node = False
         self.model = Model.observe(self.driver.ports, self.probe)
         assert self.model == self.initial
         self.wait_ready()
@@ -286,11 +292,21 @@ class ClusterOperations(Operations):
             ]
             ports = {line[0]: int(line[1].split("@")[0].split(":")[1]) for line in lines}
             assert set(reachable) <= set(ports.values()) <= set(model.nodes), viewer
-            for node_id, _, _, primary_id, _, _, _, link, *ranges in lines:
+            for node_id, _, _, primary_id, _, _, _, link, *slots in lines:
+                ranges = [word for word in slots if not word.startswith("[")]
+                assert ranges == slots or self.may_have_open_slots(), (viewer, slots)
                 if (port := ports[node_id]) in reachable:
                     tags = {tag for tag, owner in model.owners.items() if owner == port}
                     seen = link, ports.get(primary_id, port), tags_in(ranges)
                     assert seen == ("connected", model.primary_of[port], tags), (viewer, port)
+
+    def may_have_open_slots(self):
+        """Valkey replicates CLUSTER SETSLOT, so a replica that catches up repeats old migrations.
+
+        It refuses the last step if the target is no longer a primary. The slot then stays open, as it does on
+        a real Valkey 9.1.
+        """
+        return self.has_interrupted_node and any(name.startswith("valkey") for name in self.model.versions)
 
     @rule(number=NUMBERS, force=st.booleans())
     def fail_over(self, number, force):

@@ -12,7 +12,7 @@ from tests.deployment.sequences.drawn import DrawnClusterOperations, DrawnGroupO
 from tests.deployment.sequences.kept import KeptClusterOperations, KeptGroupOperations
 from tests.deployment.sequences.machines import ClusterOperations, GroupOperations
 from tests.deployment.sequences.probe import Probe
-from tests.deployment.sequences.settings import CONFIG
+from tests.deployment.sequences.settings import CONFIG, Settings
 from tests.support.detached import DetachedUp
 from tests.support.seed import SEED
 from tests.support.up import up_with_faults
@@ -104,6 +104,39 @@ def test_processes_finish_an_interrupted_move_of_many_slots(tmp_path):
         for victim in ("source", "target"):
             for kills in (False, True):
                 machine.move_many_slots("c", 0, victim, kills)
+        machine.teardown()
+
+
+@pytest.mark.level(2)
+def test_operations_work_after_a_valkey_replica_has_repeated_half_of_a_migration():
+    kind, options, _ = SHAPES["cluster-2"]
+    machine = DRAWN_MACHINES[kind](options)
+    try:
+        machine.fill(
+            Settings(
+                login="none",
+                tls=False,
+                aof=False,
+                announces_names=False,
+                renames_commands=False,
+                version="valkey-9.1",
+                is_async=False,
+            )
+        )
+        model = machine.model
+        number_of = list(model.nodes).index
+        source, target = model.owners["b"], model.owners["c"]
+        successor, replica = model.replicas_of(target)
+        machine.move_slot("b", number_of(target))
+        machine.lose_node(number_of(replica), "kill")
+        machine.fail_over(number_of(successor), force=False)
+        machine.bring_all_back()
+        assert b"[3300-<-" in machine.probe.ask(replica, "CLUSTER", "NODES")
+
+        machine.fail_over(number_of(replica), force=False)
+        machine.write("b")
+        machine.move_slot("b", number_of(source))
+    finally:
         machine.teardown()
 
 
