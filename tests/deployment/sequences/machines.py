@@ -115,6 +115,8 @@ class Operations(RuleBasedStateMachine):
     @rule()
     def wait_ready(self):
         self.do("wait")
+        if self.has_returned_node:
+            self.repair_returned_nodes()
         self.has_returned_node = False
         self.check_roles()
         model = self.model
@@ -124,6 +126,9 @@ class Operations(RuleBasedStateMachine):
                 assert keys <= model.isolated[port], f"a write has crossed the partition of {port}"
             else:
                 assert keys == model.keys_of(port), port
+
+    def repair_returned_nodes(self):
+        """Do what real servers would leave to their administrator."""
 
     def may_lose(self, port):
         """Whether the other nodes can do without this one."""
@@ -299,6 +304,17 @@ class ClusterOperations(Operations):
                     tags = {tag for tag, owner in model.owners.items() if owner == port}
                     seen = link, ports.get(primary_id, port), tags_in(ranges)
                     assert seen == ("connected", model.primary_of[port], tags), (viewer, port)
+
+    def repair_returned_nodes(self):
+        """In Redis 6.2, a replica that hears of a failover from the old primary first stays its replica."""
+        model = self.model
+        if "6.2" not in model.versions:
+            return
+        for port in model.reachable(model.primary_of):
+            primary = model.primary_of[port]
+            if port != primary and self.probe.ask_for_primary(port) in model.replicas_of(primary):
+                self.probe.ask(port, "CLUSTER", "REPLICATE", self.probe.ask(primary, "CLUSTER", "MYID"))
+                self.do("wait")
 
     def may_have_open_slots(self):
         """Valkey replicates CLUSTER SETSLOT, so a replica that catches up repeats old migrations.
