@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from pyredis_cluster._compat.moved import keep_old_names
 from pyredis_cluster.execution.acl.access import refusal_in_exec
 from pyredis_cluster.execution.clients.gate_bits import GATE_MULTI, GATE_REPLY, GATE_RESTRICTED
 from pyredis_cluster.execution.declarations.command import CommandFlag
@@ -18,7 +17,6 @@ from pyredis_cluster.protocol.reply import NO_REPLY, Raw, Replies, Reply, encode
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
 
-keep_old_names(globals())
 
 _REQUEST_BYTES = 24
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 
-from pyredis_cluster._compat.moved import keep_old_names
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.deployment.configuration.changes import NodeChanges
 from pyredis_cluster.deployment.configuration.directives import (
@@ -14,8 +13,6 @@ from pyredis_cluster.deployment.configuration.directives import (
     with_version,
 )
 from pyredis_cluster.deployment.configuration.files import with_absolute_paths
-
-keep_old_names(globals())
 
 
 def refuse_file_as_seed(seed: object) -> None:

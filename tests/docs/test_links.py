@@ -76,9 +76,8 @@ def known_paths() -> set[str]:
 
 @cache
 def sources() -> list[str]:
-    """The source code, without this file and without the former names that `moved.py` keeps."""
-    left_out = (PACKAGE / "_compat/moved.py", Path(__file__).resolve())
-    code = [file for file in files() if file.suffix in (".py", ".lua") and file not in left_out]
+    """The source code, without this file."""
+    code = [file for file in files() if file.suffix in (".py", ".lua") and file != Path(__file__).resolve()]
     return [file.read_text("utf-8") for file in code]
 
 

@@ -201,7 +201,7 @@ def test_only_the_core_of_execution_knows_the_whole_server(imports: list[Import]
 
 
 def test_nothing_outside_a_module_names_it() -> None:
-    outside = set(ROOT.rglob("*.py")) - set((ROOT / "modules").rglob("*.py")) - {ROOT / "_compat/moved.py"}
+    outside = set(ROOT.rglob("*.py")) - set((ROOT / "modules").rglob("*.py"))
     assert [path for path in outside if re.search("vector.?set|vset", path.read_text("utf-8"), re.I)] == []
 
 
@@ -215,7 +215,7 @@ def test_only_the_shell_and_the_command_line_touch_the_outside_world(imports: li
     # This module only converts dates. It reads no clock.
     pure = [each for each in pure if each.importer != ROOT / "modules/search/pipeline/dates.py"]
     # This one only needs `sys.modules`.
-    pure = [each for each in pure if (each.importer, each.module) != (ROOT / "_compat/own_modules.py", "sys")]
+    pure = [each for each in pure if (each.importer, each.module) != (ROOT / "own_modules.py", "sys")]
     # This one only asks for the size of the stack.
     pure = [each for each in pure if each.importer != ROOT / "thread_stack.py"]
     assert [str(each) for each in pure if each.module.partition(".")[0] in IMPURE] == []

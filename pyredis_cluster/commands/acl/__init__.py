@@ -1,5 +1,1 @@
 """ACL, and the `user` lines of redis.conf."""
-
-from pyredis_cluster._compat.moved import keep_old_names
-
-keep_old_names(globals())

@@ -1,5 +1,1 @@
 """DEBUG and its subcommands."""
-
-from pyredis_cluster._compat.moved import keep_old_names
-
-keep_old_names(globals())

@@ -3,7 +3,3 @@
 Redis 7.4 and Valkey 9 have added fields that expire, independently. `expiry` and `expiring_values` declare
 these commands with Redis's behaviour, and `valkey_expiry` replaces their handlers. Both use `expiry_changes`.
 """
-
-from pyredis_cluster._compat.moved import keep_old_names
-
-keep_old_names(globals())

@@ -1,5 +1,1 @@
 """Commands for keys of any type."""
-
-from pyredis_cluster._compat.moved import keep_old_names
-
-keep_old_names(globals())

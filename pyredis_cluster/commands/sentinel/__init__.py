@@ -1,5 +1,1 @@
 """The commands of a sentinel."""
-
-from pyredis_cluster._compat.moved import keep_old_names
-
-keep_old_names(globals())

@@ -1,5 +1,1 @@
 """Commands for strings."""
-
-from pyredis_cluster._compat.moved import keep_old_names
-
-keep_old_names(globals())

@@ -5,14 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
-from pyredis_cluster._compat.moved import keep_old_names
-
 if TYPE_CHECKING:
     from pyredis_cluster.execution.clients.client import Client
     from pyredis_cluster.execution.interfaces.migration import Migration, Outcome
-
-
-keep_old_names(globals())
 
 
 class Timer(Protocol):

@@ -26,7 +26,6 @@ from math import inf, isnan
 from struct import Struct
 from typing import Final
 
-from pyredis_cluster._compat.moved import keep_old_names
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.list import List
@@ -50,9 +49,6 @@ from pyredis_cluster.persistence.rdb.packed import (
 from pyredis_cluster.persistence.rdb.streams import read_stream
 from pyredis_cluster.persistence.rdb.strings import read_length, read_string, read_strings
 from pyredis_cluster.protocol.numbers import float_of_any_size, integer_or_none
-
-keep_old_names(globals())
-
 
 _INTSET_MAX_ENTRIES = 1 << 30
 _DOUBLE = Struct("<d")

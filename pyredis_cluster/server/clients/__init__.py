@@ -1,5 +1,1 @@
 """Client connections: reading requests, sending replies, limits and eviction."""
-
-from pyredis_cluster._compat.moved import keep_old_names
-
-keep_old_names(globals())

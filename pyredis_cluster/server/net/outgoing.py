@@ -5,13 +5,10 @@ from __future__ import annotations
 import asyncio
 from typing import Protocol, cast
 
-from pyredis_cluster._compat.moved import keep_old_names
 from pyredis_cluster.server.freeze import Freezer
 from pyredis_cluster.server.net.network import address_of, send
 from pyredis_cluster.server.net.paced import PacedProtocol
 from pyredis_cluster.socket_errors import reason_of as reason_of  # released under this path
-
-keep_old_names(globals())
 
 
 class Owner(Protocol):
