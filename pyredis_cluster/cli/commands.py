@@ -88,6 +88,12 @@ class _UpCommand(DirectivesCommand):
     " `logs` and `status` find it from any directory.",
 )
 @grouped_option(
+    "--temporary",
+    heading=Heading.DATA,
+    is_flag=True,
+    help="Delete the data when the nodes stop, although the file of --config turns the AOF on.",
+)
+@grouped_option(
     "--end-with-parent",
     heading=Heading.PROCESSES,
     is_flag=True,
@@ -114,6 +120,8 @@ def up(
     """
     if name and not detach:
         raise click.UsageError("--name needs --detach.")
+    if options["temporary"] and options["directory"] is not None:
+        raise click.UsageError("--temporary cannot be used with --dir, which keeps the data.")
     parent_pid = _parent_pid(detach=detach) if end_with_parent else None
     if not in_background:
         print_option_notes(context)
@@ -242,9 +250,9 @@ def node(
 ) -> int:
     """Stop, start or pause nodes of a running `up`, detached or not.
 
-    `stop` shuts a node down, which saves its data if you used `up --dir`. `kill` stops it without saving, as
-    a crash does. `start` starts it again with its saved data, and `restart` is `stop` followed by `start`.
-    `pause` suspends it with its connections open, until `resume`.
+    `stop` shuts a node down, which saves its data. `kill` stops it without saving, as a crash does. `start`
+    starts it again with its saved data, and `restart` is `stop` followed by `start`. `pause` suspends it with
+    its connections open, until `resume`.
 
     To see a failover, kill a primary, as in `node kill 7000`, and run `status --watch`. In a cluster, it
     begins after 15 seconds, unless you give `up` a shorter --cluster-node-timeout.

@@ -345,8 +345,11 @@ def handle_signals(
 
     for signal_number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(signal_number, on_signal)
-    if hasattr(signal, "SIGBREAK"):  # Ctrl-Break on Windows, where no program can send SIGTERM
+    if sys.platform == "win32":  # No program can send SIGTERM there.
+        from pyredis_cluster.cli.windows_console import handle_closed_console
+
         signal.signal(signal.SIGBREAK, on_signal)
+        handle_closed_console(lambda: on_signal(signal.SIGBREAK, None))
     if hasattr(signal, "SIGHUP"):
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
     if hasattr(signal, "SIGPIPE"):

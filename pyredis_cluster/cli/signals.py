@@ -7,10 +7,16 @@ import math
 import signal
 import sys
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection
+
+if sys.platform == "win32":
+    from pyredis_cluster.cli.windows_console import handle_closed_console
 
 ENDING = ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")
-"""The signals that ask a program to stop: Ctrl-C, `kill`, a closed terminal, and Ctrl-Break on Windows."""
+"""The signals that ask a program to stop: Ctrl-C, `kill`, a closed terminal, and Ctrl-Break on Windows.
+
+A closed console of Windows counts as Ctrl-Break.
+"""
 
 SAME_INTERRUPT_S = 0.5
 """A SIGINT within this many seconds of a Ctrl-C belongs to the same key press.
@@ -21,7 +27,7 @@ The terminal signals all foreground processes, and launchers such as npm also pa
 
 def handle_ending_signals(
     received: Callable[[str], object],
-    names: Iterable[str] = ENDING,
+    names: Collection[str] = ENDING,
     *,
     on_interrupt: Callable[[], object] | None = None,
 ) -> None:
@@ -64,5 +70,7 @@ def handle_ending_signals(
         # because the loop is already being woken, and these handlers do not read that socket.
         wakeup_fd = signal.set_wakeup_fd(-1)
         signal.set_wakeup_fd(wakeup_fd, warn_on_full_buffer=False)
+        if "SIGBREAK" in names:
+            handle_closed_console(lambda: loop.call_soon_threadsafe(received, "SIGBREAK"))
     if hasattr(signal, "SIGPIPE"):
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)

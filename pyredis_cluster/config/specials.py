@@ -23,6 +23,10 @@ class SavePoint(NamedTuple):
     changes: int
 
 
+ONLY_AT_SHUTDOWN = SavePoint(3600, 1_000_000_000)
+"""A save point that is never reached. A server with it saves when it shuts down, but not periodically."""
+
+
 class OutputLimit(NamedTuple):
     """The limits for a client's unread output. A limit of 0 means none.
 

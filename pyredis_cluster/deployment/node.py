@@ -327,7 +327,7 @@ class LocalNode(ABC):
     def stop(self, *, save: bool | None = None) -> None:
         """Stop the server as SHUTDOWN NOW does.
 
-        It saves its data if it has save points. `save` overrides that: True saves, False does not.
+        It saves its data, unless the directive `save` is "". The argument `save` overrides that.
         """
         self._cancel_restart()
         if self.is_up:

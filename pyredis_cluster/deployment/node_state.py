@@ -207,7 +207,7 @@ def _needs_restart(server: Server) -> bool:
     if maintenance is not None and maintenance.is_replacing:
         return True  # The replacement would close the connections of the next test.
     if server.state.pauses.is_active:
-        return True  # CLIENT PAUSE would hold back the FLUSHALL of a reset.
+        return True  # CLIENT PAUSE would hold back the FLUSHDB of a reset.
     if server.cluster is not None:
         cluster = server.cluster.core.state
         return bool(

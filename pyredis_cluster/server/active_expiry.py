@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.config.specials import ONLY_AT_SHUTDOWN
 from pyredis_cluster.execution.interfaces.replicas import is_replica
 from pyredis_cluster.server.cron import Cron, DueWork
 
@@ -36,5 +37,5 @@ class ActiveExpiry:
         has_listeners = bool(state.notify_flags and state.pubsub.subscribers)
         has_watchers = state.tracking is not None or bool(state.monitors.sessions or state.blocking.waiting)
         # A replica counts the deletions as changes.
-        saves_for_it = is_replica(state) and bool(state.config.save_points)
+        saves_for_it = is_replica(state) and state.config.save_points not in ((), (ONLY_AT_SHUTDOWN,))
         return has_listeners or has_watchers or saves_for_it

@@ -222,7 +222,7 @@ def test_masterauth_replaces_the_line_that_valkey_has_rewritten(tmp_path):
 
 @pytest.mark.level(2)
 def test_redis_6_2_refuses_the_rewritten_file_of_a_server_or_sentinel_until_the_newer_line_is_removed():
-    with SentinelGroup(replicas=0, sentinels=2) as group:
+    with SentinelGroup(replicas=0, sentinels=2, config={"save": ""}) as group:
         group.primary.run("CONFIG", "REWRITE")
         group.sentinels[0].run("SENTINEL", "FLUSHCONFIG")
         for node in group.nodes:

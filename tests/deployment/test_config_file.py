@@ -86,7 +86,10 @@ def describe_server(port):
 def test_nodes_get_the_same_settings_and_logins_as_under_up(shape, conf, tmp_path):
     kind, options, arguments = SHAPES[shape]
     with (
-        up_with_faults(tmp_path, "--config", str(conf), *arguments.split()) as (process, ports),
+        up_with_faults(tmp_path, "--config", str(conf), "--temporary", *arguments.split()) as (
+            process,
+            ports,
+        ),
         kind(config_file=conf, config={"enable-fault-command": True}, **options) as servers,
     ):
         for node, port in zip(getattr(servers, "nodes", [servers])[:2], ports[:2], strict=True):
@@ -111,7 +114,7 @@ def test_config_rewrite_lasts_until_the_reset(shape, conf):
 
 
 def test_config_rewrite_does_not_write_to_the_dir_of_the_server(write_conf, tmp_path):
-    with Server(config_file=write_conf("hz 20"), config={"dir": str(tmp_path)}) as server:
+    with Server(config_file=write_conf("hz 20"), config={"dir": str(tmp_path), "save": ""}) as server:
         before = read_folder(tmp_path)
         server.run("CONFIG", "SET", "hz", 30)
         server.run("CONFIG", "REWRITE")

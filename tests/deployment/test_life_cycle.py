@@ -134,11 +134,21 @@ def test_restoring_a_snapshot_brings_back_the_data_on_primary_and_replica(nodes)
 def test_a_graceful_restart_keeps_the_data(nodes):
     first = nodes.ports[0]
     write(nodes, "kept")
-    ask(first, "CONFIG", "SET", "save", "3600 1")
     nodes.restart(first)
     nodes.wait()
     assert ask(first, "GET", "b") == b"kept"
+    assert len(nodes.ports) == 1 or b"kept" in read_from_replica(nodes.ports[2])
     assert "is stopped" in nodes.events()
+    nodes.reset()
+    assert ask(first, "GET", "b") is None
+
+
+@shapes("server")
+def test_a_restart_loses_the_data_if_saving_is_turned_off(nodes):
+    write(nodes, "lost")
+    ask(nodes.ports[0], "CONFIG", "SET", "save", "")
+    nodes.restart(nodes.ports[0])
+    assert ask(nodes.ports[0], "GET", "b") is None
 
 
 def test_a_frozen_clock_moves_only_when_advanced_and_processes_mode_refuses_to_advance(nodes, way):

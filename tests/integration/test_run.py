@@ -97,6 +97,28 @@ def test_stdin_arguments_and_exit_code_are_passed_through(tmp_path: Path) -> Non
     assert result == (42, "typed -- --port --help\n")
 
 
+@pytest.mark.parametrize("way", [[], ["--processes"]], ids=["one", "processes"])
+def test_a_production_file_needs_no_directory_and_acl_save_leaves_its_users_alone(
+    tmp_path: Path, way
+) -> None:
+    (tmp_path / "redis.conf").write_text("appendonly yes\naclfile users.acl\n")
+    (tmp_path / "users.acl").write_text(users := "user reader on >secret +@read\n")
+    program = """
+import os, redis
+client = redis.from_url(os.environ["REDIS_URL"])
+client.acl_setuser("of-test")
+client.acl_save()
+client.acl_load()
+print(*client.acl_users())
+"""
+    result = run(
+        OURS, "run", "--standalone", "--config", "redis.conf", *way, *python(program), directory=tmp_path
+    )
+    assert result[0] == 0
+    assert "default of-test reader" in result[1]
+    assert (tmp_path / "users.acl").read_text() == users
+
+
 @pytest.mark.parametrize("exit_code", [0, 1])
 def test_timeline_is_printed_only_after_a_failure_and_survives_a_reset(
     tmp_path: Path, exit_code: int

@@ -46,6 +46,8 @@ class UpOptions:
     """The directory of the TLS certificates."""
     allows_faults: bool = False
     """Whether the command FAULT is enabled by default. A directive can override this."""
+    is_temporary: bool = False
+    """Whether the user has chosen temporary data, with `run` or `up --temporary`."""
     check_for: str = ""
     """The profile that --check-for names. The nodes get the additional commands of that managed service."""
     monitoring: Monitoring = field(default_factory=Monitoring)

@@ -16,7 +16,7 @@ from pyredis_cluster.cli.up.background.records import DetachedCluster, Location
 from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
 from pyredis_cluster.cli.up.background.view import NodeView, View
 from pyredis_cluster.cli.up.hosting import PreparedNodes
-from pyredis_cluster.cli.up.nodes.node_actions import act_on_node
+from pyredis_cluster.cli.up.nodes.node_actions import act_on_node, keep_data_of_replicas
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.report import SENTINEL, NodeReport
 from pyredis_cluster.cli.up.shape import UpError
@@ -133,6 +133,7 @@ class Presence:
         sentences = self._fleet.keep_newest_data() if len(ended) > 1 else []
         for node in sorted(ended, key=lambda node: node is not holder):
             try:
+                sentences += await keep_data_of_replicas(self._fleet, node)
                 sentences.append(await act_on_node(self._fleet, "start", node.port))
                 limit_s = _READY_LIMIT_S
             except UpError as error:

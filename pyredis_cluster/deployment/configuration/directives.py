@@ -12,6 +12,7 @@ from pyredis_cluster.config.directives import find, similar_name
 from pyredis_cluster.config.image_tags import emulated_for
 from pyredis_cluster.config.layers import ONE_LINE_EACH, LineKey, list_subjects
 from pyredis_cluster.config.loader import ConfigFileError, take_text
+from pyredis_cluster.config.specials import ONLY_AT_SHUTDOWN
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
 
 DirectiveValue = str | int | bool | Sequence[str]
@@ -31,6 +32,9 @@ PROCESS_ONLY_DIRECTIVES: Final = {
     "shutdown-on-sigterm": "signals go to the test's own process; `stop` has the argument `save`",
 }
 """Directives that need a server process of its own, each with the explanation for the error message."""
+
+TEMPORARY_SAVE: Final = f"{ONLY_AT_SHUTDOWN.seconds} {ONLY_AT_SHUTDOWN.changes}"
+"""The default of `save` for temporary nodes. Periodic saves would make the result of a kill vary."""
 
 
 def with_real_names(directives: Mapping[str, DirectiveValue]) -> dict[str, DirectiveValue]:

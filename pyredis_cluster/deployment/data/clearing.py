@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.deployment.data.snapshot import apply_unchecked
+from pyredis_cluster.deployment.data.snapshot import apply_unchecked, make_flush_requests
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
@@ -58,7 +58,7 @@ def delete_data(server: Server) -> None:
     """Delete all keys and functions of a primary. Commands are used, so that replicas and the AOF follow."""
     if server.replication_roles.primary is not None:
         return
-    requests = [*server.state.modules.clearing_requests(), [b"FLUSHALL", b"SYNC"]]
+    requests = [*server.state.modules.clearing_requests(), *make_flush_requests(server.state)]
     if server.state.function_libraries:
         requests.append([b"FUNCTION", b"FLUSH"])
     apply_unchecked(server, requests)

@@ -154,11 +154,24 @@ def apply_unchecked(server: Server, requests: list[list[bytes]]) -> None:
         raise StateError(failures[0])
 
 
+def make_flush_requests(state: ServerState) -> Iterator[list[bytes]]:
+    """Yield the requests that delete all keys and indexes. FLUSHALL would also overwrite the RDB file.
+
+    They begin and end in database 0.
+    """
+    for database in state.keyspace.databases[1:]:
+        if database.values:
+            yield [b"SELECT", b"%d" % database.index]
+            yield [b"FLUSHDB", b"SYNC"]
+            yield [b"SELECT", b"0"]
+    yield [b"FLUSHDB", b"SYNC"]
+
+
 def _make_restore_requests(data: Data, now_ms: int, state: ServerState) -> Iterator[list[bytes]]:
     """Yield the requests that replace all data of a server with `data`."""
     from pyredis_cluster.persistence.rdb.dump import for_every_version
 
-    yield [b"FLUSHALL", b"SYNC"]
+    yield from make_flush_requests(state)
     if state.function_libraries:
         yield [b"FUNCTION", b"FLUSH"]
     for code in data.functions:

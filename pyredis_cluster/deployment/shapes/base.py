@@ -418,7 +418,7 @@ class Deployment(ABC, Generic[MemberT]):
             for shard in used_shards:
                 await self.distributor.gather_changes(shard)
         await self._call_each([shard.primary for shard in used_shards], clear_to_initial_data)
-        # Wait before clearing the replicas, so that their new statistics do not count the FLUSHALL.
+        # Wait before clearing the replicas, so that their new statistics do not count the FLUSHDB.
         await self._wait_for_replicas()
         await self._call_each(
             [node for shard in used_shards for node in shard.replicas], clear_to_initial_data

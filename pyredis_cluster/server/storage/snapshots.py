@@ -59,6 +59,8 @@ class Snapshots(interface.Snapshots):
         """Called at start with the replication id and offset in the loaded file, if it has them."""
         self.save_count = 0
         """How often this server has written its RDB file."""
+        self.saves_after_flush = True
+        """Whether FLUSHALL replaces the RDB file if there are save points, as in Redis."""
         self.own_job_count = 0
         """How many background saves it has begun for BGSAVE and save points, rather than for replicas."""
         self._last_try_s = 0
@@ -192,7 +194,7 @@ class Snapshots(interface.Snapshots):
             return
         if self.is_saving:
             server.background.cancel()
-        if server.config.save_points:
+        if server.config.save_points and self.saves_after_flush:
             self.save()
 
     def reload(

@@ -118,7 +118,7 @@ class BlockingNode(RemoteNode):
         lose_files: bool = False,
         loading_s: float = 0,
     ) -> None:
-        """Stop the server if it runs, and start it again. Raises StartError if it cannot start.
+        """Stop the server as `stop` does, and start it again. Raises StartError if it cannot start.
 
         `redis_version`, `valkey_version`, `config`, `port`, `lose_files` and `loading_s` are as for `start`.
         If an argument is refused, or the port is taken, the server keeps running.

@@ -25,13 +25,14 @@ from pyredis_cluster.deployment.control.requests import ControlRequests
 from pyredis_cluster.deployment.endpoint import Endpoint, parse_endpoint_option
 from pyredis_cluster.deployment.events.timeline import Event
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
+from pyredis_cluster.deployment.node import has_user_files
 from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.own_addresses import list_exposed
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
-from pyredis_cluster.server.errors import InitialDataError, StartError
+from pyredis_cluster.server.errors import InitialDataError, StartError, StateError
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import is_program_loop, running_loop
 from pyredis_cluster.testing.servers.history import History
@@ -208,6 +209,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         """How many keys were read from the files in `load`, and how many had expired, as a sentence."""
         self.is_reported = True
         """Whether the report of a failed test shows these servers if that test has started them."""
+        self._has_block_ended = False
         self._has_block_failed = False
         self._tls = tls
         self._sources = NodeConfiguration(profile=profile, is_hosted=profile is not None)
@@ -423,21 +425,39 @@ class ServerGroup(ABC, Generic[_NodeT]):
         return create_certificates(directory)
 
     async def stop(self) -> None:
-        """Stop all servers without saving anything."""
+        """Stop all servers. Their data is gone, unless a `with` block ends on a server with `dir`."""
         try:
             self._end_history()
+            if self._has_block_ended:
+                self._save_to_user_files()
         finally:
             self._tear_down()
         # Let closed sockets and cancelled tasks finish before the test goes on.
         await asyncio.tasks.sleep(0)
 
+    def _save_to_user_files(self) -> None:
+        """Save the changed data of a server with `dir`. Raises RuntimeError if that fails."""
+        for node in self.nodes:
+            if not (node.is_up and has_user_files(node)):
+                continue
+            server = node.server
+            if not (server.config.save_points and server.persistence.changes_since_save):
+                continue
+            server.end_disk_faults()
+            server.background.cancel()
+            if not server.persistence.save():
+                reasons = [line for line in node.log if WARNING_MARK in line][-_WARNINGS_SHOWN:]
+                raise StateError("\n".join([f"the server on {node.address} cannot save its data", *reasons]))
+
     async def __aexit__(self, error_type: object = None, *details: object) -> None:
         """Stop the servers."""
+        self._has_block_ended = True
         self._has_block_failed = error_type is not None
         await self.stop()
 
     def __exit__(self, error_type: object = None, *details: object) -> None:
         """Close the idle connections of the test's clients, and stop the servers in the background thread."""
+        self._has_block_ended = True
         self._has_block_failed = error_type is not None
         try:
             if self._surroundings is not None:

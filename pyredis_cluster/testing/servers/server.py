@@ -73,6 +73,8 @@ class Server(ServerGroup[ServerNode]):
     decisions inside the server follow from `seed`. With `tls`, the server accepts only TLS connections, and
     `client` has a certificate (`pip install trustme`).
 
+    With `dir` in `config`, the server loads its data from that folder, and saves it at the end of the block.
+
     `config_file` is the path of a redis.conf, which `config` overrides. Directives such as `port`, `dir` and
     `logfile` are ignored there, and a wrong line raises ValueError. CONFIG REWRITE writes a copy in memory.
 

@@ -24,7 +24,7 @@ from typing import Any, Self, TypeVar
 from pyredis_cluster.config.command_line import CommandLine
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.loader import load
-from pyredis_cluster.deployment.configuration.directives import DirectiveValue, set_directives
+from pyredis_cluster.deployment.configuration.directives import TEMPORARY_SAVE, DirectiveValue, set_directives
 from pyredis_cluster.server.log import Log
 from pyredis_cluster.server.server import Server
 from pyredis_cluster.testing.settings import refuse_file_as_seed
@@ -95,9 +95,9 @@ class SimulatedHost:
         self._world.note(self.address, line.decode("utf-8", "replace").rstrip("\n"))
 
     def stop(self) -> None:
-        """Shut the server down cleanly, without saving its data."""
+        """Shut the server down cleanly. It saves its data, unless the directive `save` is empty."""
         if self.server is not None:
-            self.server.shutdown(save=False, now=True, force=True)
+            self.server.shutdown(save=None, now=True, force=True)
             self.server = None
 
     def kill(self) -> None:
@@ -199,7 +199,7 @@ class SimulatedWorld:
             "port": 6379,
             "bind": "*",
             "protected-mode": False,
-            "save": "",
+            "save": TEMPORARY_SAVE,
         }
         all_directives.update({name.replace("_", "-"): value for name, value in directives.items()})
         host = SimulatedHost(self, address or self._next_address(), all_directives)

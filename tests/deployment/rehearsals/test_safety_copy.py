@@ -97,6 +97,7 @@ def test_restart_with_an_aof_is_refused_during_the_first_rewrite(tmp_path, has_o
         with pytest.raises(ValueError, match="wait until its rewrite has ended"):
             server.restart(config={"appendonly": "yes"})
         assert server.run("DBSIZE") == 2
+        server.kill()  # The save at the end of the block would be slow, too.
 
 
 def test_later_changes_and_runs_leave_the_first_copy_alone(tmp_path):

@@ -8,7 +8,7 @@ from tests.deployment.drivers import version_arguments
 
 CONFIG = {
     "maint-notifications": "yes",  # for `replace_node`
-    "save": "3600 1",  # A primary keeps its keys in a restart.
+    "save": "3600 1",
     "cluster-migration-barrier": "99",  # Replicas do not change their shard by themselves.
 }
 """The directives on which the model relies."""

@@ -13,6 +13,15 @@ from tests.support.servers import our_program
 from tests.support.wire import RawClient
 
 both_ways = pytest.mark.parametrize("way", ["", "--processes"], ids=["one", "processes"])
+SHAPES = ["--standalone", "--standalone --replicas 1", "--sentinels 1 --replicas 1", "--primaries 1"]
+each_shape = pytest.mark.parametrize("shape", SHAPES)
+
+
+def write_to_replica(port, value):
+    """Set the key `b` on the primary, and wait until its replica has it."""
+    with RawClient(port) as client:
+        client.call("SET", "b", value)
+        assert client.call("WAIT", 1, 0) == b":1\r\n"
 
 
 @both_ways
@@ -45,6 +54,80 @@ def test_each_action_works_on_the_only_node_without_enabling_fault(project, way)
     project.run(f"node stop {port}")
     project.run("down")
     assert project.json("ps") == []
+
+
+@both_ways
+@each_shape
+def test_a_clean_stop_keeps_the_data_without_a_directory(project, shape, way):
+    port = project.port
+    up = f"up -d {shape} --port {port} {way}"
+    project.run(up)
+    ask(port, "SET", "b", "kept")
+    assert project.run(f"node restart {port}").stdout == f"Restarted 127.0.0.1:{port}.\n"
+    project.run(up)  # It waits until the nodes are ready.
+    assert ask(port, "GET", "b") == b"kept"
+
+
+@pytest.mark.parametrize(
+    "stop",
+    [
+        "SHUTDOWN",
+        pytest.param("SIGTERM", marks=pytest.mark.skipif(os.name != "posix", reason="needs SIGTERM")),
+    ],
+)
+def test_a_node_saves_when_it_is_shut_down_directly(project, stop):
+    port = project.port
+    nodes = project.json(f"up -d --standalone --replicas 1 --port {port} --processes")["nodes"]
+    ask(port, "SET", "key", "kept")
+    if stop == "SIGTERM":
+        os.kill(nodes[0]["pid"], signal.SIGTERM)
+    else:
+        with RawClient(port) as client:
+            client.send("SHUTDOWN")
+    wait_until(lambda: project.json("ps")[0]["health"] == "1 of 2 down")
+    project.run(f"node start {port}")
+    assert ask(port, "GET", "key") == b"kept"
+
+
+def test_a_killed_primary_loses_its_data_with_a_warning(project):
+    port = project.port
+    project.run(f"up -d --standalone --replicas 1 --port {port}")
+    write_to_replica(port, "lost")
+    project.run(f"node kill {port}")
+    assert "lose any writes" in project.run(f"node start {port}").stdout
+    assert ask(port, "GET", "b") is None
+
+
+@both_ways
+@pytest.mark.parametrize("shape", SHAPES[1:])
+@pytest.mark.parametrize("directory", ["", "--dir data"])
+def test_a_repeated_up_gives_a_killed_primary_the_data_of_its_replica(project, shape, directory, way):
+    port = project.port
+    up = f"up -d {shape} --port {port} {directory} {way}"
+    project.run(up)
+    ask(port, "SET", "b", "old")
+    ask(port, "SAVE")
+    write_to_replica(port, "new")
+    project.run(f"node kill {port}")
+    done = project.run(up)
+    assert "starts with the newer data" in done.stdout + done.stderr
+    assert "lose any writes" not in done.stdout + done.stderr
+    assert ask(port, "GET", "b") == b"new"
+
+
+@pytest.mark.parametrize("option", ["--config", "--include"])
+@each_shape
+def test_an_aof_in_the_users_file_needs_a_directory_or_an_explicit_choice(project, shape, option):
+    (project.folder / "redis.conf").write_text("appendonly yes\n")
+    nodes = f"{shape} --port {project.port} {option} redis.conf"
+    error = project.run(f"up -d {nodes}", code=1).stderr
+    assert "--dir" in error
+    assert "--temporary" in error
+    assert not listens(project.port)
+    project.run(f"up -d {nodes} --temporary --dir data", code=2)
+    project.run(f"up -d {nodes} --temporary")
+    assert ask(project.port, "CONFIG", "GET", "appendonly") == [b"appendonly", b"yes"]
+    project.run("down")
 
 
 @both_ways

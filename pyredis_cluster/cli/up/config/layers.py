@@ -9,6 +9,7 @@ from pyredis_cluster.cli.up.config.directives import reporting_config_errors
 from pyredis_cluster.cli.up.directive_paths import included_files
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.config.bind import ALL_ADDRESSES, is_loopback_alias
+from pyredis_cluster.deployment.configuration.directives import TEMPORARY_SAVE
 from pyredis_cluster.deployment.configuration.files import FileStore
 from pyredis_cluster.deployment.configuration.node_configuration import FileReport, NodeConfiguration
 from pyredis_cluster.deployment.configuration.node_logins import add_replica_login
@@ -115,7 +116,7 @@ def _list_defaults(options: UpOptions) -> dict[str, DirectiveValue]:
         defaults |= {"tls-cluster": True, "tls-replication": True}
         defaults |= certificates_in(options.certificates).directives
     if options.directory is None:
-        defaults |= {"save": "", "loglevel": "warning"}
+        defaults |= {"save": TEMPORARY_SAVE, "loglevel": "warning"}
     if options.allows_faults:
         defaults["enable-fault-command"] = True
     if not (options.is_local or options.keeps_protected_mode):

@@ -66,6 +66,19 @@ def keep_newest_data(
     return notes
 
 
+def use_snapshot_of_replica(options: UpOptions, primary_plan: NodePlan, replica_plan: NodePlan) -> list[str]:
+    """Apply rule 2 to an ended primary whose replica still runs, and return notes for the user.
+
+    Raises OSError and UpError.
+    """
+    (primary, replica), _ = read_roles(options, [primary_plan, replica_plan])
+    config = node_config(options, primary_plan)
+    _add_files(primary, config)
+    # The replica has just saved, so any AOF of its own has no more than its snapshot.
+    replica.dump = find_files(node_config(options, replica_plan)).dump
+    return list(_use_newest_snapshot(options.host, primary, [replica], Path(config.path("dbfilename"))))
+
+
 def _add_files(server: SavedServer, config: Config) -> None:
     """Add the data files and the nodes.conf that the server will start with."""
     files = find_files(config)

@@ -8,8 +8,10 @@ from typing import Any, Final
 
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
+from pyredis_cluster.cli.up.options import relocate_paths
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
+from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.node_state import NodeState, collect_states, read_state
 from pyredis_cluster.server.errors import MissingError, StartError, StateError, UnsupportedError
 
@@ -57,6 +59,31 @@ async def act_on_node(fleet: Fleet, action: str, port: int, changes: NodeChanges
     return f"{_PAST_TENSES[action]} {address}.{warning}{_describe_copy(fleet, changes)}"
 
 
+async def keep_data_of_replicas(fleet: Fleet, node: Any) -> list[str]:
+    """Give an ended primary the data of its running replicas, which its start would otherwise replace.
+
+    Return notes for the user. Raises UpError.
+    """
+    from pyredis_cluster.cli.up.directory.newest_data import use_snapshot_of_replica
+
+    states = await _find_replicas(fleet, node.port)
+    if not states:
+        return []
+    newest = max(states, key=lambda state: state.offset)
+    replica = next(other for other in fleet.deployment.running if other.port == newest.port)
+    try:
+        if not await replica.call(UpNode.save_for_primary):
+            return []
+        options, plan = relocate_paths(fleet.options, fleet.node_plans[node], fleet.locate)
+        _, replica_plan = relocate_paths(fleet.options, fleet.node_plans[replica], fleet.locate)
+        return use_snapshot_of_replica(options, plan, replica_plan)
+    except (StateError, OSError) as error:
+        raise UpError(
+            f"{node.host}:{node.port} was not started, because its replica {newest.address} would lose its"
+            f" data: {error}"
+        ) from None
+
+
 def _describe_copy(fleet: Fleet, changes: NodeChanges) -> str:
     """Return a further line about the safety copy, if a start with `changes` has one."""
     sentence = fleet.deployment.safety_copy.describe() if changes.directives else ""
@@ -70,7 +97,7 @@ async def _find_replicas(fleet: Fleet, port: int) -> list[NodeState]:
 
 
 async def _warn_of_resync(node: Any, replicas: Sequence[NodeState]) -> str:
-    """Return a warning, after a space, for a node that `replicas` still followed when it started."""
+    """Return a warning, after a space, for a node that has started with older data than its `replicas`."""
     if not replicas:
         return ""
     state = await node.query(read_state)
@@ -79,10 +106,17 @@ async def _warn_of_resync(node: Any, replicas: Sequence[NodeState]) -> str:
             " It has a new id, as after the loss of nodes.conf, and is no longer in the cluster. Its replicas"
             " may still replace their data with its own. `pyredis-cluster status` says what to do."
         )
+    is_up_to_date = state is not None and all(replica.offset <= state.offset for replica in replicas)
+    if is_up_to_date or await node.query(_has_aof):
+        return ""
     return (
         " It is still the primary, so its replicas will copy its data and lose any writes that it had not"
         " saved."
     )
+
+
+def _has_aof(node: LocalNode) -> bool:
+    return node.server.append_only.has_all_data
 
 
 async def _perform(fleet: Fleet, action: str, node: Any, changes: NodeChanges) -> None:

@@ -52,7 +52,7 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
 
     def stop(signal_name: str = "") -> bool:
         """Shut the node down. Return False if it keeps running because it cannot save its data."""
-        if (failure := node.shut_down(signal_name)) is None:
+        if (failure := node.shut_down(signal_name, may_restart=bool(signal_name))) is None:
             return True
         complain(failure.text)
         return not failure.keeps_running

@@ -174,12 +174,13 @@ class UpNode(LocalNode):
         """Make `shut_down` write no snapshot."""
         self._may_save = False
 
-    def _shutdown_options(self, signal_name: str) -> tuple[bool | None, bool]:
+    def _shutdown_options(self, signal_name: str, may_restart: bool = False) -> tuple[bool | None, bool]:
         """Return the `save` and `force` arguments for `Server.shutdown` after the signal `signal_name`."""
         has_changes = isinstance(self.server, UpServer) and self.server.has_changes
         if not self._may_save or (self._is_starting and not has_changes):
             return False, True  # Force a shutdown without saving: an unfinished start changes no files.
-        return shutdown_options(self.server.config, signal_name, keeps=self._options.directory is not None)
+        keeps = may_restart or self._options.directory is not None
+        return shutdown_options(self.server.config, signal_name, keeps=keeps)
 
     def save_initial_data(self) -> None:
         """Save the data from --load in a snapshot, so that it survives a crash. Raises StartError.
@@ -191,6 +192,18 @@ class UpNode(LocalNode):
             return
         if not self.server.persistence.save():
             raise StartError(self._explain_start())
+
+    def save_for_primary(self) -> bool:
+        """Save this replica's data. Return False if it has none, or if saving is off. Raises StateError."""
+        server = self.server
+        if not server.has_whole_dataset or not server.config.save_points:
+            return False
+        if server.persistence.is_saving:
+            server.background.cancel()
+        self._warnings.take()
+        if not server.persistence.save():
+            raise StateError(" ".join(["it cannot save.", *self._warnings.take()]))
+        return True
 
     def can_keep_all_data(self) -> bool:
         """Whether a normal shutdown would lose no data. False while the first AOF is still being written."""
@@ -210,20 +223,23 @@ class UpNode(LocalNode):
         if (failure := self._save_and_stop(None, force=False)) is not None:
             raise StateError("\n  ".join(["it cannot save its data, and keeps running.", *failure.reasons]))
 
-    def shut_down(self, signal_name: str = "", force: bool = False) -> SaveFailure | None:
+    def shut_down(
+        self, signal_name: str = "", force: bool = False, *, may_restart: bool = False
+    ) -> SaveFailure | None:
         """Save the data and stop the server. Return None, or a `SaveFailure` if saving fails.
 
-        After a failure the server keeps running. With `force`, it stops anyway.
+        After a failure the server keeps running. With `force`, it stops anyway. Without --dir, the data is
+        saved only if the node `may_restart`, because the other nodes keep running.
         """
         self._cancel_restart()
         self.report_to(None)
         if not self.is_up:
             return None
-        if self._options.directory is None:
+        if self._options.directory is None and not may_restart:
             self.server.log.set_level("nothing")  # The user has just asked for the shutdown.
         self.server.end_disk_faults()
         self._warnings.take()  # Discard older warnings: only those of the shutdown can explain a failure.
-        save, is_forced = self._shutdown_options(signal_name)
+        save, is_forced = self._shutdown_options(signal_name, may_restart)
         return self._save_and_stop(save, force=force or is_forced)
 
     def _save_and_stop(self, save: bool | None, *, force: bool) -> SaveFailure | None:
@@ -292,8 +308,8 @@ def start_failure_message(host: str, port: int, warnings: list[str], version_opt
 def shutdown_options(config: Config, signal_name: str, *, keeps: bool) -> tuple[bool | None, bool]:
     """Return the arguments `save` and `force` of `Server.shutdown` for a shutdown after this signal.
 
-    They follow the directive `shutdown-on-sigint` or `shutdown-on-sigterm`. `keeps` says whether there is a
-    --dir. Without one, the shutdown is forced, and saves only if the directive says `save`.
+    They follow the directive `shutdown-on-sigint` or `shutdown-on-sigterm`. `keeps` says whether a later
+    start can use the files. If not, the shutdown is forced, and saves only if the directive says `save`.
     """
     words = config.words(f"shutdown-on-{signal_name.lower()}") if signal_name in ("SIGINT", "SIGTERM") else ()
     save = None

@@ -16,6 +16,7 @@ import contextlib
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from pyredis_cluster.cli.up.nodes.temporary_server import TemporaryServer
 from pyredis_cluster.config.config import ApplyError
 from pyredis_cluster.deployment.saved_data.files import AOF_MARK_TEXT, has_aof, is_aof_newest
 from pyredis_cluster.server.errors import StartError
@@ -131,5 +132,7 @@ class UpServer(Server):
 
 
 def choose_server_class(options: UpOptions) -> type[Server]:
-    """Return the class for the nodes of `up`. Without --dir, they treat their files as Redis does."""
-    return Server if options.directory is None else UpServer
+    """Return the class for the nodes of `up`. Without --dir, they treat their data files as Redis does."""
+    if options.directory is not None:
+        return UpServer
+    return TemporaryServer if options.is_temporary else Server

@@ -1,4 +1,4 @@
-"""Rejects options with which the nodes could not become ready, or would not find their data."""
+"""Rejects options with which the nodes could not become ready, or would lose their data."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from pyredis_cluster.cli.up.directory.last_start import LastStart
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.directives import names_of
+from pyredis_cluster.deployment.configuration.errors import is_in_file
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 if TYPE_CHECKING:
@@ -37,6 +38,18 @@ def require_workable_config(options: UpOptions, config: Config) -> None:
         raise UpError(
             f"cluster-config-file {path}: the nodes cannot share one file. Use --cluster-config-file"
             " nodes.conf."
+        )
+
+
+def require_place_for_aof(options: UpOptions, config: Config) -> None:
+    """Raise UpError if the user's file asks for an AOF, which would be deleted when the nodes stop."""
+    if options.directory is not None or options.is_temporary or not config.flag("appendonly"):
+        return
+    origin = config.origins.get("appendonly")
+    if origin is not None and is_in_file(origin):
+        raise UpError(
+            f"The {origin.source} has `appendonly yes`, but without --dir the data is deleted when the nodes"
+            " stop. Pass --dir DIRECTORY to keep it, or --temporary if you do not need it."
         )
 
 

@@ -62,6 +62,7 @@ def read_request(context: click.Context, *, for_tests: bool = False) -> Iterator
             *_parse_announce(values["announce"]),
             values["tls"],
             allows_faults=for_tests or has_page,
+            is_temporary=for_tests or values["temporary"],
             check_for="".join(values.get("check_for", ())),
             monitoring=_read_monitoring(values),
             load=values["load"],

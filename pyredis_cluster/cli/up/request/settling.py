@@ -23,7 +23,11 @@ from pyredis_cluster.cli.up.directory.scratch import scratch_directory
 from pyredis_cluster.cli.up.directory.sentinel_backup import restore_sentinels
 from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain
-from pyredis_cluster.cli.up.request.checks import require_same_data, require_workable_config
+from pyredis_cluster.cli.up.request.checks import (
+    require_place_for_aof,
+    require_same_data,
+    require_workable_config,
+)
 from pyredis_cluster.cli.up.request.merging import (
     apply_bind_from_file,
     drop_refused_directives,
@@ -83,6 +87,7 @@ def settle_options(request: UpRequest) -> Iterator[FinalOptions]:
             options = _add_certificates(options, directory)
         config = shared_config(options)
         require_workable_config(options, config)
+        require_place_for_aof(options, config)
         if last is not None:
             require_same_data(last, options, config)
         yield FinalOptions(

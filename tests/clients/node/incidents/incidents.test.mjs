@@ -65,7 +65,7 @@ test('a full disk stops writes, but not reads', async (t) => {
 })
 
 test('a server that is loading refuses reads', async (t) => {
-  const { url, control_url, nodes: [server] } = await up(t, '--standalone', '--save', '3600 1')
+  const { url, control_url, nodes: [server] } = await up(t, '--standalone')
   const control = new Redis(control_url)
   const client = new Redis(url, { enableReadyCheck: false }).on('error', () => {})
   t.after(() => [control, client].forEach((each) => each.disconnect()))

@@ -399,7 +399,7 @@ def test_disk_that_becomes_full() -> None:
 
 def test_file_is_removed_where_nothing_is_to_be_kept() -> None:
     async def scenario(world: World) -> None:
-        server, *_ = await following(world, "SET k v", rdb_del_sync_files=True)
+        server, *_ = await following(world, "SET k v", rdb_del_sync_files=True, save="")
         assert cast(SimulatedDisk, server.disk).names(server.config.text("dir")) == []
 
     run(scenario)

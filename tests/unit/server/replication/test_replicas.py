@@ -135,7 +135,9 @@ class TestFullSynchronisation:
 
     def test_from_a_file(self) -> None:
         async def scenario(world: World) -> None:
-            server, client, replica = await world.pair(repl_diskless_sync=False, rdb_del_sync_files=True)
+            server, client, replica = await world.pair(
+                repl_diskless_sync=False, rdb_del_sync_files=True, save=""
+            )
             await client.call("SET", "before", "1")
             await replica.introduce()
             await replica.begin_full_sync()
@@ -154,6 +156,7 @@ class TestFullSynchronisation:
             server, client, replica = await world.pair(
                 repl_diskless_sync=False,
                 rdb_del_sync_files=True,
+                save="",
                 rdb_key_save_delay=100_000,
                 enable_protected_configs=True,
             )

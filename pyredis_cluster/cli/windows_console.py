@@ -1,0 +1,38 @@
+"""Gives a program on Windows the time to save its data when its console is closed.
+
+Python reports a closed console as SIGBREAK, but Windows ends the process as soon as the console's
+handlers have returned, which is before Python runs a signal handler.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import sys
+import threading
+from collections.abc import Callable
+from typing import Final
+
+assert sys.platform == "win32"
+
+_CTRL_CLOSE_EVENT: Final = 2
+_HANDLERS: Final[list[object]] = []
+"""Keeps the callbacks alive, since Windows holds only their addresses."""
+
+
+def handle_closed_console(begin_shutdown: Callable[[], object]) -> None:
+    """Call `begin_shutdown` in another thread when the console is closed, and wait for the exit.
+
+    Windows allows five seconds for that. Call this after the handler of SIGBREAK is installed.
+    """
+
+    @ctypes.WINFUNCTYPE(ctypes.c_int, ctypes.c_uint)  # type: ignore[untyped-decorator]
+    def handle(event: int) -> bool:
+        if event == _CTRL_CLOSE_EVENT:
+            with contextlib.suppress(RuntimeError):  # The event loop is closed, so the program is exiting.
+                begin_shutdown()
+            threading.Event().wait()
+        return False
+
+    _HANDLERS.append(handle)
+    ctypes.windll.kernel32.SetConsoleCtrlHandler(handle, True)
