@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.config.bind import ALL_ADDRESSES
-from pyredis_cluster.deployment.own_addresses import select_own_addresses
+from pyredis_cluster.deployment.own_addresses import is_own_address
 from pyredis_cluster.server.net.network import is_same_host, resolved
 
 if TYPE_CHECKING:
@@ -34,4 +34,4 @@ def choose_watched_address(config: Config, host: str) -> str:
     """
     announced = get_announced_host(config)
     is_address = announced not in ("", *ALL_ADDRESSES) and resolved(announced, by_name=False) is not None
-    return announced if is_address and select_own_addresses([announced]) else host
+    return announced if is_address and is_own_address(announced) else host

@@ -15,7 +15,7 @@ from pyredis_cluster.cli.up.hosting import PreparedNodes, host_nodes
 from pyredis_cluster.cli.up.options import UpRequest
 from pyredis_cluster.cli.up.report import client_endpoints, complain, not_ready_message
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
-from pyredis_cluster.cli.up.request.notes import exposure_notes, file_notes
+from pyredis_cluster.cli.up.request.notes import file_notes
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.events.timeline import kept_events
 from pyredis_cluster.deployment.shared_ports import SharedPorts
@@ -132,8 +132,7 @@ def run_suite(
                     f"{not_ready_message(nodes.options, nodes.fleet.problems)}\nStart the nodes with"
                     " `pyredis-cluster up` and the same --dir, and fix these problems first."
                 )
-            notes = [*file_notes(nodes.options), *exposure_notes(nodes.options)]
-            for note in [*notes, *nodes.port_notes, *nodes.load_notes]:
+            for note in [*file_notes(nodes.options), *nodes.port_notes, *nodes.load_notes]:
                 complain(note)
             exit_code = await tool(Suite(command, nodes, templates))
         finally:

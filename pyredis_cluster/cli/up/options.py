@@ -30,7 +30,7 @@ class UpOptions:
     shape: Shape
     """The number of nodes of each kind, and their ports."""
     bind: tuple[str, ...] = ()
-    """The addresses to listen on. If this is empty, only clients on this host can connect."""
+    """The addresses of --bind. If this is empty, only clients on this host can connect."""
     directory: str | None = None
     """The value of --dir. If this is None, no data is kept after the nodes stop."""
     config_file: str | None = None
@@ -54,10 +54,6 @@ class UpOptions:
     load: tuple[str, ...] = ()
     """The files with the initial data, from --load."""
     load_choices: LoadChoices = field(default_factory=LoadChoices)
-    is_for_tests: bool = False
-    """Whether the nodes are those of `run`."""
-    is_bind_from_file: bool = False
-    """Whether `bind` comes from the user's file instead of --bind."""
 
     @property
     def config_files(self) -> list[str]:
@@ -74,11 +70,6 @@ class UpOptions:
     def is_local(self) -> bool:
         """Whether only clients on this host can connect."""
         return are_loopback(self.addresses)
-
-    @property
-    def keeps_protected_mode(self) -> bool:
-        """Whether other machines are refused as by Redis, because nobody has asked for them to connect."""
-        return self.is_for_tests and self.is_bind_from_file
 
     @property
     def is_for_all_addresses(self) -> bool:

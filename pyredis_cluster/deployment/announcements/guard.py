@@ -19,7 +19,7 @@ from pyredis_cluster.deployment.announcements.listing import (
 )
 from pyredis_cluster.deployment.configuration.errors import ConfigurationError
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
-from pyredis_cluster.deployment.own_addresses import select_own_addresses
+from pyredis_cluster.deployment.own_addresses import is_own_address
 from pyredis_cluster.deployment.port_check import ports_of
 
 if TYPE_CHECKING:
@@ -86,7 +86,7 @@ class AddressGuard(Generic[MemberT]):
 
     def _require_source_address(self, config: Config) -> None:
         source = read_setting(config, "bind-source-addr")
-        if source is not None and not select_own_addresses([str(source.value)]):
+        if source is not None and not is_own_address(str(source.value)):
             raise self._make_error([source], "this machine does not have that address")
 
     async def _require_free_unix_socket(self, config: Config, nodes: Iterable[MemberT]) -> None:
@@ -123,7 +123,7 @@ class AddressGuard(Generic[MemberT]):
                 danger = "Another program listens there. If it is a server, it could lose its data"
             elif announcement.is_bus and is_new:
                 danger = "The other nodes could not reach its cluster bus"
-            elif announcement.is_of_replica and is_watched and select_own_addresses([announcement.host]):
+            elif announcement.is_of_replica and is_watched and is_own_address(announcement.host):
                 danger = "The sentinels would erase any server that starts there"
             else:
                 continue

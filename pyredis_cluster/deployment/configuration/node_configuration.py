@@ -8,6 +8,7 @@
 6. The node's ports and directory.
 
 In a directory that outlives the nodes, layer 3 also overrides layer 5, as a server's command line does.
+`bind` comes only from the defaults and the directives, so that no file opens a node to other machines.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ from pyredis_cluster.deployment.configuration.directives import (
     DirectiveValue,
     format_directives,
     list_overridden,
+    list_values,
     select_version,
 )
 from pyredis_cluster.deployment.configuration.errors import (
@@ -53,7 +55,7 @@ if TYPE_CHECKING:
 
 _DEFAULT_USER: Final = ("user", b"default")
 _LOGINS: Final = frozenset(("user", "requirepass", "masteruser", "masterauth"))
-_NOT_SHARED: Final = PER_NODE - {"bind", "dir"}
+_NOT_SHARED: Final = PER_NODE - {"dir"}
 """`dir` is replaced only after loading, because relative paths start there."""
 
 
@@ -205,12 +207,19 @@ class NodeConfiguration:
             Layer(MAPPING, format_directives(self.directives, version), omits=changed),
         ]
         changes = Layer(MAPPING, format_directives(overrides.directives, version))
+        bind = Layer(MAPPING, format_directives(self._select_bind()))  # The layers above can include files.
         ports = Layer(MAPPING, format_directives(self._list_ports(overrides.port or self.port)))
         if own is None:
-            return [*shared, *options, changes, ports]
+            return [*shared, *options, changes, bind, ports]
         if self.is_kept:
-            return [*shared, changes, own, *options, ports]
-        return [*shared, *options, changes, own, ports]
+            return [*shared, changes, own, *options, bind, ports]
+        return [*shared, *options, changes, bind, own, ports]
+
+    def _select_bind(self) -> dict[str, DirectiveValue]:
+        for source in (self.directives, self.defaults):
+            if list_values(source.get("bind", [])):
+                return {"bind": source["bind"]}
+        return {}
 
     def _list_ports(self, port: int) -> dict[str, DirectiveValue]:
         if not port:

@@ -50,7 +50,7 @@ _OTHER_SENTINEL_DIRECTIVES = (
 
 
 def list_sentinel_directives(config: Config) -> list[str]:
-    """Return the names of the directives that sentinels take from the servers' `config`, besides `bind`."""
+    """Return the names of the directives that sentinels take from the servers' `config`."""
     names = [directive.name for section in _SENTINEL_SECTIONS for directive in SECTIONS[section]]
     # A sentinel refuses to start if its file has a directive that its version does not know.
     passed_on = names_of(config.version).keys() - PER_NODE - {"databases"}

@@ -27,7 +27,6 @@ from pyredis_cluster.deployment.events.timeline import Event
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node import has_user_files
 from pyredis_cluster.deployment.node_host import NodeHost
-from pyredis_cluster.deployment.own_addresses import list_exposed
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.deployment.waiting import at_once
@@ -382,10 +381,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         ports = self._ports or self._reserve_ports(self._count, self._initial_ports)
         deployment = self._deployment = resources.deployment = self._deploy(node_host, ports)
         for node in deployment.nodes:
-            config = build_start_config(node)
-            resources.claim_ports(config)
-            if not is_program_loop(resources.loop):
-                EVERYWHERE.open_addresses.update(list_exposed(config.words("bind")))
+            resources.claim_ports(build_start_config(node))
         if self._endpoint_policy is not None:
             port = self._reserve_ports(1, self._initial_ports)[0]
             deployment.endpoint = Endpoint(node_host, port, self._endpoint_policy, self._down_after_s)

@@ -9,7 +9,6 @@ import os
 from dataclasses import replace
 from typing import Final
 
-from pyredis_cluster.config.bind import are_loopback, client_host
 from pyredis_cluster.config.directives import find
 from pyredis_cluster.config.errors import SourceLine
 from pyredis_cluster.config.layers import ONE_LINE_EACH, split_line
@@ -29,9 +28,7 @@ from pyredis_cluster.deployment.configuration.login import (
 from pyredis_cluster.deployment.configuration.node_configuration import FileReport, NodeConfiguration
 from pyredis_cluster.deployment.configuration.node_logins import list_sync_commands, may_sync
 from pyredis_cluster.deployment.configuration.shared_file import PER_NODE, format_for_sentinels
-from pyredis_cluster.deployment.own_addresses import select_own_addresses
 from pyredis_cluster.server.unsupported import list_missing_modules
-from pyredis_cluster.testing.servers.shared_resources import HOST
 from pyredis_cluster.version import RELEASES, directive_for, name_of, product_of
 
 _NEED_TLS: Final = ("tls-cluster", "tls-replication")
@@ -69,14 +66,6 @@ class SharedFile:
         directives = dict(self.sources.directives)
         if self._find_line("cluster-config-file"):
             directives["cluster-config-file"] = os.path.basename(config.text("cluster-config-file"))
-        if line := self._find_line("bind"):
-            addresses = select_own_addresses(config.words("bind")) or (HOST,)
-            directives["bind"] = " ".join(addresses)
-            if addresses != config.words("bind"):
-                self.notes.append(
-                    f"{describe_line(line)}: on this machine, only {directives['bind']} is used."
-                )
-                config.put("bind", addresses)
         self.sources = replace(self.sources, directives=directives)
 
     def _require_startable_server(self) -> None:
@@ -87,10 +76,6 @@ class SharedFile:
             self._refuse("aclfile", "there is no such file, not even beside this one", "PATH")
         for module in list_missing_modules(config):
             self._refuse_subject("loadmodule", module, "only the built-in modules can be loaded", [])
-        host = client_host(config.words("bind"))
-        is_protected = not are_loopback([host]) and config.flag("protected-mode")
-        if is_protected and not read_accounts(config).default.needs_password:
-            self._refuse("bind", f"protected mode would refuse all connections to {host}", HOST)
 
     def require_connections(self, count: int) -> None:
         """Raise ValueError if the nodes could not open the `count` connections that a server needs."""
@@ -138,7 +123,7 @@ class SharedFile:
         return LoginError(f"{place}: {error} To choose the login yourself, pass {argument}")
 
     def format_for_sentinels(self) -> bytes:
-        """Return the lines that the sentinels get, besides `bind`."""
+        """Return the lines that the sentinels get."""
         config = self._config
         names = set(filter(self._find_line, config.origins)) | set(filter(config.is_set, VERSION_DIRECTIVES))
         return b"\n".join(format_for_sentinels(config, names))

@@ -49,8 +49,6 @@ class Interception:
         self.on_start: list[Callable[[ServerGroup[Any]], None]] = []
         """Callbacks for each group that starts. They get the group, and run in its event loop."""
         self.interceptors: tuple[Interceptor, ...] = ()
-        self.open_addresses: set[str] = set()
-        """The addresses besides loopback on which any group has listened, for pytest's summary."""
         self.unfired_faults: deque[str] = deque(maxlen=_UNFIRED_FAULTS_KEPT)
         """A sentence for each fault of a test that has never fired, for pytest's summary."""
 

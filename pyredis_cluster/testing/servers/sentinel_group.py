@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, SupportsFloat, cast
 
-from pyredis_cluster.config.bind import are_loopback, client_host
+from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.deployment.announced_names import choose_watched_address, is_name_of
 from pyredis_cluster.deployment.configuration.directives import (
     DirectiveValue,
@@ -180,12 +180,12 @@ class SentinelGroup(ServerGroup[Node]):
         if self._config_file is not None:
             # Each sentinel has two connections, but the start can do without the last subscription.
             self._config_file.require_connections(replicas + max(2 * sentinels - 1, 0))
-        self._announce_addresses(is_bind_from_file="bind" not in directives)
+        self._announce_addresses()
         self._add_replica_login(has_replicas=replicas > 0)
         if sentinels:
             self._add_sentinel_logins()
 
-    def _announce_addresses(self, *, is_bind_from_file: bool) -> None:
+    def _announce_addresses(self) -> None:
         """Make the nodes announce the addresses on which they listen.
 
         A node that listens only on, say, 127.0.0.2 still connects to others from 127.0.0.1.
@@ -193,9 +193,6 @@ class SentinelGroup(ServerGroup[Node]):
         if "bind" in self._directives:
             defaults = {**self._sources.defaults, "replica-announce-ip": _bound_host(self._directives)}
             self._sources = replace(self._sources, defaults=defaults)
-            # Sentinels have no password, so a file must not open them to the network.
-            if is_bind_from_file and are_loopback(directive_text(self._directives["bind"]).split()):
-                self._sentinel_directives.setdefault("bind", self._directives["bind"])
         if "bind" in self._sentinel_directives or _bound_host(self._directives) != HOST:
             self._sentinel_options.setdefault("announce-ip", _bound_host(self._sentinel_directives))
 

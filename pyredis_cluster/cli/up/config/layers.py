@@ -25,7 +25,7 @@ def configure_all(options: UpOptions) -> NodeConfiguration:
     """Return the sources that all servers have in common. Raises UpError."""
     shape = options.shape
     directives: dict[str, DirectiveValue] = {"cluster-enabled": shape.is_cluster}
-    if options.bind or options.is_bind_from_file:
+    if options.bind:
         directives["bind"] = " ".join(options.addresses)
     return NodeConfiguration(
         defaults=_list_defaults(options),
@@ -47,6 +47,7 @@ def configure_node(options: UpOptions, node: NodePlan) -> NodeConfiguration:
         return NodeConfiguration(
             files=FileStore(node.conf_file),
             options=b"\n".join(sentinel_lines(options)),
+            directives={"bind": " ".join(options.addresses)},
             port=node.port,
             is_tls=node.tls,
             directory=node.directory,
@@ -94,7 +95,7 @@ def sentinel_lines(options: UpOptions) -> list[bytes]:
     """Return the shared configuration lines of the nodes that also apply to a sentinel. Raises UpError."""
     config = shared_config(options)
     names = {"protected-mode", *filter(config.is_set, config.directives)}
-    return [*format_for_sentinels(config, names), b"bind " + " ".join(options.addresses).encode()]
+    return format_for_sentinels(config, names)
 
 
 def _list_defaults(options: UpOptions) -> dict[str, DirectiveValue]:
@@ -119,9 +120,8 @@ def _list_defaults(options: UpOptions) -> dict[str, DirectiveValue]:
         defaults |= {"save": TEMPORARY_SAVE, "loglevel": "warning"}
     if options.allows_faults:
         defaults["enable-fault-command"] = True
-    if not (options.is_local or options.keeps_protected_mode):
-        # The nodes listen on an address that other machines reach, so that clients there can connect.
-        # Protected mode would refuse these clients.
+    if not options.is_local:
+        # The user has passed --bind so that other machines can connect. Protected mode would refuse them.
         defaults["protected-mode"] = False
     return defaults
 

@@ -9,11 +9,23 @@ from pyredis_cluster.cli.up.directory.last_start import LastStart
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.directives import names_of
+from pyredis_cluster.config.layers import select_lines
 from pyredis_cluster.deployment.configuration.errors import is_in_file
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
+from pyredis_cluster.protocol.words import split_words
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
+
+
+def require_one_database(options: UpOptions) -> None:
+    """Raise UpError if --databases is not 1 for a cluster."""
+    databases = split_words(select_lines(options.directives, ["databases"]))
+    if options.shape.is_cluster and databases and databases[-1] != b"1":
+        raise UpError(
+            "--databases: the nodes of a cluster have one database. Remove this option, or use"
+            " --valkey-version 9.0 with --cluster-databases."
+        )
 
 
 def require_workable_config(options: UpOptions, config: Config) -> None:
@@ -65,6 +77,8 @@ def require_same_data(last: LastStart, options: UpOptions, config: Config) -> No
                 f" their data with `{name} {config.text(name)}`. Pass `--{name} {value}`, or use"
                 " another --dir."
             )
+    if options.shape.standalone and options.shape.server_count == 1:
+        return
     addresses = [address.removeprefix("-") for address in options.addresses]
     if last.host and last.host not in addresses and not options.is_for_all_addresses:
         raise UpError(

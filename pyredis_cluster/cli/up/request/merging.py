@@ -1,4 +1,4 @@
-"""Completes the options from the last start in the same directory, and from the configuration file."""
+"""Completes the options from the last start in the same directory."""
 
 from __future__ import annotations
 
@@ -18,10 +18,7 @@ from pyredis_cluster.cli.up.directive_paths import included_files
 from pyredis_cluster.cli.up.directory.last_start import LastStart
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.shape import UpError
-from pyredis_cluster.config.layers import select_lines
 from pyredis_cluster.deployment.configuration.directives import VERSION_DIRECTIVES
-from pyredis_cluster.deployment.own_addresses import select_own_addresses
-from pyredis_cluster.protocol.words import split_words
 from pyredis_cluster.version import title_of
 
 if TYPE_CHECKING:
@@ -101,24 +98,6 @@ def kept_directives(last: LastStart | None, options: UpOptions) -> list[str]:
     return sorted(
         {directive_name(line) for line in options.directives.split(b"\n") if line and line in old_lines}
     )
-
-
-def apply_bind_from_file(options: UpOptions) -> UpOptions:
-    """Return the options with the `bind` addresses of --config or --include, if --bind was not given.
-
-    Also raises UpError if --databases is not 1 for a cluster, or if the configuration is invalid.
-    """
-    databases = split_words(select_lines(options.directives, ["databases"]))
-    if options.shape.is_cluster and databases and databases[-1] != b"1":
-        raise UpError(
-            "--databases: the nodes of a cluster have one database. Remove this option, or use"
-            " --valkey-version 9.0 with --cluster-databases."
-        )
-    if options.config_files and not options.bind:
-        bind = shared_config(options).words("bind")
-        if bind != options.addresses:
-            options = replace(options, bind=select_own_addresses(bind), is_bind_from_file=True)
-    return options
 
 
 def options_to_remember(options: UpOptions, host: str, config: Config) -> LastStart:

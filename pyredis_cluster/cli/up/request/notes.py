@@ -8,7 +8,6 @@ from pyredis_cluster.cli.up.config.layers import inspect_files
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.request.merging import kept_directives
 from pyredis_cluster.deployment.configuration.login import needs_no_password
-from pyredis_cluster.deployment.own_addresses import describe_exposure
 from pyredis_cluster.server.tls.certificates import certificates_in
 
 if TYPE_CHECKING:
@@ -27,14 +26,9 @@ def file_notes(options: UpOptions) -> list[str]:
             f"Ignored these directives in {' or '.join(options.config_files)}, because they are set for each"
             f" node automatically: {', '.join(report.ignored)}."
         )
+    if "bind" in report.ignored:
+        notes.append("The nodes listen only on this host. For other addresses, use --bind.")
     return notes
-
-
-def exposure_notes(options: UpOptions) -> list[str]:
-    """Return the note of `run` if other machines can reach the nodes."""
-    if options.is_local:
-        return []
-    return [f"The {describe_exposure(options.addresses)}. To keep them local, use --bind 127.0.0.1."]
 
 
 def option_notes(options: UpOptions, config: Config, last: LastStart | None) -> list[str]:

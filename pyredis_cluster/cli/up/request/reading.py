@@ -67,7 +67,6 @@ def read_request(context: click.Context, *, for_tests: bool = False) -> Iterator
             monitoring=_read_monitoring(values),
             load=values["load"],
             load_choices=_read_load_choices(values),
-            is_for_tests=for_tests,
         )
         yield UpRequest(options, values["processes"], given, has_page)
 

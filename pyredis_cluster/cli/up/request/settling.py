@@ -24,12 +24,12 @@ from pyredis_cluster.cli.up.directory.sentinel_backup import restore_sentinels
 from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.request.checks import (
+    require_one_database,
     require_place_for_aof,
     require_same_data,
     require_workable_config,
 )
 from pyredis_cluster.cli.up.request.merging import (
-    apply_bind_from_file,
     drop_refused_directives,
     drop_resets,
     merge_last_start,
@@ -71,17 +71,16 @@ def settle_options(request: UpRequest) -> Iterator[FinalOptions]:
         with _excluding_restore(given_directory):
             undo_unfinished_load(given_directory)
             restore_sentinels(given_directory)
-    chosen, not_loaded_notes = _drop_load_if_data_exists(request.options)
-    last = read_last_start(chosen.directory)
+    options, not_loaded_notes = _drop_load_if_data_exists(request.options)
+    last = read_last_start(options.directory)
     if last is None:
-        chosen = drop_resets(chosen)
+        options = drop_resets(options)
     else:
-        merged = merge_last_start(last, chosen, request.given)
-        chosen, notes = drop_refused_directives(last, merged, request.options.directives)
+        merged = merge_last_start(last, options, request.given)
+        options, notes = drop_refused_directives(last, merged, request.options.directives)
         for note in notes:
             complain(note)
-    # `chosen` is saved for the next start. It lacks the addresses from the --config file, which may change.
-    options = apply_bind_from_file(chosen)
+    require_one_database(options)
     with undo_load_on_failure(options), _open_directory(options.directory) as directory:
         if options.tls:
             options = _add_certificates(options, directory)
@@ -95,7 +94,7 @@ def settle_options(request: UpRequest) -> Iterator[FinalOptions]:
             directory,
             config,
             last,
-            options_to_remember(chosen, options.host, config),
+            options_to_remember(options, options.host, config),
             not_loaded_notes,
         )
 
