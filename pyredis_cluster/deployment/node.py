@@ -9,6 +9,7 @@ import math
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, overload
 
 from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NO_OVERRIDES, NodeChanges, Overrides
@@ -19,6 +20,7 @@ from pyredis_cluster.deployment.data.unclearable import UnclearableState
 from pyredis_cluster.deployment.events.timeline import Timeline, observe
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
+from pyredis_cluster.deployment.sentinel_access import check_sentinel_client
 from pyredis_cluster.interpreter import real_time
 from pyredis_cluster.server.errors import StartError, StateError
 from pyredis_cluster.server.storage.load_at_start import keep_loading
@@ -243,6 +245,8 @@ class LocalNode(ABC):
 
             server.state.set_service(ProfiledService(profile, self.port))
             server.state.service_release = profile.choose_reported_release(server.config.version)
+        if configuration.is_sentinel:
+            server.clients.admission.check_hosts = partial(check_sentinel_client, server)
         server.shows_logo = server.config.flag("always-show-logo")
         server.stopping.start_again = self._start_after
         server.stopping.on_stop.append(lambda: self._record_event("stopped"))

@@ -54,8 +54,9 @@ class Clients:
     def refusal_of(self, transport: asyncio.Transport) -> CommandError | None:
         """The error for a refused connection, or None if it is accepted."""
         peer = transport.get_extra_info("peername")
-        is_unix = not isinstance(peer, tuple)
-        return self.admission.refusal("" if is_unix else peer[0], is_unix=is_unix)
+        if not isinstance(peer, tuple):
+            return self.admission.refusal("", "", is_unix=True)
+        return self.admission.refusal(peer[0], transport.get_extra_info("sockname")[0], is_unix=False)
 
     def new_connection(self) -> ClientConnection:
         """Create the protocol object for an accepted socket."""

@@ -56,14 +56,16 @@ class Admission:
         self.max_clients = 0
         self.cluster_connections: Callable[[], int] = _none
         """Returns the number of connections of the cluster bus, which count towards `maxclients`."""
+        self.check_hosts: Callable[[str, str], CommandError | None] | None = None
+        """A deployment's own check of a TCP connection. It gets the peer's host and the server's."""
 
     @property
     def is_full(self) -> bool:
         """Whether the server has reached `maxclients`."""
         return len(self._state.sessions) + self.cluster_connections() >= self.max_clients
 
-    def refusal(self, peer_host: str, *, is_unix: bool) -> CommandError | None:
-        """The error for a refused connection from `peer_host`, or None if it is accepted."""
+    def refusal(self, peer_host: str, own_host: str, *, is_unix: bool) -> CommandError | None:
+        """The error for a refused connection from `peer_host` to `own_host`, or None if it is accepted."""
         state = self._state
         refusal = None
         if self.is_full:
@@ -71,6 +73,8 @@ class Admission:
             refusal = CommandError(TOO_MANY_CONNECTIONS if in_cluster else TOO_MANY_CLIENTS)
         elif not is_unix and not is_loopback(peer_host) and self._is_protected():
             refusal = CommandError(PROTECTED)
+        elif not is_unix and self.check_hosts is not None:
+            refusal = self.check_hosts(peer_host, own_host)
         if refusal is not None:
             state.statistics.rejected_connections += 1
         return refusal

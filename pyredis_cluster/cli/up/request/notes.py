@@ -45,10 +45,11 @@ def option_notes(options: UpOptions, config: Config, last: LastStart | None) -> 
     reused = kept_directives(last, options)
     if reused:
         notes.append(f"Options reused from the last start: {', '.join([f'--{name}' for name in reused])}.")
-    if not options.is_local and needs_no_password(config):
-        notes.append("Anyone who can reach this host can connect. Set a password with --requirepass.")
-    if not options.is_local and options.shape.sentinels and not options.monitoring.sentinel_password:
-        notes.append("Anyone who can reach this host can use the sentinels. Set --sentinel-password.")
+    if not options.is_local:
+        if needs_no_password(config):
+            notes.append("Anyone who can reach this host can connect. Set a password with --requirepass.")
+        elif options.shape.sentinels and not options.monitoring.sentinel_password:
+            notes.append("The sentinels accept only clients on this host. For others, set --sentinel-password.")
     if options.directory is None:
         notes.append("Data is not saved. Use --dir DIRECTORY to keep it.")
     elif config.flag("appendonly") or config.save_points:
