@@ -69,7 +69,7 @@ class _UpCommand(DirectivesCommand):
     heading=Heading.COMMON,
     is_flag=True,
     help="Serve a web page for monitoring and controlling the cluster. Also enables FAULT, an extra Redis"
-    " command that injects faults.",
+    " command that injects faults, for clients on this host.",
 )
 @grouped_option(
     "--detach",

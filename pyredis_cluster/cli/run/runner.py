@@ -78,7 +78,7 @@ class Runner:
         if fleet.clock is None:
             raise UpError(
                 "Faults cannot be injected, because enable-fault-command is set to no. Use"
-                " `--enable-fault-command yes`."
+                " `--enable-fault-command local`."
             )
         injector = Injector(
             point,

@@ -45,7 +45,7 @@ class UpOptions:
     certificates: str = ""
     """The directory of the TLS certificates."""
     allows_faults: bool = False
-    """Whether the command FAULT is enabled by default. A directive can override this."""
+    """Whether the command FAULT is enabled for clients on this host. A directive can override this."""
     is_temporary: bool = False
     """Whether the user has chosen temporary data, with `run` or `up --temporary`."""
     check_for: str = ""

@@ -251,7 +251,8 @@ class NodeConfiguration:
         """Return the keys of the lines in the node's own file that must have no effect."""
         if not self.is_kept:
             return {"port", "tls-port", "dir"}
-        keys: set[LineKey] = set(PER_NODE - {"bind", "replicaof"})
+        keys: set[LineKey] = set(PER_NODE - {"replicaof"})
+        keys.add("enable-fault-command")  # Earlier versions of `up` saved the `yes` that --web implied.
         if self.is_sentinel:  # Its file repeats all that it has inherited from an earlier `up`.
             return keys.union(list_sentinel_directives(inherited))
         # Earlier versions of `up` saved all users and `masterauth`, even unchanged ones. The user may have

@@ -1,9 +1,10 @@
-"""Commands that are restricted by the client's address: DEBUG and MODULE."""
+"""Commands that are restricted by the client's address: DEBUG, MODULE and FAULT."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.config.bind import are_loopback, client_host
 from pyredis_cluster.protocol.errors import CommandError
 
 if TYPE_CHECKING:
@@ -16,11 +17,20 @@ def is_local(session: Client) -> bool:
     return session.is_unix_socket or session.address.startswith(("127.", "[::1]:", "::1:"))
 
 
+def _is_local_without_loopback(config: Config, session: Client) -> bool:
+    """Whether local clients use an address such as 10.0.0.5 for this server, and `session` comes from it."""
+    if are_loopback([client_host(config.words("bind"))]):
+        return False
+    return session.address.rpartition(":")[0] == session.local_address.rpartition(":")[0]
+
+
 def refusal(config: Config, session: Client, command: str) -> CommandError | None:
-    """The error if `enable-debug-command` or `enable-module-command` forbids `command`, else None."""
+    """The error if a directive such as `enable-debug-command` forbids `command`, else None."""
     name = command.partition("|")[0]
     directive = f"enable-{name}-command"
-    if config.allows(directive, is_local=is_local(session)):
+    # For its own commands, Redis accepts only loopback. FAULT must also work on nodes that do not bind it.
+    is_here = is_local(session) or (name == "fault" and _is_local_without_loopback(config, session))
+    if config.allows(directive, is_local=is_here):
         return None
     return CommandError(
         f'ERR {name.upper()} command not allowed. If the {directive} option is set to "local", you can '

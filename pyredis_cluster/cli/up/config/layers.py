@@ -119,7 +119,7 @@ def _list_defaults(options: UpOptions) -> dict[str, DirectiveValue]:
     if options.directory is None:
         defaults |= {"save": TEMPORARY_SAVE, "loglevel": "warning"}
     if options.allows_faults:
-        defaults["enable-fault-command"] = True
+        defaults["enable-fault-command"] = "local"
     if not options.is_local:
         # The user has passed --bind so that other machines can connect. Protected mode would refuse them.
         defaults["protected-mode"] = False
