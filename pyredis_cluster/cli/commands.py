@@ -51,6 +51,10 @@ class _UpCommand(DirectivesCommand):
     """The parser of `up`. It also passes the unparsed arguments to the command's function, as `words`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        if len(args) == 2 and args[0] == "--in-background":
+            from pyredis_cluster.cli.up.background.detaching import read_arguments
+
+            args = [args[0], *read_arguments(args[1])]
         ctx.params["words"] = list(args)
         return super().parse_args(ctx, args)
 
@@ -130,7 +134,6 @@ def up(
 
         check_options(context)
         summary = _summarize(options, context.args)
-        words = ["up", "--in-background", *words]
         return detaching.detach(
             words, summary, name, as_json=is_json, files=context.params["load"], paths=given_paths(context)
         )

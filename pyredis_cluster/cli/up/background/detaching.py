@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
+import json
 import os
 import re
 import subprocess
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import Any, Final
 
 from pyredis_cluster.cli.exit_codes import NOT_READY
@@ -45,7 +48,7 @@ def detach(
     If the deployment is already running with the same options, start only its nodes that have ended. Raise
     UpError if it runs with other options or for another project, or cannot be started.
 
-    `words` are the command-line arguments for the background process. `options` is the options as one
+    `words` are the arguments after `up`, for the background process. `options` is the options as one
     canonical string, used to compare them with those of a running deployment. `name` is the value of --name.
     `files` are the paths given to --load, and `paths` those given to other options, such as --dir.
     """
@@ -55,9 +58,10 @@ def detach(
         if not state_dir.is_occupied():
             state_dir.clear()
             write_privately(str(state_dir.options), digest)
-            cluster = _start_and_wait(
-                state_dir, words, files, shows_progress=not as_json or is_stderr_a_terminal()
-            )
+            with _offering_arguments(state_dir, words):
+                cluster = _start_and_wait(
+                    state_dir, files, shows_progress=not as_json or is_stderr_a_terminal()
+                )
         elif (running := state_dir.find()) is None:
             raise UpError(starting_or_stopping_message(state_dir))
         else:
@@ -74,6 +78,23 @@ def detach(
     text = cluster.json_line if as_json else cluster.table
     sys.stdout.write(f"{text}\n")  # One write succeeds even if the reader leaves after the first line.
     return 0 if cluster.details.get("ready", True) else NOT_READY
+
+
+@contextlib.contextmanager
+def _offering_arguments(state_dir: StateDirectory, words: Sequence[str]) -> Iterator[None]:
+    """Keep `words` in a private file during the block. Any user can read the command line of a process."""
+    write_privately(str(state_dir.arguments), json.dumps(words))
+    try:
+        yield
+    finally:
+        retry_on_windows(lambda: state_dir.arguments.unlink(missing_ok=True))
+
+
+@explain_os_errors()
+def read_arguments(path: str) -> list[str]:
+    """In the background process, return the arguments that `detach` has left at `path`. Raises UpError."""
+    words: list[str] = json.loads(Path(path).read_bytes())
+    return words
 
 
 def _title(running: DetachedCluster) -> str:
@@ -125,7 +146,7 @@ def _start_ended_nodes(state_dir: StateDirectory, running: DetachedCluster) -> D
 
 
 def _start_and_wait(
-    state_dir: StateDirectory, words: Sequence[str], files: Sequence[str], *, shows_progress: bool
+    state_dir: StateDirectory, files: Sequence[str], *, shows_progress: bool
 ) -> DetachedCluster:
     """Start the background process, wait until it has started the nodes, and return the deployment.
 
@@ -134,6 +155,7 @@ def _start_and_wait(
     retry_on_windows(lambda: state_dir.log.unlink(missing_ok=True))
     retry_on_windows(lambda: state_dir.progress.unlink(missing_ok=True))
     output = ProcessOutput(state_dir)
+    words = ["up", "--in-background", str(state_dir.arguments)]
     with state_dir.log.open("ab") as log:
         process = start_background_process(
             "pyredis_cluster", words, stdout=log, stderr=subprocess.STDOUT, **_popen_input_arguments(files)

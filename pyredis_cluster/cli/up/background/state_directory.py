@@ -60,6 +60,8 @@ class StateDirectory:
         """The lines that `up --detach` and `down` show while they wait. Releases before 0.10 log them."""
         self.options = path / "options"
         """A hash of the options with which the cluster was started."""
+        self.arguments = path / "arguments"
+        """The arguments of `up --detach` while the cluster starts. `ps` would show their passwords."""
         self.stop = path / "stop"
         """`down` creates this file to stop the cluster, whose process then deletes it."""
         self.keeps_running = path / "goes-on"
@@ -211,7 +213,7 @@ class StateDirectory:
 
     def clear(self) -> None:
         """Delete the files that describe or control a running cluster. The log, locks and location stay."""
-        for path in (self._ready, self.options, self.stop, self.keeps_running):
+        for path in (self._ready, self.options, self.arguments, self.stop, self.keeps_running):
             with contextlib.suppress(OSError):  # Windows refuses while another program reads the file.
                 path.unlink()
         for directory in (self.mailbox.path, self._refused):

@@ -14,6 +14,8 @@ from pyredis_cluster.protocol.words import split_words
 
 DATA_FILES = ("dbfilename", "appendfilename", "appenddirname", "cluster-config-file")
 """Directives that name a node's data files. If these names change, a node does not find its old data."""
+_MAY_HAVE_SECRETS = ("user", "loadmodule", "rename-command")
+"""Besides users, modules can have passwords, and the new name of a command serves as one."""
 
 
 class RefusedLineError(UpError):
@@ -29,7 +31,7 @@ def has_secrets(options: UpOptions) -> bool:
     if options.monitoring.sentinel_password:
         return True
     names = map(directive_name, options.directives.split(b"\n"))
-    return any(name == "user" or name.endswith(("pass", "auth")) for name in names)
+    return any(name in _MAY_HAVE_SECRETS or name.endswith(("pass", "password", "auth")) for name in names)
 
 
 def directive_name(line: bytes) -> str:
