@@ -39,7 +39,7 @@ def run(*options, code="", program=("-m", "pyredis_cluster")):
 def test_up_succeeds_after_a_first_start_failed_on_a_full_disk(tmp_path):
     failed = run("--dir", tmp_path, program=("-c", FULL_AFTER_TWO_FILES))
     assert "No space left on device" in failed.stderr
-    again = run("--dir", tmp_path, "--port", min(each.name for each in tmp_path.iterdir()))
+    again = run("--dir", tmp_path, "--port", min(each.name for each in tmp_path.glob("[0-9]*")))
     assert again.returncode == 0, again.stderr
 
 

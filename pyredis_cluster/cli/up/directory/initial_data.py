@@ -47,21 +47,14 @@ def undo_load_on_failure(options: UpOptions) -> Iterator[None]:
         yield
         return
     root = Path(options.directory)
-    existed = root.exists()
-    root.mkdir(parents=True, exist_ok=True)
-    try:
-        with _hold_load_lock(root):
-            ports = list(options.shape.ports)
-            mark = {"ports": ports, "kept": _list_node_paths(root, ports)}
-            write_privately(str(root / LOAD_MARK), json.dumps(mark))
-            try:
-                yield
-            finally:
-                _delete_loaded_files(root)
-    finally:
-        if not existed:
-            with contextlib.suppress(OSError):  # It is not empty.
-                root.rmdir()
+    with _hold_load_lock(root):
+        ports = list(options.shape.ports)
+        mark = {"ports": ports, "kept": _list_node_paths(root, ports)}
+        write_privately(str(root / LOAD_MARK), json.dumps(mark))
+        try:
+            yield
+        finally:
+            _delete_loaded_files(root)
 
 
 def finish_load(directory: str) -> None:

@@ -49,7 +49,9 @@ def option_notes(options: UpOptions, config: Config, last: LastStart | None) -> 
         if needs_no_password(config):
             notes.append("Anyone who can reach this host can connect. Set a password with --requirepass.")
         elif options.shape.sentinels and not options.monitoring.sentinel_password:
-            notes.append("The sentinels accept only clients on this host. For others, set --sentinel-password.")
+            notes.append(
+                "The sentinels accept only clients on this host. For others, set --sentinel-password."
+            )
     if options.directory is None:
         notes.append("Data is not saved. Use --dir DIRECTORY to keep it.")
     elif config.flag("appendonly") or config.save_points:

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.config.layers import shared_config
+from pyredis_cluster.cli.up.directory.creation import create_directory
 from pyredis_cluster.cli.up.directory.initial_data import (
     has_no_data,
     undo_load_on_failure,
@@ -81,7 +82,11 @@ def settle_options(request: UpRequest) -> Iterator[FinalOptions]:
         for note in notes:
             complain(note)
     require_one_database(options)
-    with undo_load_on_failure(options), _open_directory(options.directory) as directory:
+    with (
+        create_directory(options.directory),
+        undo_load_on_failure(options),
+        _open_directory(options.directory) as directory,
+    ):
         if options.tls:
             options = _add_certificates(options, directory)
         config = shared_config(options)
@@ -114,9 +119,8 @@ def _drop_load_if_data_exists(options: UpOptions) -> tuple[UpOptions, list[str]]
 
 @contextlib.contextmanager
 def _open_directory(given_directory: str | None) -> Iterator[str]:
-    """Yield the absolute path of --dir, which is created if needed, or else a temporary directory."""
+    """Yield the absolute path of --dir, or else a temporary directory."""
     if given_directory is not None:
-        os.makedirs(given_directory, exist_ok=True)
         with _excluding_restore(given_directory):
             yield os.path.abspath(given_directory)
         return
