@@ -8,7 +8,7 @@
 6. The node's ports and directory.
 
 In a directory that outlives the nodes, layer 3 also overrides layer 5, as a server's command line does.
-`bind` comes only from the defaults and the directives, so that no file opens a node to other machines.
+The `bind` of the user's files is ignored, so that a copied file does not open a node to other machines.
 """
 
 from __future__ import annotations
@@ -31,7 +31,6 @@ from pyredis_cluster.deployment.configuration.directives import (
     DirectiveValue,
     format_directives,
     list_overridden,
-    list_values,
     select_version,
 )
 from pyredis_cluster.deployment.configuration.errors import (
@@ -207,19 +206,12 @@ class NodeConfiguration:
             Layer(MAPPING, format_directives(self.directives, version), omits=changed),
         ]
         changes = Layer(MAPPING, format_directives(overrides.directives, version))
-        bind = Layer(MAPPING, format_directives(self._select_bind()))  # The layers above can include files.
         ports = Layer(MAPPING, format_directives(self._list_ports(overrides.port or self.port)))
         if own is None:
-            return [*shared, *options, changes, bind, ports]
+            return [*shared, *options, changes, ports]
         if self.is_kept:
-            return [*shared, changes, own, *options, bind, ports]
-        return [*shared, *options, changes, bind, own, ports]
-
-    def _select_bind(self) -> dict[str, DirectiveValue]:
-        for source in (self.directives, self.defaults):
-            if list_values(source.get("bind", [])):
-                return {"bind": source["bind"]}
-        return {}
+            return [*shared, changes, own, *options, ports]
+        return [*shared, *options, changes, own, ports]
 
     def _list_ports(self, port: int) -> dict[str, DirectiveValue]:
         if not port:

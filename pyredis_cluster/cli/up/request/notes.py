@@ -26,7 +26,7 @@ def file_notes(options: UpOptions) -> list[str]:
             f"Ignored these directives in {' or '.join(options.config_files)}, because they are set for each"
             f" node automatically: {', '.join(report.ignored)}."
         )
-    if "bind" in report.ignored:
+    if "bind" in report.ignored and not options.bind:
         notes.append("The nodes listen only on this host. For other addresses, use --bind.")
     return notes
 
