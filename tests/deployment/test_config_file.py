@@ -245,45 +245,6 @@ def test_a_missing_acl_file_is_refused_with_its_line(write_conf):
         Server(config_file=write_conf("aclfile /missing.acl"))
 
 
-@pytest.mark.parametrize("addresses", ["192.0.2.1", "192.0.2.1 127.0.0.1", "-192.0.2.1"])
-def test_addresses_of_other_machines_give_way_to_loopback(write_conf, addresses):
-    with Server(config_file=write_conf(f"bind {addresses}")) as server:
-        assert server.client().config_get("bind") == {"bind": "127.0.0.1"}
-
-
-@pytest.mark.level(2)
-def test_up_listens_on_loopback_if_the_file_has_only_addresses_of_other_machines(write_conf, tmp_path):
-    with up_with_faults(tmp_path, "--standalone", "--config", str(write_conf("bind 192.0.2.1"))) as (
-        _,
-        ports,
-    ):
-        assert ask(ports[0], "CONFIG", "GET", "protected-mode")[1] == b"yes"
-
-
-@pytest.mark.level(2)
-def test_sentinels_stay_on_loopback_unless_the_test_says_otherwise(write_conf):
-    def read_addresses(**arguments):
-        group = SentinelGroup(config_file=write_conf("bind 0.0.0.0"), replicas=0, sentinels=1, **arguments)
-        with group:
-            return [node.server.config.words("bind") for node in group.nodes]
-
-    assert read_addresses() == [("0.0.0.0",), ("127.0.0.1",)]
-    assert read_addresses(sentinel_config={"bind": "0.0.0.0"}) == [("0.0.0.0",), ("0.0.0.0",)]
-
-
-@pytest.mark.level(2)
-@pytest.mark.parametrize(("override", "count"), [("", 1), ("redis_config = bind 127.0.0.1", 0)])
-def test_the_summary_has_one_line_if_nodes_were_open_to_the_network(pytester, override, count):
-    pytester.makefile(".conf", redis="bind 0.0.0.0")
-    pytester.makeini(f"[pytest]\nredis_config_file = redis.conf\n{override}")
-    pytester.makepyfile("def test_one(redis_server): ...\ndef test_two(redis_sentinel): ...")
-    result = pytester.runpytest_subprocess()
-    result.assert_outcomes(passed=2)
-    lines = [line for line in result.outlines if "open to the network" in line]
-    assert len(lines) == count
-    assert all("0.0.0.0" in line and "redis_config = bind 127.0.0.1" in line for line in lines)
-
-
 @pytest.mark.level(2)
 @pytest.mark.parametrize("shape", ["cluster", "sentinels"])
 def test_only_a_sync_that_the_test_causes_waits_for_the_delay(write_conf, shape):

@@ -78,17 +78,19 @@ print(primary.set("key", 1), len(sentinels), e["REDIS_URL"].partition("@")[0])
 
 
 @pytest.mark.parametrize(
-    ("options", "protected_mode", "warnings"),
-    [("", "yes", 1), ("--bind 0.0.0.0", "no", 1), ("--bind 127.0.0.1", "yes", 0)],
+    ("options", "bind", "protected_mode"), [("", "127.0.0.1", "yes"), ("--bind 0.0.0.0", "0.0.0.0", "no")]
 )
-def test_only_the_bind_option_turns_protected_mode_off(tmp_path, options, protected_mode, warnings):
+def test_only_the_bind_option_opens_the_nodes_and_fault_stays_local(tmp_path, options, bind, protected_mode):
     (tmp_path / "redis.conf").write_text("bind 0.0.0.0")
-    program = "import os, redis; print(redis.from_url(os.environ['REDIS_URL']).config_get('protected-mode'))"
+    names = "'bind', 'protected-mode', 'enable-fault-command'"
+    program = f"import os, redis; print(redis.from_url(os.environ['REDIS_URL']).config_get({names}))"
     words = ["--standalone", "--config", "redis.conf", *options.split()]
     code, output = run(OURS, "run", *words, *python(program), directory=tmp_path)
     assert code == 0, output
+    assert f"'bind': '{bind}" in output
     assert f"'protected-mode': '{protected_mode}'" in output
-    assert output.count("open to the network, because they listen on 0.0.0.0. To keep them local") == warnings
+    assert "'enable-fault-command': 'local'" in output
+    assert ("For other addresses, use --bind." in output) == (not options)
 
 
 def test_stdin_arguments_and_exit_code_are_passed_through(tmp_path: Path) -> None:

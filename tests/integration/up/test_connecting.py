@@ -35,13 +35,13 @@ def shell(command, **more):
 
 def test_printed_commands_connect_with_a_password_and_a_configured_address(tmp_path: Path) -> None:
     conf = tmp_path / "all.conf"
-    conf.write_text("bind 127.0.0.2 -::1\npidfile /nowhere/pid\ndir /nowhere\nport 1\n")
+    conf.write_text("bind 0.0.0.0\npidfile /nowhere/pid\ndir /nowhere\nport 1\n")
     options = ("up", "--config", str(conf), "--port", "auto", "--replicas", "0", "--requirepass", PASSWORD)
-    with started(OURS, *options, directory=tmp_path) as process:
+    with started(OURS, *options, "--bind", "127.0.0.2", "-::1", directory=tmp_path) as process:
         process.wait_for("Ctrl-C ends it.")
         assert (
             f"Ignored these directives in {conf}, because they are set for each node automatically:"
-            " dir, pidfile, port.\n" in process.text()
+            " bind, dir, pidfile, port.\n" in process.text()
         )
         rows = dict(line.split(None, 1) for line in process.text().split("\n\n")[2].splitlines())
         assert " 127.0.0.2:" in rows["status"]

@@ -46,19 +46,19 @@ class TestProtectedMode:
     async def test_strangers_are_told_what_to_do(self) -> None:
         async with serving() as server:
             admission = server.clients.admission
-            refusal = admission.refusal("192.0.2.1", is_unix=False)
+            refusal = admission.refusal("192.0.2.1", "192.0.2.2", is_unix=False)
             assert refusal is not None
             assert refusal.message.startswith(
                 b"DENIED Redis is running in protected mode because protected mode"
             )
             assert refusal.message.endswith(b"start accepting connections from the outside.")
             for host in ("127.0.0.1", "127.3.2.1", "::1"):
-                assert admission.refusal(host, is_unix=False) is None
-            assert admission.refusal("", is_unix=True) is None
+                assert admission.refusal(host, "192.0.2.2", is_unix=False) is None
+            assert admission.refusal("", "", is_unix=True) is None
             server.config.set_many([(b"protected-mode", b"no")])
-            assert admission.refusal("192.0.2.1", is_unix=False) is None
+            assert admission.refusal("192.0.2.1", "192.0.2.2", is_unix=False) is None
             server.config.set_many([(b"protected-mode", b"yes"), (b"requirepass", b"x")])
-            assert admission.refusal("192.0.2.1", is_unix=False) is None
+            assert admission.refusal("192.0.2.1", "192.0.2.2", is_unix=False) is None
 
 
 class TestIdleClients:

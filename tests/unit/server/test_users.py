@@ -66,9 +66,9 @@ class TestDefaultUser:
 
     async def test_protected_mode_knows_its_password(self) -> None:
         async with serving(lines=SECRET) as server:
-            assert server.clients.admission.refusal("10.0.0.1", is_unix=False) is None
+            assert server.clients.admission.refusal("10.0.0.1", "192.0.2.2", is_unix=False) is None
         async with serving(lines=b"requirepass x\nuser default on nopass ~* &* +@all\n") as server:
-            assert server.clients.admission.refusal("10.0.0.1", is_unix=False) is not None
+            assert server.clients.admission.refusal("10.0.0.1", "192.0.2.2", is_unix=False) is not None
 
 
 @pytest.mark.parametrize(

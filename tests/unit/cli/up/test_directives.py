@@ -19,7 +19,6 @@ from pyredis_cluster.config.directives import names_in_files
 from pyredis_cluster.deployment.configuration.loading import load_config
 from pyredis_cluster.deployment.configuration.shared_file import PER_NODE
 from pyredis_cluster.version import NAMES, VALKEY_NAMES
-from tests.support.loopback import needs_address
 
 
 @pytest.fixture(autouse=True)
@@ -153,15 +152,14 @@ def test_users_renamed_commands_and_modules_are_remembered_until_they_are_reset(
     assert settle("--user '' --rename-command '' --loadmodule ''").directives == b""
 
 
-@needs_address("127.0.0.2")
-def test_an_included_file_changes_neither_the_port_nor_the_role():
+def test_an_included_file_changes_neither_the_address_nor_the_role():
     Path("more.conf").write_text("port 1\nreplicaof 127.0.0.1 2\nbind 127.0.0.2\nhz 11\n")
     Path("redis.conf").write_text("replicaof 127.0.0.2 7001\n")
     options = settle("--standalone --replicas 1 --include more.conf")
     config = config_of(options)
-    assert (options.host, config.integer("port"), config.integer("hz")) == ("127.0.0.2", 7000, 11)
+    assert (options.host, config.integer("port"), config.integer("hz")) == ("127.0.0.1", 7000, 11)
     assert config.shown("replicaof") == b"127.0.0.2 7001"
-    assert ignored_directives(options) == ["port", "replicaof"]
+    assert ignored_directives(options) == ["bind", "port", "replicaof"]
 
 
 def test_a_copied_project_restarts_with_its_own_files(project, monkeypatch):

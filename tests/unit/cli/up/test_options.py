@@ -19,8 +19,9 @@ from pyredis_cluster.cli.up.directory.last_start import (
 )
 from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
+from pyredis_cluster.cli.up.request.checks import require_one_database
 from pyredis_cluster.cli.up.request.directives import parse_directives
-from pyredis_cluster.cli.up.request.merging import apply_bind_from_file, merge_last_start
+from pyredis_cluster.cli.up.request.merging import merge_last_start
 from pyredis_cluster.cli.up.shape import Shape, UpError
 from pyredis_cluster.config.directive import Directive
 from pyredis_cluster.config.directives import DIRECTIVES
@@ -66,7 +67,7 @@ def test_nodes_and_sentinels_announce_a_specific_bind_address_but_not_a_wildcard
     ]
 
 
-def test_the_config_file_sets_directives_except_port_and_logfile_and_the_command_line_overrides_it(
+def test_the_config_file_sets_directives_except_those_of_one_node_and_the_command_line_overrides_it(
     tmp_path: Path,
 ) -> None:
     conf = tmp_path / "redis.conf"
@@ -77,7 +78,7 @@ def test_the_config_file_sets_directives_except_port_and_logfile_and_the_command
     assert config.integer("maxmemory") == 6 << 20
     assert (config.integer("port"), config.text("logfile")) == (7000, "")
     assert config.config_file == str(tmp_path / "7000" / "redis.conf")
-    assert config.words("bind") == ("127.0.0.2",)
+    assert config.words("bind") == loopback_addresses()
     assert config.shown("save") == b"10 1"
 
 
@@ -284,7 +285,7 @@ def test_acl_users_in_the_config_file_get_the_permissions_of_the_emulated_versio
 
 def test_databases_directive_is_rejected_for_a_cluster(tmp_path: Path) -> None:
     with pytest.raises(UpError, match="have one database"):
-        apply_bind_from_file(options(tmp_path, directives=parse_directives(["--databases", "16"])))
+        require_one_database(options(tmp_path, directives=parse_directives(["--databases", "16"])))
 
 
 def other_value(directive: Directive) -> str | None:
