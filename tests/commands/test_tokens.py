@@ -20,6 +20,7 @@ pytest_plugins = "pytester"
 OK = b"+OK\r\n"
 WRONGPASS = b"-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 HOUR_S = 3600
+OPEN = {"user": "default on nopass ~* &* +@all"}
 
 
 def iam_token(user="app", expires_s=900, age_s=0):
@@ -137,7 +138,7 @@ async def test_the_timeline_blames_an_advanced_clock_only_if_that_is_the_cause()
 
 @pytest.mark.parametrize("words", [("RESET",), ("AUTH", "default", "any")], ids=str)
 async def test_a_connection_that_gives_up_its_token_login_stays_open(now, words):
-    async with Server(token_user="app") as server, peer(server.port) as client:
+    async with Server(token_user="app", config=OPEN) as server, peer(server.port) as client:
         await client.call("AUTH", "app", iam_token())
         await client.call(*words)
         now.shift(13 * HOUR_S)
@@ -146,13 +147,14 @@ async def test_a_connection_that_gives_up_its_token_login_stays_open(now, words)
 
 async def test_an_iam_login_fails_in_a_transaction():
     async with Server(token_user="app") as server, peer(server.port) as client:
+        await client.call("AUTH", "app", iam_token())
         await client.call("MULTI")
         await client.call("AUTH", "app", iam_token())
         assert await client.call("EXEC") == b"*1\r\n" + WRONGPASS
 
 
 async def test_a_refused_client_does_not_carry_on_as_the_default_user():
-    async with Server(token_user="app") as server, peer(server.port) as client:
+    async with Server(token_user="app", config=OPEN) as server, peer(server.port) as client:
         assert await client.call("AUTH", "app", iam_token(age_s=HOUR_S)) == WRONGPASS
         assert (await client.call("GET", "key")).startswith(b"-NOAUTH")
         assert await client.call("AUTH", "app", iam_token()) == OK
@@ -198,6 +200,8 @@ def test_a_token_user_survives_the_loading_of_an_acl_file(tmp_path):
     [
         ({"token_user": "default"}, ValueError, "`default` cannot log in with tokens"),
         ({"token_user": "app", "token_lifetime": -1}, ValueError, "token-lifetime"),
+        ({"token_user": "my app"}, ValueError, "not the name of one token user"),
+        ({"token_user": ["a", "b,c"]}, ValueError, "not the name of one token user"),
         ({"token_lifetime": 3}, StartError, "need a token-user"),
     ],
 )
@@ -253,7 +257,7 @@ def test_the_control_address_makes_tokens_with_the_servers_lifetime(tmp_path, sh
 
 @pytest.mark.level(2)
 @pytest.mark.parametrize(
-    "ini", ["redis_server_options = token_user=a b", "redis_config =\n token-user a\n token-user b"]
+    "ini", ["redis_server_options = token_user=['a', 'b']", "redis_config =\n token-user a\n token-user b"]
 )
 def test_ini_options_name_token_users(pytester, ini):
     pytester.makeini(f"[pytest]\n{ini}")

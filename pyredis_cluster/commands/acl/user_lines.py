@@ -11,6 +11,7 @@ from pyredis_cluster.config.kinds import BadValue
 from pyredis_cluster.execution.acl.catalog import Catalog
 from pyredis_cluster.execution.acl.errors import RuleError, UnknownNameError, UnmatchedParenthesisError
 from pyredis_cluster.execution.acl.user import DEFAULT_USER, User, merge_selectors
+from pyredis_cluster.execution.acl.users import choose_default_password
 from pyredis_cluster.protocol.errors import c_string
 
 if TYPE_CHECKING:
@@ -60,7 +61,7 @@ def configured_users(config: Config, *, skip_invalid: bool = False) -> dict[byte
     """
     catalog = _catalog(config)
     default = User.with_all_permissions(DEFAULT_USER, catalog)
-    default.set_only_password(config.data("requirepass"))
+    default.set_only_password(choose_default_password(config))
     users = {DEFAULT_USER: default}
     for name, *words in config.users:
         users[name] = User(name, catalog)

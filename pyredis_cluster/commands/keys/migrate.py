@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.commands.arguments.payload_versions import as_sent
 from pyredis_cluster.commands.keys.generic import generic
 from pyredis_cluster.config.events import NOTIFY_GENERIC
+from pyredis_cluster.execution.acl.user import OWN_PASSWORD
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import WRITE, Category
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, DELETE, INCOMPLETE, RW, KeyRange, KeyWord
@@ -132,6 +133,8 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
     matched = _LEADING_INTEGER.match(argv[2])
     port = int(matched[1]) if matched else 0
     timeout_ms = timeout_ms if timeout_ms > 0 else _DEFAULT_TIMEOUT_MS
+    if not options.auth and server.cluster is not None and server.users.default.has_own_password:
+        options.auth = (OWN_PASSWORD,)  # All nodes of a cluster have the same users.
     request = Migration(argv[1], port, database, timeout_ms, options.auth, restores)
     if not options.copies:
         log_departures(server, db, restores)

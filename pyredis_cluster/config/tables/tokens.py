@@ -13,7 +13,8 @@ TOKENS: Declarations = [
         "token-user",
         TokenUsers(),
         (),
-        "Users who log in with a token of AWS IAM or Microsoft Entra instead of a password. Lines add up.",
+        "Users who log in with a token of AWS IAM or Microsoft Entra instead of a password. Lines add up."
+        " Clients must then log in, unless the user `default` is configured.",
         immutable=True,
         hidden=True,
     ),

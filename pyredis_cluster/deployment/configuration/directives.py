@@ -91,6 +91,7 @@ def with_tokens(
     """Return `directives` plus those for the arguments `token_user` and its relatives. Raises ValueError."""
     result = dict(directives)
     if users:
+        require_single_names(list_values(users))
         result["token-user"] = [*list_values(result.get("token-user", [])), *list_values(users)]
     for name, seconds in (
         ("token-lifetime", lifetime_s),
@@ -99,6 +100,16 @@ def with_tokens(
         if seconds is not None and str(result.setdefault(name, str(seconds))) != str(seconds):
             raise ValueError(f"`{name.replace('-', '_')}` is also set in `config`: set it in only one place")
     return result
+
+
+def require_single_names(token_users: Sequence[str]) -> None:
+    """Raise ValueError for a name that the directive `token-user` would not read as one user."""
+    for name in token_users:
+        if name.replace(",", " ").split() != [name]:
+            raise ValueError(
+                f"{name!r} is not the name of one token user, which has no spaces or commas: name each user"
+                " separately"
+            )
 
 
 def _version_directive(name: str, wanted: object) -> tuple[str, str]:

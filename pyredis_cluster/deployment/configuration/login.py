@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyredis_cluster.execution.acl.errors import RuleError
-from pyredis_cluster.execution.acl.user import DEFAULT_USER, User
-from pyredis_cluster.execution.acl.users import Users, list_plain_passwords
+from pyredis_cluster.execution.acl.user import DEFAULT_USER, OWN_PASSWORD, User
+from pyredis_cluster.execution.acl.users import Users, choose_default_password, list_plain_passwords
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -53,6 +53,11 @@ class Login(NamedTuple):
     def name(self) -> bytes:
         """The user's name in the server."""
         return self.user.encode("utf-8", "surrogateescape") or DEFAULT_USER
+
+    @property
+    def configured_password(self) -> str:
+        """The password, unless it is `OWN_PASSWORD`, which must not reach the application."""
+        return "" if self.password == OWN_PASSWORD.decode() else self.password
 
     def for_node(self) -> Login:
         """Give a `nopass` user a password, because replicas and sentinels do not log in without one."""
@@ -183,7 +188,7 @@ class Accounts:
 
     def _find_password(self, user: User) -> str | None:
         """Return a password that `user` accepts: "" if it needs none, and None if none is known."""
-        candidates = [b"", *self._list_passwords(user.name)]
+        candidates = [b"", OWN_PASSWORD, *self._list_passwords(user.name)]
         for config in self._configs:
             candidates += [config.data("masterauth"), config.data("requirepass")]
         for password in candidates:
@@ -202,7 +207,7 @@ def load_users(config: Config) -> Users:
     from pyredis_cluster.server.server import commands_of
 
     users = Users(config.copy(), select_commands(commands_of(config), config), {})
-    users.default.set_only_password(config.data("requirepass"))
+    users.default.set_only_password(choose_default_password(config))
     with contextlib.suppress(OSError, RuleError):
         if config.text("aclfile"):
             with open(config.path("aclfile"), "rb") as file:
@@ -245,5 +250,6 @@ def default_user_password(config: Config) -> str:
 
 
 def needs_no_password(config: Config) -> bool:
-    """Whether clients can run commands without logging in."""
-    return read_accounts(config).default.is_anonymous
+    """Whether clients can run commands without knowing a secret."""
+    default = read_accounts(config).default
+    return default.is_enabled and not default.has_secret

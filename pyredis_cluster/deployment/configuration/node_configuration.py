@@ -232,7 +232,8 @@ class NodeConfiguration:
         keys: set[LineKey] = set(list_replaced(changed))
         if not VERSION_DIRECTIVES.isdisjoint(changed):
             keys.add("modules")  # Those of a hosted service depend on the version.
-        if "requirepass" in changed and all(user[0] != b"default" for user in inherited.users):
+        has_new_password = "requirepass" in changed or "token-user" in changed
+        if has_new_password and all(user[0] != b"default" for user in inherited.users):
             keys.add(_DEFAULT_USER)  # A rewrite has added this line, with the old password.
         return remove_lines(content, keys) if keys else content
 

@@ -83,7 +83,7 @@ def add_sentinel_logins(options: dict[str, DirectiveValue], servers: Config, sen
     A user or password that is already there stays, even if it is wrong. Raises LoginError.
     """
     if "auth-pass" not in options:
-        if _has_logins(servers):
+        if _has_logins(servers) or servers.words("token-user"):
             login = _choose_at_servers(servers, directive_text(options.get("auth-user", "")))
             _store(login, options, "auth-user", "auth-pass")
         elif servers.text("masterauth"):  # A test may set `requirepass` later.

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.execution.acl.permissions import Reason
 from pyredis_cluster.execution.acl.user import DEFAULT_USER as DEFAULT_USER
 from pyredis_cluster.execution.acl.user import User
+from pyredis_cluster.execution.acl.users import choose_default_password
 from pyredis_cluster.execution.clients.gate_bits import GATE_MULTI
 from pyredis_cluster.protocol.errors import CommandError
 
@@ -89,5 +90,5 @@ class Authentication:
         self._users.update(session)
 
     def _password_changed(self) -> None:
-        self.default_user.set_only_password(self._config.data("requirepass"))
+        self.default_user.set_only_password(choose_default_password(self._config))
         self._users.update_all()

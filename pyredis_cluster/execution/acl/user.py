@@ -31,6 +31,11 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.declarations.command import Command
 
 DEFAULT_USER: Final = b"default"
+OWN_PASSWORD: Final = b"not-for-the-application"
+"""The password of a default user that is not configured, on a server with token users.
+
+It is no secret, and protects nothing: it only makes a client that forgets to log in get NOAUTH.
+"""
 
 _SANITIZE: Final = b"sanitize-payload"
 _PASSWORD_HASH = re.compile(rb"[0-9a-f]{64}")
@@ -100,6 +105,16 @@ class User:
     def is_anonymous(self) -> bool:
         """Whether logging in needs no password. For the default user, clients then need not log in at all."""
         return self.is_enabled and not self.needs_password
+
+    @property
+    def has_own_password(self) -> bool:
+        """Whether the user is on, and its password is `OWN_PASSWORD`."""
+        return self.is_enabled and _hashed(OWN_PASSWORD) in self.password_hashes
+
+    @property
+    def has_secret(self) -> bool:
+        """Whether logging in needs a password that not everybody knows."""
+        return self.needs_password and not self.has_own_password
 
     @property
     def memory_bytes(self) -> int:
@@ -187,6 +202,7 @@ class User:
                 "characters"
             )
         if kind in (b">", b"#"):
+            self.password_hashes.pop(_hashed(OWN_PASSWORD), None)  # It would undo a real password.
             self.password_hashes.setdefault(word)
             self.needs_password = True
         elif word in self.password_hashes:

@@ -13,7 +13,7 @@ from pyredis_cluster.execution.acl.catalog import Catalog
 from pyredis_cluster.execution.acl.errors import RuleError, UnknownNameError, UnmatchedParenthesisError
 from pyredis_cluster.execution.acl.permissions import may_use_channel
 from pyredis_cluster.execution.acl.selector import has_blanks
-from pyredis_cluster.execution.acl.user import DEFAULT_USER, User, merge_selectors
+from pyredis_cluster.execution.acl.user import DEFAULT_USER, OWN_PASSWORD, User, merge_selectors
 from pyredis_cluster.execution.clients.gate_bits import GATE_RESTRICTED, GATE_UNAUTHENTICATED
 from pyredis_cluster.execution.memory.tally import Tally
 from pyredis_cluster.protocol.errors import c_string
@@ -48,7 +48,7 @@ class Users:
         self.catalog.database_count = config.database_count
         self.superuser = User.with_all_permissions(b"(superuser)", self.catalog)
         """The user for commands that come from the primary or the AOF, not from a client."""
-        self.default = User.with_all_permissions(DEFAULT_USER, self.catalog)
+        self.default = self._make_default()
         self._users: dict[bytes, User] = {DEFAULT_USER: self.default}
         self._tally = tally or Tally()
         self._sizes = {DEFAULT_USER: self.default.memory_bytes}
@@ -60,6 +60,13 @@ class Users:
         self._configured: list[bytes] = []
         config.on_change("acl-pubsub-default", self._follow_channel_default)
         self._follow_channel_default()
+
+    def _make_default(self) -> User:
+        """The default user if neither `requirepass` nor a rule configures it."""
+        user = User.with_all_permissions(DEFAULT_USER, self.catalog)
+        if self._config.words("token-user"):
+            user.set_only_password(OWN_PASSWORD)
+        return user
 
     def _follow_channel_default(self) -> None:
         self.catalog.allows_all_channels = self._config.text("acl-pubsub-default") == "allchannels"
@@ -223,7 +230,7 @@ class Users:
                     known.become(users[name])
                     users[name] = known
         replaced = [user for user in self._users.values() if user not in (self.default, users.get(user.name))]
-        self.default.become(users.get(DEFAULT_USER) or User.with_all_permissions(DEFAULT_USER, self.catalog))
+        self.default.become(users.get(DEFAULT_USER) or self._make_default())
         self._users = users | {DEFAULT_USER: self.default}
         for name in {*self._sizes, *self._users}:
             self._count_memory(name)
@@ -305,6 +312,13 @@ class Users:
         else:
             session.close(after_flush=False)
             session.leave()
+
+
+def choose_default_password(config: Config) -> bytes:
+    """The password of the default user, unless a rule sets another. It is empty if none is needed."""
+    if config.words("token-user"):
+        return config.data("requirepass") or OWN_PASSWORD
+    return config.data("requirepass")
 
 
 def list_plain_passwords(rules: Sequence[bytes]) -> list[bytes]:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from pyredis_cluster.execution.acl.protection import is_local
 from pyredis_cluster.execution.clients.gate_bits import GATE_MULTI, GATE_TOKEN
 from pyredis_cluster.execution.tokens.formats import Token, TokenError, looks_like_token, parse_token
+from pyredis_cluster.version import TOOL_NAME
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.clients.client import Client
@@ -21,6 +22,8 @@ _IAM_CONNECTION_S: Final = 12 * 3600
 _CLOCK_TOLERANCE_S: Final = 300
 """How far in the future a token may begin. The providers do not document this."""
 _MAX_NAME_LENGTH: Final = 64
+_COMMANDS_OF_NODES: Final = frozenset(("replconf", "psync", "sync", "cluster|syncslots"))
+"""The commands with which a replica or a slot migration begins."""
 
 
 class TokenLogins:
@@ -47,6 +50,20 @@ class TokenLogins:
         self._ends_s[session] = min(end_s, self._now_s + self._read_limit_s("token-connection-lifetime"))
         session.set_gate(GATE_TOKEN, True)
         return True
+
+    def admit_without_login(self, session: Client, command: str, argv: list[bytes]) -> bool:
+        """Return whether a client that has not logged in may send this request.
+
+        `OWN_PASSWORD` is only meant to stop the application. So FAULT needs no login, and a node, a sentinel
+        or one of our tools is logged in as the default user by the request that identifies it.
+        """
+        if not session.user.has_own_password:
+            return False
+        if command in _COMMANDS_OF_NODES or _sets_own_name(argv):
+            session.is_authenticated = True
+            self._server.users.update(session)
+            return True
+        return command.partition("|")[0] == "fault"
 
     def _check(self, session: Client, name: bytes, password: bytes) -> Token:
         if not is_local(session):
@@ -119,3 +136,11 @@ class TokenLogins:
             self._server.observer.happened("client_closed", client=session.address, reason=reason)
         session.close(after_flush=False)
         return True
+
+
+def _sets_own_name(argv: list[bytes]) -> bool:
+    """Whether this request gives a connection the name of one of our tools, or of a sentinel."""
+    if [word.lower() for word in argv[:2]] != [b"client", b"setname"]:
+        return False
+    name = argv[-1]
+    return name == TOOL_NAME or (name.startswith(b"sentinel-") and name.endswith((b"-cmd", b"-pubsub")))

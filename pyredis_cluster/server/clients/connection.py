@@ -254,7 +254,7 @@ class ClientConnection(PacedProtocol):
 
     def _set_limits(self, session: Session) -> None:
         self._parser.set_limits(
-            authenticated=not session.gate & GATE_UNAUTHENTICATED,
+            authenticated=not session.gate & GATE_UNAUTHENTICATED or session.user.has_own_password,
             bulk_max_bytes=self._state.config.integer("proto-max-bulk-len"),
         )
 

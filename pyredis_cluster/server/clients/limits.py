@@ -81,7 +81,7 @@ class Admission:
 
     def _is_protected(self) -> bool:
         state = self._state
-        return state.config.flag("protected-mode") and not state.authentication.default_user.needs_password
+        return state.config.flag("protected-mode") and not state.authentication.default_user.has_secret
 
 
 def _none() -> int:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, cast
 from pyredis_cluster.cluster.sending import send_ping
 from pyredis_cluster.cluster.wire import MessageType
 from pyredis_cluster.commands.clients.connection import INTERNAL_USER
+from pyredis_cluster.execution.acl.users import choose_default_password
 from pyredis_cluster.protocol.command_stream import encode_request
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply_reader import BadReplyError, ReplyReader
@@ -86,7 +87,7 @@ class Asking:
         if secret := self._cluster.internal_secret:
             return [INTERNAL_USER, secret]
         user, password = map(self._server.config.data, ("masteruser", "masterauth"))
-        return [word for word in (user, password or self._server.config.data("requirepass")) if word]
+        return [word for word in (user, password or choose_default_password(self._server.config)) if word]
 
     async def _outcome(self, node_id: str, reply: asyncio.Future[object], data: bytes) -> object:
         """The reply, after further attempts if a node that has just joined does not share the secret yet."""
