@@ -28,6 +28,7 @@ from pyredis_cluster.deployment.configuration.loading import load_config
 from pyredis_cluster.deployment.configuration.login import Login, LoginError, choose_login
 from pyredis_cluster.protocol.command_stream import encode_requests
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
+from pyredis_cluster.version import TOOL_NAME
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -151,11 +152,12 @@ def _client_tls_options(config: Config) -> TlsOptions | None:
 def _check_node(port: int, settings: _ConnectionSettings) -> str:
     """Return why the node on `port` does not serve clients, or an empty text if it does."""
     user, password = settings.login
-    auth_requests = []
     if user:
         auth_requests = [["AUTH", user, password]]
     elif password:
         auth_requests = [["AUTH", password]]
+    else:  # A server with token users lets our tools in by their name.
+        auth_requests = [["CLIENT", "SETNAME", TOOL_NAME.decode()]]
     tls = settings.tls if settings.tls_port in (0, port) else None
     try:
         with socket.create_connection((settings.host, port), LIMIT_S) as tcp_socket:
@@ -177,7 +179,7 @@ def _check_node(port: int, settings: _ConnectionSettings) -> str:
 def _send_requests(
     connection: socket.socket, auth_requests: list[list[str]], *requests: list[str]
 ) -> list[Any]:
-    """Send `auth_requests` (one AUTH, or none) and then `requests`, and return the replies to all of them.
+    """Send `auth_requests` and then `requests`, and return the replies to all of them.
 
     Error replies are returned as `hiredis.ReplyError` values. Raises OSError.
     """

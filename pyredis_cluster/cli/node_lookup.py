@@ -125,7 +125,8 @@ def _target_of(view: View, given: Credentials) -> Target:
         given = replace(
             given, tls=TlsOptions(ca_file=files["ca"], certificate=files["cert"], key=files["key"])
         )
-    _, credentials = _parse_node_url(details["url"], given)
+    if given.password is None and (details["user"] or details["password"]):
+        given = replace(given, user=given.user or details["user"], password=details["password"] or "")
     member_ports = {node["port"] for node in details["nodes"]}  # A node may have left its cluster.
     nodes = sorted(view.nodes, key=lambda node: (node.state != "running", node.port not in member_ports))
     servers = [Address(node.host, node.port, 0) for node in nodes if node.role != "sentinel"]
@@ -133,8 +134,8 @@ def _target_of(view: View, given: Credentials) -> Target:
     roster = Roster(
         servers,
         sentinels,
-        Credentials(None, details.get("sentinel_password"), credentials.tls),
+        Credentials(None, details.get("sentinel_password"), given.tls),
         is_cluster=view.shape == "cluster",
         has_managed_failover="endpoint" in details and view.shape == "replicas",
     )
-    return Target(servers[0], credentials, roster)
+    return Target(servers[0], given, roster)

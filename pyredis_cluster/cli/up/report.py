@@ -53,6 +53,7 @@ class NodeReport:
     user: str = ""
     password: str = ""
     has_left: bool = False
+    has_token_users: bool = False
 
 
 def make_node_report(server: Server, inherited: Config | None = None) -> NodeReport:
@@ -69,7 +70,8 @@ def make_node_report(server: Server, inherited: Config | None = None) -> NodeRep
         inherited = inherited or server.config
         accounts = Accounts(server.state.users, server.config, inherited)
         login = choose_login_after_rewrite(accounts, inherited, CLIENTS)
-    report = replace(report, user=login.user, password=login.password)
+    has_token_users = server.state.tokens is not None
+    report = replace(report, user=login.user, password=login.password, has_token_users=has_token_users)
     if server.cluster is not None:
         myself = server.cluster.core.state.myself
         has_left = len(server.cluster.core.state.nodes) == 1 and not myself.slot_count
@@ -137,31 +139,31 @@ def format_json(
     nodes = []
     for report in _current_members(reports):
         fields = asdict(report)
-        del fields["has_left"]
+        del fields["has_left"], fields["has_token_users"], fields["user"], fields["password"]
         primary_port = fields.pop("primary_port")
-        login = Login(fields.pop("user"), fields.pop("password"))
         fields["id"] = fields.pop("node_id")
         fields |= {
             "host": host,
             "address": f"{host}:{report.port}",
-            "url": url_of(host, report.port, *login, tls=options.tls),
+            "url": url_of(host, report.port, *_application_login(report), tls=options.tls),
         }
         fields["primary"] = f"{host}:{primary_port}" if primary_port else None
         if options.shape.cluster_port:
             fields["bus_port"] = report.port + options.shape.bus_offset
         nodes.append(fields)
-    login = _client_login(reports)
+    login = client_login(reports)
     servers = [node for node in nodes if node["role"] != SENTINEL]
     sentinels = [node for node in nodes if node["role"] == SENTINEL]
     result: dict[str, object] = {
         "url": next((node["url"] for node in servers if node["role"] == PRIMARY), servers[0]["url"]),
         "startup_nodes": [node["address"] for node in servers],
         "user": login.user or None,
-        "password": login.password or None,
+        "password": login.configured_password or None,
         "nodes": servers,
     }
     if options.shape.endpoint:
-        result["url"] = url_of(host, options.shape.port, *login, tls=options.tls)
+        url_login = _application_login(_first_server(reports))
+        result["url"] = url_of(host, options.shape.port, *url_login, tls=options.tls)
         result["endpoint"] = f"{host}:{options.shape.port}"
     if options.tls:
         files = certificates_in(options.certificates)
@@ -195,7 +197,7 @@ def client_endpoints(options: UpOptions, reports: Sequence[NodeReport]) -> Endpo
     sentinels = [(options.host, report.port) for report in reports if report.role == SENTINEL]
     return Endpoints(
         [(options.host, report.port) for report in servers],
-        *_client_login(reports),
+        *_application_login(_first_server(reports)),
         sentinels=sentinels,
         master_name=options.monitoring.master_name if sentinels else "",
         sentinel_password=_sentinel_password(reports),
@@ -204,12 +206,19 @@ def client_endpoints(options: UpOptions, reports: Sequence[NodeReport]) -> Endpo
     )
 
 
-def _client_login(reports: Iterable[NodeReport]) -> Login:
-    """Return the user and password with which clients sign in to the servers."""
-    for report in reports:
-        if report.role != SENTINEL:
-            return Login(report.user, report.password)
-    return Login()
+def client_login(reports: Iterable[NodeReport]) -> Login:
+    """Return the user and password with which people and tools sign in to the servers."""
+    report = _first_server(reports)
+    return Login(report.user, report.password)
+
+
+def _application_login(report: NodeReport) -> Login:
+    """Return the login for URLs and variables. With token users it is empty, or it could replace a token."""
+    return Login() if report.has_token_users else Login(report.user, report.password)
+
+
+def _first_server(reports: Iterable[NodeReport]) -> NodeReport:
+    return next(report for report in reports if report.role != SENTINEL)
 
 
 def _sentinel_password(reports: Iterable[NodeReport]) -> str:
@@ -238,7 +247,7 @@ def format_table(
     for report in reports:
         if report not in members:
             parts += [f"  {options.host}:{report.port} runs alone: it is no longer part of the cluster.", ""]
-    parts += _connection_examples(options, members, _client_login(members))
+    parts += _connection_examples(options, members, client_login(members))
     if urls := [f"  {name:<14}{url}" for name, url in (("control", control_url), ("page", web)) if url]:
         parts += ["", *urls]
     parts += ["", *notes, f"{end} ends it."]

@@ -9,7 +9,7 @@ from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.tls import TlsOptions
 from pyredis_cluster.cli.up.hosting import PreparedNodes
-from pyredis_cluster.cli.up.report import client_endpoints
+from pyredis_cluster.cli.up.report import client_endpoints, client_login
 from pyredis_cluster.cli.web.page import serve_live_page
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 
@@ -20,8 +20,8 @@ def serve_page(nodes: PreparedNodes) -> AbstractAsyncContextManager[str]:
     endpoints = client_endpoints(options, fleet.reports)
     files = endpoints.certificates
     tls = TlsOptions(files.ca, None, files.client, files.client_key) if files is not None else None
-    needs_login = bool(endpoints.username or endpoints.password)
-    login = Credentials(endpoints.username or None, endpoints.password if needs_login else None, tls)
+    user, password = client_login(fleet.reports)
+    login = Credentials(user or None, password if user or password else None, tls)
     sentinels = {f"{host}:{port}" for host, port in endpoints.sentinels}
     sentinel_login = Credentials(None, endpoints.sentinel_password or None, tls)
     watched = WatchedNodes(

@@ -64,4 +64,5 @@ def _restricts_clients(node: ClusterNode) -> bool:
     state = node.server.state
     user = state.users.default
     password = (node.password or "").encode()
-    return state.table.has_renamed or not (user.allows_everything and user.accepts(password))
+    can_log_in = user.has_own_password or user.accepts(password)
+    return state.table.has_renamed or not (user.allows_everything and can_log_in)

@@ -24,6 +24,7 @@ from pyredis_cluster.cli.up.request.overridden import (
 )
 from pyredis_cluster.cli.up.shape import MASTER_NAME, Monitoring, Shape, UpError, option_name
 from pyredis_cluster.config.image_tags import Emulated, emulated_for
+from pyredis_cluster.deployment.configuration.directives import require_single_names
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 
 _SHAPE_OPTIONS = {
@@ -265,6 +266,10 @@ def _directive_words(context: click.Context) -> list[str]:
         if context.params[name]:
             words += [f"--{name.replace('_', '-')}", context.params[name]]
     if context.params["token_user"]:
+        try:
+            require_single_names(context.params["token_user"])
+        except ValueError as error:
+            raise click.UsageError(f"--token-user: {error}.") from None
         words += ["--token-user", " ".join(context.params["token_user"])]
     return words
 
