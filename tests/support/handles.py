@@ -16,6 +16,7 @@ from pathlib import Path
 
 from pyredis_cluster import Cluster, SentinelGroup, testing
 from pyredis_cluster.deployment.time.clock import Clock
+from pyredis_cluster.testing.handles.uses import DISTURBING, INSPECTING, REACHING
 from pyredis_cluster.testing.servers.base import ServerGroup
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode
 from pyredis_cluster.testing.servers.node import Node
@@ -165,6 +166,8 @@ def _generate_method(forwarding, name):
 def _generate_body(forwarding, function, is_property):
     """Return the statements that unwrap the arguments, call the target and wrap the result."""
     statements, arguments = [], []
+    if function.name in REACHING | INSPECTING | DISTURBING:
+        statements.append(f'self._note_use("{function.name}")')
     for parameter in function.args.args[1:] + function.args.kwonlyargs:
         value = parameter.arg
         if conversion := _ARGUMENT_CONVERSIONS.get(_type_pattern(parameter.annotation)):

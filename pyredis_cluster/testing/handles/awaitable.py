@@ -64,6 +64,7 @@ class AwaitableNode(RemoteNode):
     @property
     def clock(self) -> AwaitableClock:
         """The clock of this server and of all servers that were started with it. A test can move it."""
+        self._note_use("clock")
         return AwaitableClock(self._node.clock, self._thread)
 
     def client(self, **options: Any) -> Redis:
@@ -73,6 +74,7 @@ class AwaitableNode(RemoteNode):
         """
         import pyredis_cluster.testing.clients.awaitable as clients
 
+        self._note_use("client")
         return clients.create_node_client(self._node, options)
 
     # `python -m tests.support.handles` generates the rest of this class.
@@ -127,6 +129,7 @@ class AwaitableNode(RemoteNode):
         `redis_version`, `valkey_version`, `config`, `port`, `lose_files` and `loading_s` are as for `start`.
         If an argument is refused, or the port is taken, the server keeps running.
         """
+        self._note_use("restart")
         await self._thread.wait(
             self._node.restart(
                 redis_version=redis_version,
@@ -147,6 +150,7 @@ class AwaitableNode(RemoteNode):
         CommandError if the directive `maint-notifications` is off, and RuntimeError if the server is down or
         in a cluster.
         """
+        self._note_use("replace")
         return await self._thread.wait(self._node.replace(pause_s=pause_s, grace_s=grace_s))
 
 
@@ -215,6 +219,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         """All nodes, or the endpoint, in the form that the asynchronous `RedisCluster` of redis-py takes."""
         import pyredis_cluster.testing.clients.awaitable as clients
 
+        self._note_use("startup_nodes")
         return clients.startup_nodes(self._group)
 
     def client(self, **options: Any) -> RedisCluster:
@@ -224,6 +229,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         """
         import pyredis_cluster.testing.clients.awaitable as clients
 
+        self._note_use("client")
         return clients.create_cluster_client(self._group, options)
 
     def _wrap_migration(self, migration: SlotMigration) -> AwaitableSlotMigration:
@@ -269,6 +275,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         The other nodes forget it at the first `wait_ready` or other operation after their return.
         Raises ValueError for a primary that still has slots or replicas.
         """
+        self._note_use("remove_node")
         unwrapped_node = self._unwrap(node)
         await self._thread.wait(self._group.remove_node(unwrapped_node))
 
@@ -285,6 +292,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         shard has no slots; RuntimeError if `node` or its primary is not reachable; and TimeoutError if the
         new node does not take over in time.
         """
+        self._note_use("replace_node")
         unwrapped_node = self._unwrap(node)
         return self._wrap(
             await self._thread.wait(
@@ -310,6 +318,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
         """
+        self._note_use("move_slots")
         unwrapped_to = self._unwrap(to)
         await self._thread.wait(self._group.move_slots(slots, unwrapped_to, atomic=atomic))
 
@@ -335,6 +344,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         CommandError if `to` is not another primary, and `redis.ResponseError` or `redis.ConnectionError` if
         keys cannot be moved.
         """
+        self._note_use("half_migrate")
         unwrapped_to = None if to is None else self._unwrap(to)
         return self._wrap_migration(
             await self._thread.wait(self._group.half_migrate(slot, unwrapped_to, moved=moved, atomic=atomic))
@@ -352,6 +362,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         Raises CommandError if the node refuses, for example because it is a primary, RuntimeError if it is
         down, and TimeoutError after `limit_s` seconds.
         """
+        self._note_use("fail_over")
         unwrapped_replica = self._unwrap(replica)
         await self._thread.wait(self._group.fail_over(unwrapped_replica, force=force, limit_s=limit_s))
 
@@ -406,6 +417,7 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
         """
         import pyredis_cluster.testing.clients.awaitable as clients
 
+        self._note_use("client")
         return clients.create_primary_client(self._group, options)
 
     def sentinel_client(self, **options: Any) -> Sentinel:
@@ -415,6 +427,7 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
         """
         import pyredis_cluster.testing.clients.awaitable as clients
 
+        self._note_use("sentinel_client")
         return clients.create_sentinel_client(self._group, options)
 
     # `python -m tests.support.handles` generates the rest of this class.
@@ -429,6 +442,7 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
         be chosen, and RuntimeError if it is not reachable; `hiredis.ReplyError` if the sentinel refuses; and
         TimeoutError after `limit_s` seconds.
         """
+        self._note_use("fail_over")
         unwrapped_replica = None if replica is None else self._unwrap(replica)
         await self._thread.wait(self._group.fail_over(limit_s, replica=unwrapped_replica))
 
@@ -461,6 +475,7 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
         The other sentinels forget it at the first `wait_ready` or other operation after their return.
         Raises ValueError for the primary.
         """
+        self._note_use("remove_node")
         unwrapped_node = self._unwrap(node)
         await self._thread.wait(self._group.remove_node(unwrapped_node))
 

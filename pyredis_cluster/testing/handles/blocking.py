@@ -62,6 +62,7 @@ class BlockingNode(RemoteNode):
     @property
     def clock(self) -> BlockingClock:
         """The clock of this server and of all servers that were started with it. A test can move it."""
+        self._note_use("clock")
         return BlockingClock(self._node.clock, self._thread)
 
     def client(self, **options: Any) -> Redis:
@@ -71,6 +72,7 @@ class BlockingNode(RemoteNode):
         """
         import pyredis_cluster.testing.clients.blocking as clients
 
+        self._note_use("client")
         return clients.create_node_client(self._node, options)
 
     def start(
@@ -123,6 +125,7 @@ class BlockingNode(RemoteNode):
         `redis_version`, `valkey_version`, `config`, `port`, `lose_files` and `loading_s` are as for `start`.
         If an argument is refused, or the port is taken, the server keeps running.
         """
+        self._note_use("restart")
         self._thread.run(
             self._node.restart(
                 redis_version=redis_version,
@@ -143,6 +146,7 @@ class BlockingNode(RemoteNode):
         CommandError if the directive `maint-notifications` is off, and RuntimeError if the server is down or
         in a cluster.
         """
+        self._note_use("replace")
         return self._thread.run(self._node.replace(pause_s=pause_s, grace_s=grace_s))
 
 
@@ -207,6 +211,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         """All nodes, or the endpoint, in the form that the `RedisCluster` of redis-py takes."""
         import pyredis_cluster.testing.clients.blocking as clients
 
+        self._note_use("startup_nodes")
         return clients.startup_nodes(self._group)
 
     def client(self, **options: Any) -> RedisCluster:
@@ -216,6 +221,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         """
         import pyredis_cluster.testing.clients.blocking as clients
 
+        self._note_use("client")
         return clients.create_cluster_client(self._group, options)
 
     def _wrap_migration(self, migration: SlotMigration) -> BlockingSlotMigration:
@@ -259,6 +265,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         The other nodes forget it at the first `wait_ready` or other operation after their return.
         Raises ValueError for a primary that still has slots or replicas.
         """
+        self._note_use("remove_node")
         unwrapped_node = self._unwrap(node)
         self._thread.run(self._group.remove_node(unwrapped_node))
 
@@ -275,6 +282,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         shard has no slots; RuntimeError if `node` or its primary is not reachable; and TimeoutError if the
         new node does not take over in time.
         """
+        self._note_use("replace_node")
         unwrapped_node = self._unwrap(node)
         return self._wrap(
             self._thread.run(self._group.replace_node(unwrapped_node, pause_s=pause_s, grace_s=grace_s))
@@ -298,6 +306,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
         """
+        self._note_use("move_slots")
         unwrapped_to = self._unwrap(to)
         self._thread.run(self._group.move_slots(slots, unwrapped_to, atomic=atomic))
 
@@ -323,6 +332,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         CommandError if `to` is not another primary, and `redis.ResponseError` or `redis.ConnectionError` if
         keys cannot be moved.
         """
+        self._note_use("half_migrate")
         unwrapped_to = None if to is None else self._unwrap(to)
         return self._wrap_migration(
             self._thread.run(self._group.half_migrate(slot, unwrapped_to, moved=moved, atomic=atomic))
@@ -338,6 +348,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         Raises CommandError if the node refuses, for example because it is a primary, RuntimeError if it is
         down, and TimeoutError after `limit_s` seconds.
         """
+        self._note_use("fail_over")
         unwrapped_replica = self._unwrap(replica)
         self._thread.run(self._group.fail_over(unwrapped_replica, force=force, limit_s=limit_s))
 
@@ -392,6 +403,7 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
         """
         import pyredis_cluster.testing.clients.blocking as clients
 
+        self._note_use("client")
         return clients.create_primary_client(self._group, options)
 
     def sentinel_client(self, **options: Any) -> Sentinel:
@@ -401,6 +413,7 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
         """
         import pyredis_cluster.testing.clients.blocking as clients
 
+        self._note_use("sentinel_client")
         return clients.create_sentinel_client(self._group, options)
 
     def fail_over(self, limit_s: float = 60.0, *, replica: BlockingNode | None = None) -> None:
@@ -413,6 +426,7 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
         be chosen, and RuntimeError if it is not reachable; `hiredis.ReplyError` if the sentinel refuses; and
         TimeoutError after `limit_s` seconds.
         """
+        self._note_use("fail_over")
         unwrapped_replica = None if replica is None else self._unwrap(replica)
         self._thread.run(self._group.fail_over(limit_s, replica=unwrapped_replica))
 
@@ -445,6 +459,7 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
         The other sentinels forget it at the first `wait_ready` or other operation after their return.
         Raises ValueError for the primary.
         """
+        self._note_use("remove_node")
         unwrapped_node = self._unwrap(node)
         self._thread.run(self._group.remove_node(unwrapped_node))
 

@@ -40,9 +40,13 @@ class RemoteNode:
     def __repr__(self) -> str:
         return repr(self._node)
 
+    def _note_use(self, member: str) -> None:
+        self._node.surroundings.used_members.add(member)
+
     @property
     def port(self) -> int:
         """The port for clients."""
+        self._note_use("port")
         return self._node.port
 
     @property
@@ -56,6 +60,7 @@ class RemoteNode:
 
         For example, after `node.faults.error("BUSY later")`, requests get this error as their reply.
         """
+        self._note_use("faults")
         return NodeFaults(self._thread.call(lambda: self._node.server), self._thread.call)
 
     # `python -m tests.support.handles` generates the rest of this class.
@@ -63,6 +68,7 @@ class RemoteNode:
     @property
     def address(self) -> str:
         """The address for clients, as `host:port`."""
+        self._note_use("address")
         return self._node.address
 
     @property
@@ -71,6 +77,7 @@ class RemoteNode:
 
         With TLS, it begins with `rediss`.
         """
+        self._note_use("url")
         return self._node.url
 
     @property
@@ -81,25 +88,30 @@ class RemoteNode:
     @property
     def events(self) -> list[Event]:
         """The latest events of this server, oldest first, such as failures, votes and error replies."""
+        self._note_use("events")
         return self._thread.call(lambda: self._node.events)
 
     @property
     def is_up(self) -> bool:
         """Whether the server is running. A paused server counts as running."""
+        self._note_use("is_up")
         return self._thread.call(lambda: self._node.is_up)
 
     @property
     def is_paused(self) -> bool:
         """Whether the server is paused, by `pause` or by DEBUG SLEEP."""
+        self._note_use("is_paused")
         return self._thread.call(lambda: self._node.is_paused)
 
     @property
     def is_replica(self) -> bool:
         """Whether the server sees itself as a replica; False while it is down."""
+        self._note_use("is_replica")
         return self._thread.call(lambda: self._node.is_replica)
 
     def kill(self) -> None:
         """Stop the server at once, as `kill -9` does: it saves nothing and tells no other node."""
+        self._note_use("kill")
         self._thread.call(self._node.kill)
 
     def stop(self, *, save: bool | None = None) -> None:
@@ -107,6 +119,7 @@ class RemoteNode:
 
         It saves its data, unless the directive `save` is "". The argument `save` overrides that.
         """
+        self._note_use("stop")
         self._thread.call(lambda: self._node.stop(save=save))
 
     def pause(self, seconds: float = math.inf) -> None:
@@ -114,6 +127,7 @@ class RemoteNode:
 
         Raises RuntimeError if the server is down.
         """
+        self._note_use("pause")
         self._thread.call(self._node.pause, seconds)
 
     def resume(self) -> None:
@@ -125,6 +139,7 @@ class RemoteNode:
 
         Raises RuntimeError if the server is down.
         """
+        self._note_use("snapshot")
         return self._thread.call(self._node.snapshot)
 
     def restore(self, snapshot: Data) -> None:
@@ -143,6 +158,7 @@ class RemoteNode:
         follow redirections. Raises `hiredis.ReplyError` for an error reply, and RuntimeError for a command
         that has to wait, or if the server is down.
         """
+        self._note_use("run")
         return self._thread.call(self._node.run, *words)
 
 
@@ -156,6 +172,7 @@ class RemoteServer(RemoteNode):
     @property
     def story(self) -> str:
         """The latest events of this server as text, one line for each."""
+        self._note_use("story")
         return self._thread.call(lambda: self._node.story)
 
     def heal(self) -> None:
@@ -189,6 +206,7 @@ class RemoteClusterNode(RemoteNode):
 
         This is the node's own view. Raises RuntimeError if the node is down.
         """
+        self._note_use("slots")
         return self._thread.call(lambda: self._node.slots)
 
 
@@ -218,6 +236,9 @@ class RemoteServerGroup(Generic[_NodeT]):
         self._node_type = node_type
         self._handles: dict[Node, _NodeT] = {}
 
+    def _note_use(self, member: str) -> None:
+        self._group.surroundings.used_members.add(member)
+
     def _wrap(self, node: Node) -> _NodeT:
         """Return the handle of a node, which is created on first use."""
         if node not in self._handles:
@@ -246,16 +267,19 @@ class RemoteServerGroup(Generic[_NodeT]):
     @property
     def endpoint(self) -> tuple[str, int] | None:
         """The host and port that follow the primary; None without the option `endpoint`."""
+        self._note_use("endpoint")
         return self._group.endpoint
 
     @property
     def events(self) -> list[Event]:
         """The latest events of all servers, oldest first, such as failures, votes and error replies."""
+        self._note_use("events")
         return self._thread.call(lambda: self._group.events)
 
     @property
     def story(self) -> str:
         """The latest events of all servers as text, one line for each."""
+        self._note_use("story")
         return self._thread.call(lambda: self._group.story)
 
     @property
@@ -284,11 +308,13 @@ class RemoteCluster(RemoteServerGroup[_ClusterNodeT]):
     @property
     def addresses(self) -> list[tuple[str, int]]:
         """The host and port of every node, for clients of any kind."""
+        self._note_use("addresses")
         return self._group.addresses
 
     @property
     def url(self) -> str:
         """The URL of the endpoint, or else of the first node, with the password if there is one."""
+        self._note_use("url")
         return self._group.url
 
     @property
@@ -322,6 +348,7 @@ class RemoteCluster(RemoteServerGroup[_ClusterNodeT]):
 
         Pass the result to `restore`. Raises RuntimeError unless all nodes run and agree (see `wait_ready`).
         """
+        self._note_use("snapshot")
         return self._thread.call(self._group.snapshot)
 
     def partition(
@@ -334,6 +361,7 @@ class RemoteCluster(RemoteServerGroup[_ClusterNodeT]):
 
         The partition lasts until `heal`, even if nodes restart. `wait_ready` waits for the majority's side.
         """
+        self._note_use("partition")
         unwrapped_some = [self._unwrap(handle) for handle in some]
         unwrapped_others = [self._unwrap(handle) for handle in others]
         self._thread.call(lambda: self._group.partition(unwrapped_some, unwrapped_others, one_way=one_way))

@@ -40,11 +40,13 @@ class RemoteSentinelGroup(RemoteServerGroup[_NodeT]):
     @property
     def addresses(self) -> list[tuple[str, int]]:
         """The host and port of each server, without the sentinels."""
+        self._note_use("addresses")
         return self._group.addresses
 
     @property
     def sentinel_addresses(self) -> list[tuple[str, int]]:
         """The host and port of each sentinel, in the form that clients take."""
+        self._note_use("sentinel_addresses")
         return self._group.sentinel_addresses
 
     @property
@@ -63,6 +65,7 @@ class RemoteSentinelGroup(RemoteServerGroup[_NodeT]):
     @property
     def url(self) -> str:
         """The URL of the endpoint, or else of the present primary. Raises LookupError if there is neither."""
+        self._note_use("url")
         return self._thread.call(lambda: self._group.url)
 
     def snapshot(self) -> Data:
@@ -71,6 +74,7 @@ class RemoteSentinelGroup(RemoteServerGroup[_NodeT]):
         Pass the result to `restore`. The snapshot does not contain the roles of the servers. Raises
         LookupError if no primary runs.
         """
+        self._note_use("snapshot")
         return self._thread.call(self._group.snapshot)
 
     def partition(self, some: Iterable[_NodeT], others: Iterable[_NodeT], *, one_way: bool = False) -> None:
@@ -81,6 +85,7 @@ class RemoteSentinelGroup(RemoteServerGroup[_NodeT]):
 
         The partition lasts until `heal`, even if nodes restart. `wait_ready` waits for the majority's side.
         """
+        self._note_use("partition")
         unwrapped_some = [self._unwrap(handle) for handle in some]
         unwrapped_others = [self._unwrap(handle) for handle in others]
         self._thread.call(lambda: self._group.partition(unwrapped_some, unwrapped_others, one_way=one_way))

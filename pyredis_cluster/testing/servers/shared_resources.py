@@ -106,6 +106,8 @@ class SharedResources:
         """Carries out FAULT commands that act on the whole group of servers."""
         self.deployment: Deployment[Any] | None = None
         self.clients = OpenClients()
+        self.used_members: set[str] = set()
+        """The names in `handles/uses.py` that tests have used."""
         self.flushed_scripts: set[bytes] = set()
         """The SHA1 of each script that the fixtures have removed between tests."""
         self.command_replies: dict[object, dict[str, Any]] = {}
