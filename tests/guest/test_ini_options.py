@@ -181,12 +181,12 @@ def test_the_summary_says_once_if_a_marker_bypasses_the_applications_servers(
     pytester: pytest.Pytester, marker: str, workers: str, note_count: int
 ) -> None:
     pytester.makepyfile(f"""
-        import pytest
+        import os, pytest, redis
 
         @pytest.mark.{marker}
         @pytest.mark.parametrize("turn", range(2))
         def test_it({marker.partition("(")[0]}, turn):
-            pass
+            assert redis.from_url(os.environ["REDIS_URL"]).ping()
     """)
     ini = "redis_server_env = REDIS_URL\nredis_server_options =\n    seed = 7"
     result = run(pytester, ini, "-n", workers)

@@ -25,16 +25,16 @@ class AdapterHooks:
                 " Load that plugin later, with `pytest_plugins` in conftest.py"
             )
         try:
-            self._servers = FakeServer._servers = Servers(read_fixture_options(config, "redis_server", {}))
+            self.servers = FakeServer._servers = Servers(read_fixture_options(config, "redis_server", {}))
         except ValueError as error:
             raise pytest.UsageError(str(error)) from None
         open_files.raise_limit(config)
         importer = Importer()
         sys.meta_path.insert(0, importer)
         config.add_cleanup(importer.remove)
-        config.add_cleanup(self._servers.close)
+        config.add_cleanup(self.servers.close)
 
     @pytest.fixture(autouse=True)
     def _fakeredis_servers(self) -> None:
         """Before each test, stop unused servers. The others keep their data, as in fakeredis."""
-        self._servers.begin_test()
+        self.servers.begin_test()

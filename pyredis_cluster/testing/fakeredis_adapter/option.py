@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import pytest
 
-_NAME: Final = "redis_replace_fakeredis"
+NAME: Final = "redis_replace_fakeredis"
 """The name of the option, and of the plugin that it registers."""
 
 
@@ -41,7 +41,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def _replace_fakeredis(config: pytest.Config, options: object) -> None:
     """Install the adapter if the command-line `options` ask for it, and it is not installed yet."""
-    if getattr(options, _NAME, False) and not config.pluginmanager.has_plugin(_NAME):
+    if getattr(options, NAME, False) and not config.pluginmanager.has_plugin(NAME):
         from pyredis_cluster.testing.fakeredis_adapter.hooks import AdapterHooks
 
-        config.pluginmanager.register(AdapterHooks(config), _NAME)
+        config.pluginmanager.register(AdapterHooks(config), NAME)

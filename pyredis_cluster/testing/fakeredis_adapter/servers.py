@@ -66,6 +66,10 @@ class Servers:
         self._running[fake._server] = weakref.ref(fake)
         self._has_new_servers = True
 
+    def list_running(self) -> list[Server]:
+        """Return the servers that run now."""
+        return list(self._running)
+
     def begin_test(self) -> None:
         """Before a test, collect recent garbage and stop the servers whose `FakeServer` is gone.
 
