@@ -59,6 +59,7 @@ RELEASES = {
     "bdf9b7ee": {*REPORTS},
     "62539027": {*REPORTS},
     "28a709d1": {*REPORTS},
+    "01bc338a": {*REPORTS},
 }
 """The stored runs of each release. The baselines of the first name kinds of faults, later ones rules."""
 

@@ -39,6 +39,18 @@ with Server(config=json.loads(sys.argv[1])) as server:
     server.run("BGREWRITEAOF")
     server.stop()
 """
+_KILLED_RESTORE_SCRIPT = """
+import os, sys
+from pyredis_cluster.cli.commands import run_subcommand
+
+def exit_before_the_last_step(event, arguments):
+    if event == "os.remove" and str(arguments[0]).endswith("restore-is-unfinished"):
+        os._exit(0)
+
+sys.addaudithook(exit_before_the_last_step)
+run_subcommand(["restore", "--dir", *sys.argv[1:]])
+sys.exit("the restore has finished")
+"""
 _NOT_STORED = shutil.ignore_patterns("*.log", ".gitignore")
 
 
@@ -59,6 +71,17 @@ def _store_directory_of_server(checkout: str, target: Path) -> None:
         shutil.copytree(directory, target, ignore=_NOT_STORED)
 
 
+def _store_unfinished_restore(checkout: str, of_server: Path, target: Path) -> None:
+    shutil.copytree(of_server, target)
+    (copy,) = (target / "safety-copies").iterdir()
+    subprocess.run(
+        [sys.executable, "-c", _KILLED_RESTORE_SCRIPT, target, copy.name], cwd=checkout, check=True
+    )
+    (target / "safety-copies" / ".gitignore").unlink(missing_ok=True)
+
+
 if __name__ == "__main__":
-    _store_directory_of_up(sys.argv[1], HERE / sys.argv[2] / "copy-of-up")
-    _store_directory_of_server(sys.argv[1], HERE / sys.argv[2] / "copy-of-server")
+    stored = HERE.absolute() / sys.argv[2]
+    _store_directory_of_up(sys.argv[1], stored / "copy-of-up")
+    _store_directory_of_server(sys.argv[1], stored / "copy-of-server")
+    _store_unfinished_restore(sys.argv[1], stored / "copy-of-server", stored / "unfinished-restore")

@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from pyredis_cluster.execution.tokens.formats import build_entra_token
 from tests.clients.driver.processes import place
 from tests.support.program import Running, connect, started
 from tests.support.servers import our_program
@@ -141,6 +142,12 @@ _LATER_FORMS = """
 XADD stream 5-* a 1 | XGROUP CREATE stream group 0 ENTRIESREAD 0 | XGROUP SETID stream group 5 ENTRIESREAD 1
 ? XRANGE stream - + | ? XINFO GROUPS stream
 """
+_TOKEN = build_entra_token("app", 1_700_000_000, 2_402_444_800)
+"""It is valid until the year 2100."""
+_TOKENS = """
+? AUTH app $TOKEN | ? ACL WHOAMI | ? CONFIG GET token-user | ? CONFIG GET token-connection-lifetime
+CONFIG SET token-connection-lifetime 77 | CONFIG REWRITE | 1> CONFIG REWRITE
+"""
 _ONE = "--primaries 1 --replicas 0"
 _TWO = "--primaries 2 --replicas 0"
 _WATCHED = "--sentinels 1 --replicas 1"
@@ -251,6 +258,14 @@ RELEASES = {
         "rewritten": Sample("--standalone --maxmemory 9mb", _REWRITTEN),
         "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + _NEWER_ON_REPLICA),
     },
+    "01bc338a": {
+        "moving-slot": Sample(_TWO, _CLASSIC + _STREAMS + _FUNCTIONS + _NODES + _MOVING + "SAVE | 1> SAVE"),
+        "modules-aof": Sample(f"{_ONE} {_AOF} --redis-version 8.10", _NEWEST),
+        "rolled-back": Sample(f"{_TWO} {_AOF} {_FAULT}", _CLASSIC + _ROLLED_BACK),
+        "rewritten": Sample("--standalone --maxmemory 9mb", _REWRITTEN),
+        "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + _NEWER_ON_REPLICA),
+        "tokens": Sample(f"{_WATCHED} --token-user app --token-user jobs", _TOKENS + _CLASSIC + "SAVE"),
+    },
 }
 
 
@@ -279,7 +294,7 @@ def ask(sample: Sample, port: int, *, questions: bool) -> list[str]:
             request = re.sub(
                 r"\$ID(\d)", lambda id: clients[int(id[1])].ask("CLUSTER", "MYID").value.decode(), request
             )
-            request = request.replace("$PORT", str(port))
+            request = request.replace("$PORT", str(port)).replace("$TOKEN", _TOKEN)
             words = [
                 word.encode().decode("unicode_escape").encode("latin-1") for word in shlex.split(request)
             ]

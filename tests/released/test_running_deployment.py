@@ -17,7 +17,7 @@ from tests.released.samples import HERE
 UP = "up --detach --name kept --port 17000 --dir data --load seed.redis"
 
 
-@pytest.fixture(params=["bdf9b7ee", "62539027", "28a709d1"])
+@pytest.fixture(params=["bdf9b7ee", "62539027", "28a709d1", "01bc338a"])
 def stored(request):
     """The folder with the files of one release."""
     return HERE / request.param

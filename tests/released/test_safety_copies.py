@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 from pathlib import Path
 
 import pytest
 
-from pyredis_cluster import Server
+from pyredis_cluster import Server, StartError
 from pyredis_cluster.cli.commands import run_subcommand
+from pyredis_cluster.deployment.saved_data.copy_record import read_copy_record
 from tests.clients.driver.processes import place
 from tests.released.safety_copies import OF_UP, SERVER_CONFIG
 from tests.released.samples import HERE, MOST_NODES, ask, up
 from tests.released.test_samples import copy_for
+
+EACH_RELEASE = pytest.mark.parametrize("release", ["28a709d1", "01bc338a"])
 
 
 def list_and_restore(directory: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -22,21 +26,41 @@ def list_and_restore(directory: Path, capsys: pytest.CaptureFixture[str]) -> Non
     assert run_subcommand(["restore", "--dir", str(directory), row.split()[0]]) == 0
 
 
-def test_copy_of_up_is_restored(capsys: pytest.CaptureFixture[str]) -> None:
+@EACH_RELEASE
+def test_copy_of_up_is_restored(release: str, capsys: pytest.CaptureFixture[str]) -> None:
     with place(MOST_NODES) as (port, directory):
-        expected = copy_for(port, HERE / "28a709d1" / "copy-of-up", directory / "data")
+        expected = copy_for(port, HERE / release / "copy-of-up", directory / "data")
         list_and_restore(directory / "data", capsys)
         with up(directory, ""):
             assert ask(OF_UP, port, questions=True) == expected
 
 
+@EACH_RELEASE
 def test_copy_of_a_server_with_its_own_file_names_is_restored(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    release: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    directory = shutil.copytree(HERE / "28a709d1" / "copy-of-server", tmp_path / "data")
+    directory = shutil.copytree(HERE / release / "copy-of-server", tmp_path / "data")
     (directory / "dump.rdb").write_text("of another server")
     list_and_restore(directory, capsys)
     assert (directory / "dump.rdb").read_text() == "of another server"
     for appendonly in ("yes", "no"):
         with Server(config={**SERVER_CONFIG, "dir": str(directory), "appendonly": appendonly}) as server:
             assert server.run("DBSIZE") == 1
+
+
+def test_the_record_of_a_copy_is_read() -> None:
+    (copy,) = (HERE / "01bc338a" / "copy-of-server" / "safety-copies").iterdir()
+    record = read_copy_record(copy)
+    assert record is not None
+    assert (record.versions, record.file_names[0]["dbfilename"]) == (["Redis 7.2"], "shop.rdb")
+
+
+def test_an_unfinished_restore_is_noticed_and_finished(tmp_path: Path) -> None:
+    directory = shutil.copytree(HERE / "01bc338a" / "unfinished-restore", tmp_path / "data")
+    (target,) = json.loads((directory / "restore-is-unfinished").read_text())["targets"]
+    config = {**SERVER_CONFIG, "dir": str(directory)}
+    with pytest.raises(StartError, match=target), Server(config=config):
+        pass
+    assert run_subcommand(["restore", "--dir", str(directory), target]) == 0
+    with Server(config=config) as server:
+        assert server.run("DBSIZE") == 1

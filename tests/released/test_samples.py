@@ -44,6 +44,10 @@ def test_opens_whole(release: str, name: str) -> None:
                     sentinel.call("AUTH", PASSWORD)
                     master = sentinel.call("SENTINEL", "MASTER", "orders")
                     assert b"down-after-milliseconds\r\n$4\r\n4321\r\n" in master
+            if name == "tokens":
+                for server_port in (port, port + 1):
+                    with connect(server_port) as client:
+                        assert client.call("GET", "{b}text").startswith(b"-NOAUTH")
             if name == "moved-keys":
                 (dropped,) = (directory / "data" / str(port)).glob("dropped-keys-*.aof")
                 assert b"{b}deleted" in dropped.read_bytes()
