@@ -64,6 +64,12 @@ def test_fault_needs_no_login_and_gives_none():
         assert client.call("AUTH", "app", token) == OK
 
 
+def test_a_sentinel_without_a_password_gets_in_by_its_name():
+    with Server(token_user="app") as server, connect(server.port) as client:
+        assert client.call("CLIENT", "SETNAME", "sentinel-0123abcd-cmd") == OK
+        assert client.call("PING") == b"+PONG\r\n"
+
+
 def test_a_configured_default_user_stays_as_it_is(tmp_path):
     (tmp_path / "users.acl").write_text("user default on nopass ~* +@all\n")
     for config in ({"user": "default on nopass ~* +@all"}, {"aclfile": str(tmp_path / "users.acl")}):
