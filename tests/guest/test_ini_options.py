@@ -186,6 +186,7 @@ def test_the_summary_says_once_if_a_marker_bypasses_the_applications_servers(
         @pytest.mark.{marker}
         @pytest.mark.parametrize("turn", range(2))
         def test_it({marker.partition("(")[0]}, turn):
+            assert {marker.partition("(")[0]}.url
             assert redis.from_url(os.environ["REDIS_URL"]).ping()
     """)
     ini = "redis_server_env = REDIS_URL\nredis_server_options =\n    seed = 7"

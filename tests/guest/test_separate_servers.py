@@ -1,4 +1,4 @@
-"""A test fails if it disturbs servers that nothing uses, while its application runs on other servers."""
+"""A test fails if it marks or disturbs servers that nothing uses, while its application runs on others."""
 
 import re
 
@@ -117,17 +117,114 @@ def test_right_while_only_sentinels_talk_to_the_servers_of_the_application(redis
     redis_sentinel.fail_over()
 """
 
+OWN_MARKERS = """
+import unittest, pytest
+from app import visit
+
+old = pytest.mark.redis_server(redis_version="6.2")
+
+@old
+def test_wrong():
+    visit()
+
+@old
+def test_wrong_with_an_idle_fixture(redis_server):
+    visit()
+
+class TestCase(unittest.TestCase):
+    @old
+    def test_wrong(self):
+        visit()
+
+@pytest.fixture
+def client(redis_server):
+    return redis_server.client()
+
+@old
+def test_right_through_another_fixture(client):
+    assert client.ping()
+    visit()
+
+@old
+def test_right_with_a_late_fixture(request):
+    visit()
+    assert request.getfixturevalue("redis_server").run("PING")
+
+@old
+@pytest.mark.parametrize("backend", ["memory", "redis_server"])
+def test_right_with_a_choice(request, backend):
+    if backend != "memory":
+        assert request.getfixturevalue(backend).run("PING")
+
+@old
+class TestClass:
+    def test_right(self):
+        visit()
+
+@pytest.mark.redis_server
+def test_right_with_a_label():
+    visit()
+
+@pytest.mark.redis_server(seed=7)
+def test_right_with_the_options_of_the_ini_file():
+    visit()
+
+def test_right_with_the_marker_of_a_hook():
+    visit()
+"""
+
+MARKING_HOOK = """
+import pytest
+
+def pytest_collection_modifyitems(items):
+    items[-1].add_marker(pytest.mark.redis_server(seed=1))
+"""
+
+MARKERS_OF_EACH_KIND = """
+import pytest
+from app import visit
+
+@pytest.mark.parametrize("_", [
+    pytest.param(1, marks=pytest.mark.redis_cluster(primaries=2)),
+    pytest.param(2, marks=pytest.mark.redis_sentinel(replicas=1)),
+])
+def test_wrong(_):
+    visit()
+
+@pytest.mark.redis_server(seed=1)
+def test_wrong_kind():
+    visit()
+
+@pytest.mark.redis_server(seed=1)
+@pytest.mark.parametrize("is_separate", [False, True])
+def test_right_in_another_case(request, is_separate):
+    if is_separate:
+        assert request.getfixturevalue("redis_server").run("PING")
+    visit()
+
+@pytest.fixture
+def tidy():
+    visit()
+
+@pytest.mark.redis_cluster(primaries=2)
+def test_right_without_the_application(tidy):
+    pass
+"""
+
 
 def check(pytester, ini, tests, advice, *options, application=APPLICATION):
     """Run the `tests`, and require that exactly those with `wrong` in their names fail, with `advice`."""
     pytester.makeini(f"[pytest]\n{ini}")
     pytester.makepyfile(app=application, test_it=tests)
     output = pytester.runpytest_subprocess("-rA", "-p", "no:asyncio", *options, timeout=120).stdout.str()
-    outcomes = re.findall(r"^(PASSED|FAILED|ERROR) test_it.py::test_(right|wrong)", output, re.MULTILINE)
+    outcomes = re.findall(
+        r"^(PASSED|FAILED|ERROR) test_it.py::(?:\w+::)?test_(right|wrong)", output, re.MULTILINE
+    )
     assert set(outcomes) == {("PASSED", "right"), ("FAILED", "wrong")}, output
-    reasons = re.findall(r"^`.*` has not reached the application: (.*)", output, re.MULTILINE)
+    reasons = re.findall(r"^(?:the marker )?`.*` has not reached the application: (.*)", output, re.MULTILINE)
     assert len(reasons) == outcomes.count(("FAILED", "wrong")), output
     assert all(re.search(advice, reason) for reason in reasons), output
+    assert not re.search(r"has no effect on \S*test_wrong", output), output
 
 
 def test_an_application_with_a_variable(pytester):
@@ -157,3 +254,30 @@ def test_each_fixture(pytester):
 def test_the_bug_search_adds_no_failure(pytester):
     options = ("--redis-find-bugs", "-k", "a_fixture or never_connects")
     check(pytester, "redis_server_env = REDIS_URL", ONE_SERVER, "redis_server_options", *options)
+
+
+@pytest.mark.parametrize(
+    "option",
+    [
+        "-oredis_server_env=REDIS_URL",
+        pytest.param("-oredis_server_env=REDIS_URL --redis-find-bugs", marks=pytest.mark.level(3)),
+        pytest.param("--redis-server-port={port}", marks=pytest.mark.level(3)),
+        pytest.param("--redis-server-port={port} -n1", marks=pytest.mark.level(3)),
+        pytest.param("--redis-replace-fakeredis", marks=pytest.mark.level(3)),
+    ],
+)
+def test_a_marker_that_the_application_does_not_get(pytester, monkeypatch, option):
+    port = free_port()
+    monkeypatch.setenv("REDIS_URL", f"redis://127.0.0.1:{port}")
+    application = APPLICATION
+    if "fakeredis" in option:
+        application = "import fakeredis\ndef visit(): assert fakeredis.FakeRedis().ping()"
+    pytester.makeconftest(MARKING_HOOK)
+    ini = "redis_server_options = seed=7"
+    options = option.format(port=port).split()
+    check(pytester, ini, OWN_MARKERS, "set `redis_server_options`", *options, application=application)
+
+
+def test_the_marker_of_each_fixture(pytester):
+    ini = "redis_cluster_env = CLUSTER_URL\nredis_sentinel_env = REDIS_URL"
+    check(pytester, ini, MARKERS_OF_EACH_KIND, "set `redis_(cluster_options|sentinel_options|server_env)`")

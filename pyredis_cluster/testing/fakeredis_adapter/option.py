@@ -6,12 +6,11 @@ PYTEST_DONT_REWRITE
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import Any, Final
+from typing import Any
 
 import pytest
 
-NAME: Final = "redis_replace_fakeredis"
-"""The name of the option, and of the plugin that it registers."""
+from pyredis_cluster.testing.fixtures.ini import FAKEREDIS_PLUGIN
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -41,7 +40,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def _replace_fakeredis(config: pytest.Config, options: object) -> None:
     """Install the adapter if the command-line `options` ask for it, and it is not installed yet."""
-    if getattr(options, NAME, False) and not config.pluginmanager.has_plugin(NAME):
+    if getattr(options, FAKEREDIS_PLUGIN, False) and not config.pluginmanager.has_plugin(FAKEREDIS_PLUGIN):
         from pyredis_cluster.testing.fakeredis_adapter.hooks import AdapterHooks
 
-        config.pluginmanager.register(AdapterHooks(config), NAME)
+        config.pluginmanager.register(AdapterHooks(config), FAKEREDIS_PLUGIN)
