@@ -401,5 +401,21 @@ def _connection_examples(options: UpOptions, reports: Sequence[NodeReport], logi
     return [f"  {name:<14}{text}" for name, text in rows]
 
 
+def hide_passwords_from_logs(table: str, json_line: str) -> str:
+    """Replace the passwords in the text of `format_table`, unless standard output is a terminal.
+
+    This works on the finished text, because with --detach another process has formatted it. `json_line` is
+    the result of `format_json` for the same nodes.
+    """
+    if os.isatty(1):
+        return table
+    details = json.loads(json_line)
+    passwords = [details[name] for name in ("password", "sentinel_password") if details.get(name)]
+    for password in sorted(passwords, key=len, reverse=True):  # One may begin with the other.
+        table = table.replace(f" -a {_quote_for_shell(password)}", " -a '***'")
+        table = table.replace(f"password={password!r}", "password='***'")
+    return table
+
+
 def _quote_for_shell(word: str) -> str:
     return subprocess.list2cmdline([word]) if sys.platform == "win32" else shlex.quote(word)

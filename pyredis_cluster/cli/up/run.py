@@ -15,7 +15,7 @@ from pyredis_cluster.cli.up.background.state_directory import StateDirectory
 from pyredis_cluster.cli.up.hosting import PreparedNodes, host_nodes
 from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.presence import Presence
-from pyredis_cluster.cli.up.report import complain, is_stderr_a_terminal
+from pyredis_cluster.cli.up.report import complain, hide_passwords_from_logs, is_stderr_a_terminal
 from pyredis_cluster.deployment.events.timeline import Event
 from pyredis_cluster.diagnosis.repeats import is_worth_printing
 
@@ -77,10 +77,10 @@ async def _run_in_foreground(
         if presence is not None:
             with contextlib.suppress(OSError):
                 presence.publish(page_url)
-        if as_json:
-            text = nodes.format_json(fleet.reports, fleet.problems, page_url)
-        else:
-            text = nodes.format_table(fleet.reports, fleet.problems, page_url, end="Ctrl-C")
+        text = json_line = nodes.format_json(fleet.reports, fleet.problems, page_url)
+        if not as_json:
+            table = nodes.format_table(fleet.reports, fleet.problems, page_url, end="Ctrl-C")
+            text = hide_passwords_from_logs(table, json_line)
         # The program that reads the output may have ended. The nodes keep running.
         with contextlib.suppress(BrokenPipeError):
             print(text, flush=True)

@@ -26,7 +26,7 @@ from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirec
 from pyredis_cluster.cli.up.background.view import look_at
 from pyredis_cluster.cli.up.nodes.launch import start_background_process
 from pyredis_cluster.cli.up.private_file import write_privately
-from pyredis_cluster.cli.up.report import complain, is_stderr_a_terminal
+from pyredis_cluster.cli.up.report import complain, hide_passwords_from_logs, is_stderr_a_terminal
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.server.storage.files import retry_on_windows
 
@@ -75,7 +75,7 @@ def detach(
             cluster = _start_ended_nodes(state_dir, running)
             if files:
                 complain("The --load data was not loaded again.")
-    text = cluster.json_line if as_json else cluster.table
+    text = cluster.json_line if as_json else hide_passwords_from_logs(cluster.table, cluster.json_line)
     sys.stdout.write(f"{text}\n")  # One write succeeds even if the reader leaves after the first line.
     return 0 if cluster.details.get("ready", True) else NOT_READY
 
