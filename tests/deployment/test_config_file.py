@@ -174,7 +174,8 @@ def test_generated_certificates_replace_those_of_the_file(write_conf):
     ],
 )
 def test_a_wrong_line_is_reported_with_its_file_and_number(write_conf, line, reason):
-    with pytest.raises(ValueError, match=rf"redis\[1\]\.conf, line 2: {line}: .*{reason}"):
+    shown = line.replace("secret", r"\*\*\*")
+    with pytest.raises(ValueError, match=rf"redis\[1\]\.conf, line 2: {shown}: .*{reason}"):
         Cluster(config_file=write_conf("# comment", line))
 
 
@@ -200,8 +201,9 @@ def test_a_wrong_line_is_reported_with_its_file_and_number(write_conf, line, rea
 def test_a_line_that_would_stop_the_start_is_refused_with_an_argument_that_helps(write_conf, shape, lines):
     kind, options, _ = SHAPES[shape]
     path = write_conf(*lines)
+    shown = "masterauth ***" if lines[0].startswith("masterauth") else lines[0]
     with (
-        pytest.raises(ValueError, match=f"line 1: {re.escape(lines[0])}") as raised,
+        pytest.raises(ValueError, match=f"line 1: {re.escape(shown)}") as raised,
         kind(config_file=path, **options),
     ):
         pass

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
@@ -16,6 +17,14 @@ if TYPE_CHECKING:
 COMMAND_LINE: Final = "the command line"
 MAPPING: Final = "a mapping of directives"
 """The sources of lines that are not in a file."""
+_SECRET: Final = re.compile(
+    rb"""( \S*(?:pass?|password|auth)\s  # requirepass, masterauth, tls-key-file-pass
+         | sentinel\s+\S+-pass\s
+         | user\s.*?\s["']?[<>]  # the first rule with a password
+         ).+""",
+    re.VERBOSE | re.IGNORECASE | re.DOTALL,
+)
+"""Matches a line with a password. It cannot be split into words, because its quotes may be unbalanced."""
 
 
 class ConfigurationError(UnsupportedError):
@@ -35,7 +44,11 @@ def explain_config_error(error: ConfigFileError) -> str:
 
 
 def describe_line(line: SourceLine) -> str:
-    """Return a configuration line as the user wrote it: as an option, a name and value, or in its file."""
+    """Return a configuration line as the user wrote it: as an option, a name and value, or in its file.
+
+    A password and the rest of its line are masked, because the message may end up in a log.
+    """
+    line = line._replace(text=mask_password(line.text))
     text = line.text.decode("utf-8", "replace")
     if line.source == COMMAND_LINE:
         return f"--{text}"
@@ -43,6 +56,12 @@ def describe_line(line: SourceLine) -> str:
         name, _, value = b" ".join(split_line(line.text) or [line.text]).partition(b" ")
         return f"{name.decode()} {value.decode('utf-8', 'surrogateescape')!r}"
     return f"{line.source.removeprefix('file ')}, line {line.number}: {text}"
+
+
+def mask_password(text: bytes) -> bytes:
+    """Return a configuration line with `***` in place of its first password and all that follows."""
+    match = _SECRET.match(text)
+    return match[1] + b"***" if match else text
 
 
 def is_in_file(line: SourceLine | None) -> bool:
