@@ -105,7 +105,7 @@ def with_tokens(
 def require_single_names(token_users: Sequence[str]) -> None:
     """Raise ValueError for a name that the directive `token-user` would not read as one user."""
     for name in token_users:
-        if name.replace(",", " ").split() != [name]:
+        if name and name.replace(",", " ").split() != [name]:
             raise ValueError(
                 f"{name!r} is not the name of one token user, which has no spaces or commas: name each user"
                 " separately"
