@@ -27,6 +27,11 @@ def not_inherited(owner: _OpenT) -> _OpenT:
     return owner
 
 
+def list_noted() -> list[object]:
+    """Return the noted sockets and files that still exist. Any thread may call this."""
+    return [owner for reference in list(_OWNERS.values()) if (owner := reference()) is not None]
+
+
 def drop_inherited() -> None:
     """In a forked process, replace the noted descriptors by the null device, which their owners may close."""
     with FileIO(os.devnull) as null:
