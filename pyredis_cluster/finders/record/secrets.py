@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 from urllib.parse import quote
 
@@ -15,6 +15,14 @@ if TYPE_CHECKING:
 _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
 _PASSWORD_IN_URL: Final = re.compile(r"(://[^\s:/@]*:)(?:[^\s/@]+(?=@)|[^\s/@\d][^\s/@]*(?=\.\.\.))")
 """Matches `://user:password`. pytest shortens long texts, so `...` may follow in place of the `@`."""
+_PASSWORD_IN_ARGUMENT_URL: Final = re.compile(r"(://[^\s:/@]*:)\S+(?=@)")
+"""Unlike in other texts, the password may contain `/` and `@`."""
+_SECRET_NAME: Final = (
+    r"(?:pass(?:word|wd|phrase)?|pwd|secret|token|(?:api|access|secret)[-_]?key|(?:master|primary)auth)"
+)
+_SECRET_OPTION: Final = re.compile(rf"--[\w-]*{_SECRET_NAME}", re.IGNORECASE)
+_SECRET_SETTING: Final = re.compile(rf"""({_SECRET_NAME}(?:=|\s+)|\s>)("[^"]*"|'[^']*'|\S+)""", re.IGNORECASE)
+"""Matches `password=x`, `requirepass x`, and the ACL rule `>x`."""
 _MIN_UNIQUE_LENGTH: Final = 8
 """A shorter alphanumeric password may be a part of other words, so it is only masked as a whole word."""
 
@@ -63,6 +71,28 @@ def sanitize(text: str, passwords: Iterable[bytes]) -> str:
         if password:
             text = _mask_password(text, password)
     return printable(text)
+
+
+def mask_arguments(words: Iterable[str], passwords: Collection[bytes]) -> Iterator[str]:
+    """Yield the words of a command line, with `***` for `passwords` and for anything named like a secret."""
+    previous = ""
+    for word in words:
+        name, equals_sign, value = word.partition("=")
+        if _SECRET_OPTION.fullmatch(previous) and not word.startswith("--"):
+            yield "***"
+        elif equals_sign and _SECRET_OPTION.fullmatch(name):
+            yield f"{name}=***"
+        elif word.startswith("--"):  # A password such as `redis` must not change the names of options.
+            yield name + equals_sign + _mask_value(value, passwords)
+        else:
+            yield _mask_value(word, passwords)
+        previous = word
+
+
+def _mask_value(text: str, passwords: Iterable[bytes]) -> str:
+    text = _PASSWORD_IN_ARGUMENT_URL.sub(r"\1***", text)
+    text = _SECRET_SETTING.sub(r"\1***", text)
+    return sanitize(text, passwords)
 
 
 def _mask_password(text: str, password: bytes) -> str:

@@ -7,28 +7,37 @@ import re
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Final
 
 import pytest
 
 from pyredis_cluster.finders.options import FAULT_AT, FIND_BUGS, FrontEnd, options_in
+from pyredis_cluster.finders.record.secrets import mask_arguments
 
 _DROPPED_PYTEST_FLAGS: Final = re.compile(r"--|-[qvx]+|--(lf|ff|sw|last-failed|stepwise|pyargs|pdb)")
 _DROPPED_PYTEST_OPTIONS: Final = frozenset({"-k", "--basetemp", "--junitxml", "--junit-xml"})
 """These options have a value. They select tests, or would overwrite the files of the whole run."""
 
 
-def replay_command(config: pytest.Config, test: str, point: str, *, with_search: bool = False) -> str:
+def replay_command(
+    config: pytest.Config,
+    test: str,
+    point: str,
+    passwords: Collection[bytes] = (),
+    *,
+    with_search: bool = False,
+) -> str:
     """Return a shell command that runs the test with the id `test`, with the fault at `point`.
 
     It works in the directory where pytest was started. `with_search` adds `--redis-find-bugs`, for a bug that
-    does not show as a failure of the test.
+    does not show as a failure of the test. Reports are published, so `passwords` and other secrets are
+    masked.
     """
     words = [*_pytest_invocation(config), _test_argument(config, test)]
     if with_search:
         words.append(FIND_BUGS.name_in(FrontEnd.PYTEST))
-    words.extend(_kept_arguments(config))
+    words.extend(mask_arguments(_kept_arguments(config), passwords))
     words.append(f"{FAULT_AT.name_in(FrontEnd.PYTEST)}={point}")
     return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
 
