@@ -24,6 +24,10 @@ VARIABLES = {
         "`pyredis-cli`",
         "The file of the history; `~/.pyredis_cli_history` by default.",
     ),
+    "PYREDIS_CLUSTER_ALLOW_OUTSIDE": (
+        "the bug search and fault runs",
+        "The [other machines](bug-search.md#other-machines) that repeated tests may reach, or `all`.",
+    ),
     "PYREDIS_CLUSTER_CALLERS": ("pytest", "Set by `run`, which asks on this port for the line of a request."),
     "PYREDIS_CLUSTER_DIRECT": (
         "servers in Python tests",

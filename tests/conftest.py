@@ -37,6 +37,8 @@ put_tools_on_path()
 # Keep the deployments of the tests out of the developer's `ps` and `down --all`.
 os.environ["PYREDIS_CLUSTER_HOME"] = str(_HERE.parent / ".pytest_cache" / "deployments")
 os.environ.pop("PYREDIS_CLUSTER_SERVER_VERSION", None)
+# Our tests use only loopback, but the bug finders cannot know that of `run` or of the servers that we start.
+os.environ["PYREDIS_CLUSTER_ALLOW_OUTSIDE"] = "all"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

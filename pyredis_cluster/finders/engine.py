@@ -15,7 +15,6 @@ from pyredis_cluster.finders.judge.unrepeatable import explain_unrepeatable
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME
 from pyredis_cluster.finders.points import DIFFERING, MISTIMED, RAISE_BUDGET, NotReachedError, Obstacle, Point
-from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Call, Run
 from pyredis_cluster.finders.report.results import PointCounts, ReportedRun
 
@@ -57,8 +56,8 @@ class Engine(ABC, Generic[_Reported]):
         self.plan = plan
         self.tally = tally
         self.reported_runs: list[_Reported] = []
-        self.unrepeatable: dict[Test, Failure] = {}
-        """The tests that have failed when they were repeated without a fault."""
+        self.unrepeatable: dict[Test, Obstacle] = {}
+        """The tests that have failed, or needed another machine, when they were repeated without a fault."""
         self._remaining_steps = iter(plan)
         """All calls of `work` share this iterator, so `plan` must be changed in place, never replaced."""
         self.postponed: deque[Step] = deque()
@@ -152,7 +151,7 @@ class Engine(ABC, Generic[_Reported]):
             obstacle = await self.find_obstacle(step, self._hang_counts[self.hang_key(step)], execute)
         # Meanwhile, a control run may have failed, or another worker may have used up the budget.
         if step.test in self.unrepeatable:
-            return explain_unrepeatable(self.unrepeatable[step.test])
+            return self.unrepeatable[step.test]
         if obstacle is None and self._runs_left <= 0:
             return _BEYOND_BUDGET
         return obstacle
@@ -200,6 +199,8 @@ class Engine(ABC, Generic[_Reported]):
     def _count_not_reached(self, step: Step, obstacle: Obstacle) -> None:
         """Count a step whose run did not get its fault, or proves nothing. `obstacle` is the reason."""
         self.tally.not_reached[obstacle.reason] += 1
+        if obstacle.is_outside:
+            self.tally.note_outside(step.test.name, obstacle, is_left_out=False)
         self.tally.skip(step.subjects, step.point.fault.kind, obstacle)
 
     async def _confirm(self, reported: _Reported, step: Step, execute: Execute) -> None:
@@ -209,7 +210,7 @@ class Engine(ABC, Generic[_Reported]):
         Otherwise, it is marked as confirmed if it shows again, and as flaky if it does not.
         """
         control = await self.run_control(step.test, execute)
-        if control.failure is not None:
+        if control.failure or control.refusal:
             reported.is_void = True
             return
         second_run = await self.run(step, execute)
@@ -226,9 +227,12 @@ class Engine(ABC, Generic[_Reported]):
     async def run_control(self, test: Test, execute: Execute) -> Run:
         """Run a test without a fault.
 
-        If it fails, mark it as unrepeatable, so that it gets no more faults.
+        If it fails or needs another machine, mark it as unrepeatable, so that it gets no more faults.
         """
         run = await execute(RunSpec(test, None, self.limit_s(test, None)))
-        if run.failure is not None:
-            self.unrepeatable[test] = run.failure
+        if run.refusal is not None:
+            self.unrepeatable[test] = run.refusal
+            self.tally.note_outside(test.name, run.refusal, is_left_out=True)
+        elif run.failure is not None:
+            self.unrepeatable[test] = explain_unrepeatable(run.failure)
         return run

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 _Value = TypeVar("_Value")
 _MAX_JOBS: Final = 64
+OUTSIDE_VARIABLE: Final = "PYREDIS_CLUSTER_ALLOW_OUTSIDE"
 
 
 class FrontEnd(Enum):
@@ -137,6 +138,21 @@ def _parse_package(text: str) -> str:
     if not text.isidentifier():
         raise ValueError(f"must be the import name of one top-level package, such as lxml, not {text!r}")
     return text
+
+
+def split_outside_names(text: str) -> list[str]:
+    """Split a list of hosts and programs at commas and spaces. Raises ValueError for a URL or a pattern."""
+    if "/" in text or "*" in text:  # The text is not quoted, because a URL may contain a password.
+        raise ValueError("must list names such as postgres:5432 or curl, or be `all`; not a URL or pattern")
+    return text.replace(",", " ").split()
+
+
+def read_outside_variable() -> list[str]:
+    """Return the hosts and programs that the environment allows in repeated runs. Raises ValueError."""
+    try:
+        return split_outside_names(os.environ.get(OUTSIDE_VARIABLE, ""))
+    except ValueError as error:
+        raise ValueError(f"{OUTSIDE_VARIABLE}: {error}") from None
 
 
 def _parse_file(text: str) -> Path | None:
@@ -346,6 +362,21 @@ FAULT_TIMEOUT: Final = _declare(
         metavar="SECONDS",
     )
 )
+ALLOW_OUTSIDE: Final = _declare(
+    Option(
+        "allow-outside",
+        Group.FAULTS,
+        "Let repeated runs reach other machines, so that a payment or an email is repeated, too.",
+        parse=split_outside_names,
+        metavar="NAME,...",
+        is_repeatable=True,
+        run_note="`run` cannot watch your command, so NAME must be `all`. It is needed unless this machine"
+        f" has only loopback addresses. The default comes from {OUTSIDE_VARIABLE}.",
+        pytest_note="NAME is HOST, HOST:PORT, a program or package that the report names, or `all`. Can be"
+        f" repeated. Adds to {OUTSIDE_VARIABLE}.",
+        ini_help="names for --redis-allow-outside, one per line",
+    )
+)
 FAULT_ALLOW_ERRORS: Final = _declare(
     Option(
         "fault-allow-errors",
@@ -522,6 +553,10 @@ class OptionValues:
         from pyredis_cluster.finders.faults import Trait
 
         return point.fault.has(Trait.OF_CALL)
+
+    def allowed_outside(self) -> list[str]:
+        """Return the hosts and programs that the options and the environment allow. Raises ValueError."""
+        return read_outside_variable() + [name for names in self.get_all(ALLOW_OUTSIDE) for name in names]
 
     def replay_notes(self) -> list[str]:
         """Return a warning for each given option that has no effect in a replay without `--find-bugs`."""

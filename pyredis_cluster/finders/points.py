@@ -100,12 +100,14 @@ class Obstacle(NamedTuple):
     An empty `advice` means that skipping the point does no harm, so the report does not list its function as
     unchecked. `is_our_failure` marks a failure of pyredis-cluster itself, which makes the search incomplete.
     `is_hang` marks an obstacle that shows only after a timeout, so that each further try takes seconds.
+    `is_outside` marks a test that would reach another machine.
     """
 
     reason: str
     advice: str = ""
     is_our_failure: bool = False
     is_hang: bool = False
+    is_outside: bool = False
 
 
 # The advice for an obstacle that is one of our limits. The text report names the option that raises it.

@@ -80,6 +80,10 @@ PRIVATE_NAMES: Final = (
     PrivateName(Part.DISPLAY, "_pytest.terminal", "TerminalReporter._tw"),
     PrivateName(Part.DISPLAY, "_pytest._io", "TerminalWriter._file"),
     PrivateName(Part.DISPLAY, "_pytest._io", "TerminalWriter.width_of_current_line"),
+    # finders/guard/compiled_clients.py and outside.py keep repeated runs from reaching other machines.
+    PrivateName(Part.RUNS, "multiprocessing.spawn", "get_preparation_data"),
+    PrivateName(Part.RUNS, "psycopg2", "_connect"),
+    PrivateName(Part.RUNS, "psycopg", "BaseConnection._connect_gen"),
     # testing/finding/backoff.py skips the pauses of a client's retries.
     PrivateName(Part.PAUSES, "redis.cluster", "NodesManager._refresh_due", since=(8, 2)),
     PrivateName(Part.PAUSES, "redis.asyncio.cluster", "NodesManager._refresh_due", since=(8, 2)),

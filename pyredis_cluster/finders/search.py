@@ -19,7 +19,6 @@ from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules import find_follow_up, judge
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level
 from pyredis_cluster.finders.judge.timing import mark_if_mistimed
-from pyredis_cluster.finders.judge.unrepeatable import explain_unrepeatable
 from pyredis_cluster.finders.plan.calls import (
     crash_steps,
     guess_race_functions,
@@ -40,7 +39,7 @@ from pyredis_cluster.finders.plan.pairs import find_unpairable_calls, pair_step,
 from pyredis_cluster.finders.plan.race_sites import function_or_shape
 from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wait_key
-from pyredis_cluster.finders.points import MISTIMED, RAISE_BUDGET, Obstacle, Point
+from pyredis_cluster.finders.points import MISTIMED, RAISE_BUDGET, NotReachedError, Obstacle, Point
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.matched_runs import MatchedRunBuilder
 from pyredis_cluster.finders.report.results import MatchedRun, Results
@@ -118,16 +117,17 @@ class Search(Engine[MatchedRun]):
     def __init__(
         self, tests: Sequence[Test], request: SearchRequest, time: TimeBudget, *, traces: bool = True
     ) -> None:
-        self._tests = tests
+        self._tests = [test for test in tests if test.outside is None]
         self._request = request
         self._time = time
         self._traces = traces
         # The single point of a replay is added by `complete_plan`.
         kinds = request.choice.kinds if request.only is None else ()
-        steps = [step for test in tests for step in list_steps(test, kinds)]
+        steps = [step for test in self._tests for step in list_steps(test, kinds)]
         self.results = Results(
-            tests=len(tests),
+            tests=len(self._tests),
             requests=sum(len(test.run.requests) for test in tests),
+            passwords={password for test in tests for password in test.run.passwords},
             chosen=list(kinds),
             possible=sorted({step.point.fault.kind for step in steps}),
         )
@@ -139,7 +139,7 @@ class Search(Engine[MatchedRun]):
         """The chosen kinds of faults whose steps can be planned only from a traced run."""
         self._tests_to_trace: deque[Test] = deque()
         if self._call_kinds:
-            self._tests_to_trace.extend(select_tests_to_trace(tests) if traces else tests)
+            self._tests_to_trace.extend(select_tests_to_trace(self._tests) if traces else tests)
         self._settled_keys: set[object] = set()
         """The `variant_key` of each settled case: a fault whose result would be the same in any test."""
         self._hanging_calls = HangingCalls()
@@ -150,6 +150,18 @@ class Search(Engine[MatchedRun]):
         self._matched_run_builder = MatchedRunBuilder(
             request.baseline, ignore_comments, fails_on_warnings=bool(request.strict_option)
         )
+        for test in tests:
+            if test.outside is not None:
+                self._leave_out(test, kinds, test.outside)
+
+    def _leave_out(self, test: Test, kinds: Sequence[str], obstacle: Obstacle) -> None:
+        """Report a test that could reach another machine, and record its functions as not checked."""
+        self.results.note_outside(test.name, obstacle, is_left_out=True)
+        self._skip_calls(test, self._call_kinds, obstacle)
+        steps = list(list_steps(test, kinds))
+        for step in steps:
+            self.results.skip(step.subjects, step.point.fault.kind, obstacle)
+        self.results.possible += sorted({step.point.fault.kind for step in steps})
 
     @property
     def tests_to_trace_count(self) -> int:
@@ -229,7 +241,7 @@ class Search(Engine[MatchedRun]):
         if test not in self._normal_run_of:
             self._normal_run_of[test] = await self.run_control(test, execute)
         if test in self.unrepeatable:
-            self._skip_calls(test, kinds, explain_unrepeatable(self.unrepeatable[test]))
+            self._skip_calls(test, kinds, self.unrepeatable[test])
             return None
         return self._normal_run_of[test]
 
@@ -325,6 +337,8 @@ class Search(Engine[MatchedRun]):
     async def run_control(self, test: Test, execute: Execute) -> Run:
         """Run a test without a fault. Record its duration if it passes, or else report it as unrepeatable."""
         run = await super().run_control(test, execute)
+        if run.refusal is not None:
+            return run
         if run.failure is None:
             self._time.note_normal(test, run.duration_s)
             return run
@@ -373,7 +387,10 @@ class Search(Engine[MatchedRun]):
         """
         if run.faulted_request is None:
             return False
-        evidence = await self._gather_evidence(step, run, execute)
+        try:
+            evidence = await self._gather_evidence(step, run, execute)
+        except NotReachedError:
+            return False
         matches = [match for rule, match in judge(evidence) if rule.name == reported.rule]
         if reported.level == Level.ERROR.value:
             return any(match.is_proven for match in matches)
@@ -383,7 +400,8 @@ class Search(Engine[MatchedRun]):
         """Collect the records that the rules need to judge a run.
 
         This may run the test again: without a fault, to see which results are random, or as the follow-up run
-        that a rule requests to rule out a harmless cause.
+        that a rule requests to rule out a harmless cause. Raises NotReachedError if such a run tries to reach
+        another machine.
         """
         normal = self._normal_run_of[step.test]
         evidence = Evidence(normal, run) if step.needs_run else derive_evidence(step.point, normal)
@@ -393,6 +411,9 @@ class Search(Engine[MatchedRun]):
             evidence = replace(evidence, repetition=repetition)
         if follow_up := find_follow_up(evidence):
             evidence = replace(evidence, follow_up=await self._run_follow_up(step, follow_up, execute))
+        for further_run in (evidence.repetition, evidence.follow_up):
+            if further_run is not None and further_run.refusal is not None:
+                raise NotReachedError(further_run.refusal)
         return evidence
 
     async def _run_follow_up(self, step: Step, follow_up: FollowUp, execute: Execute) -> Run:

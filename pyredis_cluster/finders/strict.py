@@ -29,10 +29,10 @@ class StrictRunner(Engine[FailedRun]):
     """Repeats one test with each chosen fault, and reports every failure.
 
     This is the strict mode. `normal_run` is the record of the test without a fault, from which the injection
-    points are chosen.
+    points are chosen. With `outside`, the test could reach another machine, and is not repeated.
     """
 
-    def __init__(self, choice: FaultChoice, normal_run: Run) -> None:
+    def __init__(self, choice: FaultChoice, normal_run: Run, outside: Obstacle | None = None) -> None:
         self._choice = choice
         request_at = dict(list_points(normal_run.requests, choice.kinds))
         self.point_count = len(request_at)
@@ -50,6 +50,9 @@ class StrictRunner(Engine[FailedRun]):
         )
         super().__init__(plan, choice.budget, self._results)
         self._results.failed_runs = self.reported_runs  # The engine fills this list.
+        if outside is not None and plan:
+            self.unrepeatable[test] = outside
+            self._results.note_outside(test.name, outside, is_left_out=True)
 
     def limit_s(self, test: Test, step: Step | None) -> float:
         """Return the time limit of a run: the user's, or else 30 s plus five times the normal run.

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from pyredis_cluster.cli.help_groups import grouped_option
+from pyredis_cluster.cli.run.permission import require_permission_to_repeat
 from pyredis_cluster.finders import options
 from pyredis_cluster.finders.options import FrontEnd, Group, OptionValues, options_in
 
@@ -41,9 +42,15 @@ def choose_tool(arguments: dict[str, Any]) -> Tool:
 
     try:
         values = OptionValues(FrontEnd.RUN, arguments)
-        if values.is_search or values.given_in(Group.FAULTS):
+        # The permission alone must not turn the repetitions on.
+        if values.is_search or set(values.given_in(Group.FAULTS)) - {options.ALLOW_OUTSIDE}:
             _refuse_conflicts_with_faults(values, arguments)
-            return _make_fault_tool(values)
+            tool = _make_fault_tool(values)
+            if values.is_search or not values.is_set(options.FAULT_AT):  # A plain replay runs only once.
+                require_permission_to_repeat(values)
+            return tool
+        if values.is_set(options.ALLOW_OUTSIDE):
+            raise ValueError("--allow-outside needs --find-bugs or --faults")
         if values.is_check:
             _refuse_processes(_check_option_name(values), arguments)
             return _make_check_tool(values)

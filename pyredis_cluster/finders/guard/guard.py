@@ -16,7 +16,7 @@ from __future__ import annotations
 import contextlib
 import sys
 import threading
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from functools import cache
 from typing import Any, Final, TypeVar
 
@@ -40,6 +40,8 @@ _FREQUENT_EVENTS: Final = frozenset({"builtins.id", "object.__getattr__", "sys._
 _OWN_CODE_EVENT: Final = "pyredis_cluster.run_own_code"
 _WATCHING: Final[list[Guard]] = []
 """The guards that get audit events. Python cannot remove an audit hook, so all of them share one."""
+_HANDLERS: Final[dict[int, Mapping[str, Callable[..., None]]]] = {}
+"""The checks of `outside.py` for single audit events, by the id of their mapping. They use the same hook."""
 
 
 class Guard:
@@ -214,6 +216,17 @@ def run_own_code(function: Callable[[], _T]) -> _T:
     return results[0]
 
 
+def add_audit_handlers(handlers: Mapping[str, Callable[..., None]]) -> None:
+    """From now on, pass the arguments of each audit event in `handlers` to its check, in all threads."""
+    _add_audit_hook()
+    _HANDLERS[id(handlers)] = handlers
+
+
+def remove_audit_handlers(handlers: Mapping[str, Callable[..., None]]) -> None:
+    """Undo `add_audit_handlers`."""
+    _HANDLERS.pop(id(handlers), None)
+
+
 @cache
 def _add_audit_hook() -> None:
     """Register our audit hook with Python. The cache makes this happen only once."""
@@ -223,10 +236,13 @@ def _add_audit_hook() -> None:
 def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
     """Pass one of Python's audit events to all active guards."""
     # In a thread without a profile function, even these events are passed on, so that the guard sets one.
-    if event in _FREQUENT_EVENTS and sys.getprofile() is not None:
+    if event in _FREQUENT_EVENTS and (not _WATCHING or sys.getprofile() is not None):
         return
     if event == _OWN_CODE_EVENT:
         arguments[0]()
         return
     for guard in _WATCHING:
         guard.on_audit_event(event, arguments)
+    for handlers in list(_HANDLERS.values()):
+        if handler := handlers.get(event):
+            handler(*arguments)

@@ -11,26 +11,20 @@ from unittest.mock import patch
 
 from pyredis_cluster.finders.guard.files import PROCESSES
 from pyredis_cluster.finders.guard.handovers import HandoverWatch
-from pyredis_cluster.finders.guard.network import NetworkWatch
+from pyredis_cluster.finders.guard.network import NetworkWatch, TrafficWatch
 from pyredis_cluster.finders.guard.policy import SideEffectPolicy
 from pyredis_cluster.finders.guard.references import find_instances
 from pyredis_cluster.finders.points import Obstacle
 
-_Checks = dict[str, Callable[..., None]]
+Checks = dict[str, Callable[..., None]]
 """Maps the name of a method to a check, which is called with the method's arguments before it runs."""
 
 
-class LoopWatch:
-    """Detects the connections, subprocesses and tasks of event loops that are written in C.
+class LoopTrafficWatch:
+    """Shows `traffic` the connections and sends of event loops that are written in C."""
 
-    Their I/O raises no audit events, so their methods are patched to run the checks of `network` and
-    `handovers` first.
-    """
-
-    def __init__(self, policy: SideEffectPolicy, network: NetworkWatch, handovers: HandoverWatch) -> None:
-        self._policy = policy
-        self._network = network
-        self._handovers = handovers
+    def __init__(self, traffic: TrafficWatch) -> None:
+        self._traffic = traffic
 
     @contextlib.contextmanager
     def install(self) -> Iterator[None]:
@@ -41,6 +35,63 @@ class LoopWatch:
             if windows_events := sys.modules.get("asyncio.windows_events"):
                 _add_checks(windows_events.IocpProactor, self._proactor_checks(), patches)
             yield
+
+    def _uvloop_checks(self) -> Checks:
+        """Map methods of uvloop's loop to the checks that must run before them."""
+        return {
+            "create_connection": self._check_connection,
+            "create_unix_connection": self._check_unix_connection,
+            "sock_connect": self._traffic.check_socket,
+            "sock_sendall": self._check_send,
+        }
+
+    def _proactor_checks(self) -> Checks:
+        """Map methods of the Windows proactor to the checks that must run before them."""
+        return {
+            "connect": self._traffic.check_socket,
+            "send": self._check_send,
+            "sendfile": self._check_send,
+            "sendto": self._check_sendto,
+        }
+
+    def _check_connection(
+        self, protocol_factory: object, host: Any = None, port: Any = None, **options: Any
+    ) -> None:
+        """Check the destination of a `create_connection` of uvloop."""
+        if options.get("sock") is not None:
+            self._traffic.check_socket(options["sock"])
+        else:
+            if str(port).isdigit():  # The port may be a string, or the name of a service.
+                port = int(port)
+            self._traffic.check_address((host or "", port))
+
+    def _check_unix_connection(self, protocol_factory: object, path: Any = None, **options: Any) -> None:
+        """Check the destination of a `create_unix_connection` of uvloop."""
+        if options.get("sock") is not None:
+            self._traffic.check_socket(options["sock"])
+        else:
+            self._traffic.check_address(str(path))
+
+    def _check_send(self, sock: Any, *_: object, **options: object) -> None:
+        if hasattr(sock, "getpeername"):  # Otherwise it is a pipe.
+            self._traffic.check_socket(sock)
+
+    def _check_sendto(self, conn: Any, buf: object, flags: int = 0, addr: Any = None) -> None:
+        self._traffic.check_socket(conn, addr)
+
+
+class LoopWatch(LoopTrafficWatch):
+    """Detects the connections, subprocesses and tasks of event loops that are written in C.
+
+    Their I/O raises no audit events, so their methods are patched to run the checks of `network` and
+    `handovers` first.
+    """
+
+    def __init__(self, policy: SideEffectPolicy, network: NetworkWatch, handovers: HandoverWatch) -> None:
+        super().__init__(network)
+        self._policy = policy
+        self._network = network
+        self._handovers = handovers
 
     def find_unwatched_transport(self) -> Obstacle | None:
         """Look for a running subprocess of uvloop, or an open uvloop connection to the outside.
@@ -73,47 +124,19 @@ class LoopWatch:
             return class_name not in ("UnixTransport", "TCPTransport")
         return not self._network.is_own_address(peer)
 
-    def _uvloop_checks(self) -> _Checks:
+    def _uvloop_checks(self) -> Checks:
         """Map methods of uvloop's loop to the checks that must run before them."""
-        return {
-            "create_connection": self._check_connection,
-            "create_unix_connection": self._check_unix_connection,
+        return super()._uvloop_checks() | {
             "create_datagram_endpoint": self._report_datagram_endpoint,
-            "sock_connect": self._network.check_socket,
-            "sock_sendall": self._check_send,
             **dict.fromkeys(
                 ("subprocess_exec", "subprocess_shell", "connect_write_pipe"), self._report_process_use
             ),
             **dict.fromkeys(("create_task", "call_later", "call_at"), self._check_handover),
         }
 
-    def _proactor_checks(self) -> _Checks:
+    def _proactor_checks(self) -> Checks:
         """Map methods of the Windows proactor to the checks that must run before them."""
-        return {
-            "connect": self._network.check_socket,
-            "send": self._check_send,
-            "sendfile": self._check_send,
-            "sendto": self._check_sendto,
-            "connect_pipe": self._report_process_use,
-        }
-
-    def _check_connection(
-        self, protocol_factory: object, host: Any = None, port: Any = None, **options: Any
-    ) -> None:
-        """Report a `create_connection` of uvloop if it leads to a server outside this process."""
-        if options.get("sock") is not None:
-            self._network.check_socket(options["sock"])
-        else:
-            if str(port).isdigit():  # The port may be a string, or the name of a service.
-                port = int(port)
-            self._network.check_address((host or "", port))
-
-    def _check_unix_connection(self, protocol_factory: object, path: Any = None, **options: Any) -> None:
-        """Report a `create_unix_connection` of uvloop if it leads to a server outside this process."""
-        if options.get("sock") is not None:
-            self._network.check_socket(options["sock"])
-        else:
-            self._network.check_address(str(path))
+        return super()._proactor_checks() | {"connect_pipe": self._report_process_use}
 
     def _report_datagram_endpoint(self, *_: object, **options: object) -> None:
         if self._policy.sees_effects:
@@ -123,12 +146,9 @@ class LoopWatch:
     def _check_send(self, sock: Any, *_: object, **options: object) -> None:
         """Report data that is sent to a pipe, or to a socket outside this process."""
         if hasattr(sock, "getpeername"):
-            self._network.check_socket(sock)
-        else:  # a pipe
+            super()._check_send(sock)
+        else:
             self._report_process_use()
-
-    def _check_sendto(self, conn: Any, buf: object, flags: int = 0, addr: Any = None) -> None:
-        self._network.check_socket(conn, addr)
 
     def _report_process_use(self, *_: object, **options: object) -> None:
         if self._policy.sees_effects:
@@ -137,17 +157,17 @@ class LoopWatch:
     def _check_handover(self, *_: object, **options: object) -> None:
         """Check the code that creates a task or timer on uvloop, since that starts background work."""
         if self._policy.sees_effects:
-            caller = sys._getframe(2)  # Frame 1 is the wrapper from `_wrap_with_check`.
+            caller = sys._getframe(2)  # Frame 1 is the wrapper from `wrap_with_check`.
             self._handovers.check(caller)
 
 
-def _add_checks(cls: type, checks: _Checks, patches: contextlib.ExitStack) -> None:
+def _add_checks(cls: type, checks: Checks, patches: contextlib.ExitStack) -> None:
     """Patch each named method of a class to call its check first, until `patches` is closed."""
     for name, check in checks.items():
-        patches.enter_context(patch.object(cls, name, _wrap_with_check(getattr(cls, name), check)))
+        patches.enter_context(patch.object(cls, name, wrap_with_check(getattr(cls, name), check)))
 
 
-def _wrap_with_check(method: Any, check: Callable[..., None]) -> Any:
+def wrap_with_check(method: Any, check: Callable[..., None]) -> Any:
     """Return a method that passes its arguments to `check`, and then calls `method`."""
 
     @wraps(method)

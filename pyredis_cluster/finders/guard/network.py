@@ -5,12 +5,12 @@ from __future__ import annotations
 import _socket
 import contextlib
 import gc
-import ipaddress
 import os
 import socket
 import ssl
 import stat
 import sys
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
@@ -18,6 +18,7 @@ from weakref import WeakSet
 
 from pyredis_cluster.finders.guard.call_stack import is_called_by
 from pyredis_cluster.finders.guard.drivers import is_driver_class, is_in_driver, is_work_of_orm
+from pyredis_cluster.finders.guard.machine import is_this_host
 from pyredis_cluster.finders.guard.policy import MOCK_IT, SideEffectPolicy
 from pyredis_cluster.finders.points import Obstacle
 
@@ -33,15 +34,10 @@ class _OpenSocket(NamedTuple):
     peer: Any
 
 
-class NetworkWatch:
-    """Reports traffic to servers outside this process. `handlers` maps audit events to checks."""
+class TrafficWatch(ABC):
+    """Passes the destinations of sockets to `check_address`. `handlers` maps audit events to checks."""
 
-    def __init__(self, policy: SideEffectPolicy) -> None:
-        self._policy = policy
-        self._own_ports_and_paths: set[object] = set()
-        """The ports and paths that sockets of this process have had."""
-        self._database_sockets: WeakSet[socket.socket] = WeakSet()
-        """The connections of Django and SQLAlchemy, whose statements are checked instead."""
+    def __init__(self) -> None:
         self.handlers: dict[str, Callable[..., None]] = dict.fromkeys(
             ("socket.connect", "socket.sendto", "socket.sendmsg"), self.check_socket
         )
@@ -51,7 +47,8 @@ class NetworkWatch:
         """Check sends on already open sockets during the block. These raise no audit event."""
         with contextlib.ExitStack() as patches:
             plain, secure = socket.socket, ssl.SSLSocket
-            for cls, name in ((plain, "send"), (plain, "sendall"), (secure, "send"), (secure, "write")):
+            methods = [(plain, "send"), (plain, "sendall"), (plain, "sendfile")]
+            for cls, name in (*methods, (secure, "send"), (secure, "write")):
                 if hasattr(cls, name):  # A plugin may have replaced the class.
                     patches.enter_context(
                         patch.object(cls, name, self._wrap_with_peer_check(getattr(cls, name)))
@@ -68,13 +65,26 @@ class NetworkWatch:
         return checked
 
     def check_socket(self, sock: _socket.socket, address: Any = None) -> None:
-        """Report a side effect if a socket connects or sends to a server outside this process.
-
-        `address` is the destination. By default, it is the socket's peer.
-        """
+        """Check a socket that is about to connect or send to `address`, which by default is its peer."""
         if not address:
-            address = _get_peer_address(sock)
+            address = get_peer_address(sock)
         self.check_address(address, sock)
+
+    @abstractmethod
+    def check_address(self, address: Any, sock: _socket.socket | None = None) -> None:
+        """Check traffic to an address. `sock` is its socket, if Python has one."""
+
+
+class NetworkWatch(TrafficWatch):
+    """Reports traffic to servers outside this process."""
+
+    def __init__(self, policy: SideEffectPolicy) -> None:
+        super().__init__()
+        self._policy = policy
+        self._own_ports_and_paths: set[object] = set()
+        """The ports and paths that sockets of this process have had."""
+        self._database_sockets: WeakSet[socket.socket] = WeakSet()
+        """The connections of Django and SQLAlchemy, whose statements are checked instead."""
 
     def check_address(self, address: Any, sock: _socket.socket | None = None) -> None:
         """Report traffic to an address outside this process. `sock` is its socket, if Python has one.
@@ -98,7 +108,7 @@ class NetworkWatch:
         """
         if not address:
             return True
-        if isinstance(address, tuple) and not _is_this_host(address[0]):
+        if isinstance(address, tuple) and not is_this_host(address[0]):
             return False
         if _port_or_path(address) not in self._own_ports_and_paths:
             self._own_ports_and_paths.update(
@@ -130,6 +140,11 @@ class NetworkWatch:
         return None
 
 
+def find_connections() -> Iterator[tuple[int, Any, Any]]:
+    """Yield the descriptor, own address and peer of each IP connection of this process."""
+    return (open_socket for open_socket in _open_sockets() if isinstance(open_socket.peer, tuple))
+
+
 def _open_sockets() -> Iterator[_OpenSocket]:
     """Yield the sockets of this process."""
     for fd in _open_descriptors():
@@ -159,7 +174,7 @@ def _read_addresses(fd: int) -> _OpenSocket:
         # With a default timeout, creating the socket object has made the descriptor non-blocking.
         if was_blocking and socket.getdefaulttimeout() is not None:
             borrowed.setblocking(True)
-        return _OpenSocket(fd, borrowed.getsockname(), _get_peer_address(borrowed))
+        return _OpenSocket(fd, borrowed.getsockname(), get_peer_address(borrowed))
     finally:
         borrowed.detach()
 
@@ -182,22 +197,12 @@ def _watched_descriptors() -> set[int]:
     return descriptors
 
 
-def _get_peer_address(sender: _socket.socket) -> Any:
+def get_peer_address(sender: _socket.socket) -> Any:
+    """Return the address to which a socket is connected, or None."""
     try:
         return sender.getpeername()
     except OSError:
         return None
-
-
-def _is_this_host(host: str) -> bool:
-    """Return whether a host name or IP address is localhost, a loopback address or a wildcard."""
-    try:
-        address = ipaddress.ip_address(host)
-    except ValueError:
-        return host in ("", "localhost")
-    if isinstance(address, ipaddress.IPv6Address) and address.ipv4_mapped:
-        address = address.ipv4_mapped
-    return address.is_loopback or address.is_unspecified
 
 
 def _port_or_path(address: Any) -> object:

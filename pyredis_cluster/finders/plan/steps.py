@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pyredis_cluster.finders.faults import Trait, When
 from pyredis_cluster.finders.plan.race_sites import format_shape, function_or_shape, name_call, race_functions
-from pyredis_cluster.finders.points import Point
+from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.record.runs import Call, Run, SentRequest
 
 
@@ -22,6 +22,8 @@ class Test:
     run: Run
     allows_pairs: bool = True
     """Whether the search may repeat two of its calls concurrently, to look for a race."""
+    outside: Obstacle | None = None
+    """The reason why it must not be repeated at all, if it could reach another machine."""
 
 
 class Step(NamedTuple):

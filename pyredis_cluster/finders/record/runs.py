@@ -349,6 +349,17 @@ class Run:
         """The request that got the fault, or None if no fault was injected."""
         return self.injection.faulted_request
 
+    @classmethod
+    def refused(cls, point: Point | None, obstacle: Obstacle) -> Run:
+        """Return the record of a run that tried to reach another machine. It is empty, and proves nothing."""
+        return cls(injection=Injection(point, obstacle=obstacle))
+
+    @property
+    def refusal(self) -> Obstacle | None:
+        """If this run has tried to reach another machine, the description of that."""
+        obstacle = self.injection.obstacle
+        return obstacle if obstacle is not None and obstacle.is_outside else None
+
     @cached_property
     def whole(self) -> Call:
         """All requests, as if they were one call."""

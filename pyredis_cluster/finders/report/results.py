@@ -104,6 +104,15 @@ class MissedFault(NamedTuple):
         return self.advice in (RAISE_TIME_LIMIT, RAISE_BUDGET)
 
 
+class OutsideUse(NamedTuple):
+    """A test that would reach another machine: always if it `is_left_out`, and otherwise with some faults."""
+
+    test: str
+    reason: str
+    advice: str
+    is_left_out: bool
+
+
 @dataclass
 class PointCounts:
     """Counts the injection points that were tried, and by reason those that were not.
@@ -119,6 +128,17 @@ class PointCounts:
     """A pair (function, kind of fault) for each function in which that kind was tried."""
     skipped: set[tuple[str, str, str, str]] = field(default_factory=set)
     """The fields of each `MissedFault`, as plain tuples for xdist."""
+    outside: set[tuple[str, str, str, bool]] = field(default_factory=set)
+    """The fields of each `OutsideUse`."""
+
+    def note_outside(self, test: str, obstacle: Obstacle, *, is_left_out: bool) -> None:
+        """Record that a test would reach another machine, so that the report can name it."""
+        self.outside.add((test, obstacle.reason, obstacle.advice, is_left_out))
+
+    @property
+    def outside_uses(self) -> list[OutsideUse]:
+        """The tests that would reach another machine, by name."""
+        return [OutsideUse(*fields) for fields in sorted(self.outside)]
 
     def skip(self, functions: Iterable[str], kind: str, obstacle: Obstacle) -> None:
         """Record that a kind of fault was not tried in these functions, so that the report can list them.
@@ -194,6 +214,8 @@ class Results(PointCounts):
     used_cache_patterns: set[str] = field(default_factory=set)
     missing_packages: set[str] = field(default_factory=set)
     """The packages that the user has declared harmless, but that cannot be imported."""
+    passwords: set[bytes] = field(default_factory=set)
+    """The passwords of the tests' servers, to be masked in the replay commands."""
 
     def check_repeatability(self) -> None:
         """Mark the search as incomplete if most tests are unrepeatable. Call this after the last `merge`."""

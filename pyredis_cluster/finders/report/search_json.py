@@ -29,6 +29,7 @@ def search_json(results: Results, findings: SearchFindings, replay: Replay) -> d
         "left_out": results.left_out,
         "errors": results.errors,
         "unrepeatable": results.unrepeatable,
+        "outside": [use._asdict() for use in results.outside_uses],
         "unchecked": [missed._asdict() for missed in results.unchecked],
         "functions": FunctionCoverage.from_results(results)._asdict(),
         "out_of_time": is_out_of_time(results),

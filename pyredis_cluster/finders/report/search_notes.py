@@ -18,12 +18,17 @@ from pyredis_cluster.finders.report.unchecked import full_listing, is_out_of_tim
 _WIDTH: Final = 400
 _NO_POINT: Final = "No fault was tried, because none of the selected faults applies to these requests."
 _NONE_PASSED: Final = "No fault was tried, because none of the tests that send requests has passed."
+_OUTSIDE_HEADINGS: Final = {
+    True: "Not searched, because repeating them could affect other machines:",
+    False: "Not checked with some faults, which would make them affect other machines:",
+}
 _REQUEST_DEPENDENT_KINDS: Final = {fault.kind for fault in Fault if fault.need and not fault.need.for_run}
 """The kinds of faults that need the test to send a certain request, so that no option can enable them."""
 
 
 def search_notes(results: Results, findings: SearchFindings, style: TextOptions) -> Iterator[str]:
-    """Yield the notes. By default, they only explain a failed search, and count the unrepeatable tests."""
+    """Yield the notes. By default, they only explain a failed search, and the tests that were left out."""
+    yield from _outside_notes(results, style)
     if results.is_inconclusive or style.is_verbose:
         yield from _omission_notes(results, style)
     elif results.unrepeatable:
@@ -31,6 +36,16 @@ def search_notes(results: Results, findings: SearchFindings, style: TextOptions)
         yield f"Not searched, because they fail when they are repeated: {count} (-v lists them)."
     if style.is_verbose and results.requests:
         yield from _verbose_notes(results, findings, style)
+
+
+def _outside_notes(results: Results, style: TextOptions) -> Iterator[str]:
+    """Yield lines that name the tests which would reach another machine, and the option that allows it."""
+    for is_left_out, heading in _OUTSIDE_HEADINGS.items():
+        uses = [use for use in results.outside_uses if use.is_left_out == is_left_out]
+        if uses:
+            yield heading
+        for line in style.abridge([f"{use.test}: {use.reason}. {use.advice}" for use in uses]):
+            yield f"  {line}"
 
 
 def _omission_notes(results: Results, style: TextOptions) -> Iterator[str]:

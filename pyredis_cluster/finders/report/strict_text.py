@@ -34,6 +34,8 @@ def strict_text(results: StrictResults, replay: Callable[[Point], str], notes: S
     """
     if results.control_failure is not None:
         return "\n".join([_UNREPEATABLE, *_failure_lines(results.control_failure, results.normal_run)])
+    if any(use.is_left_out for use in results.outside_uses):
+        return strict_summary(results)
     if not results.point_count:
         kinds = ", ".join(results.choice.kinds)
         hints = notes if results.normal_run.requests else [NO_REQUESTS]
@@ -48,6 +50,9 @@ def strict_text(results: StrictResults, replay: Callable[[Point], str], notes: S
 
 def strict_summary(results: StrictResults) -> str:
     """Return one line that counts the injection points that were tried, failed, or were not reached."""
+    for use in results.outside_uses:
+        if use.is_left_out:
+            return f"not repeated, because {use.reason}. {use.advice}"
     requests = counted(len(results.normal_run.requests), "request")
     tried = f"{results.tried} of {counted(results.point_count, 'point')} tried in {requests}"
     if results.planned_count < results.point_count:
@@ -60,7 +65,7 @@ def strict_summary(results: StrictResults) -> str:
     if results.control_failure is None:  # Otherwise timeouts are not the reason for leaving points out.
         for kind, count in results.left_out.items():
             parts.append(f"{counted(count, kind + ' fault')} left out after {results.max_hangs} timeouts")
-    return "; ".join(parts)
+    return ". ".join(["; ".join(parts), *(use.advice for use in results.outside_uses)])
 
 
 def _group_lines(

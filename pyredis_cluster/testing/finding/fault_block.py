@@ -11,7 +11,9 @@ from typing import Any
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, resolve_strict_kinds
+from pyredis_cluster.finders.guard.outside import OutsideWatch
 from pyredis_cluster.finders.inject.injector import Injector
+from pyredis_cluster.finders.options import read_outside_variable, split_outside_names
 from pyredis_cluster.finders.plan.choice import BUDGET, FaultChoice
 from pyredis_cluster.finders.points import Point, parse_point
 from pyredis_cluster.finders.record.failures import AllowedErrors, TookTooLong
@@ -101,6 +103,12 @@ def limit_run_time(injector: Injector, limit_s: float | None) -> contextlib.Abst
     return raise_after(limit_s, injector.time_out, excused_s=injector.injection_time_s)
 
 
+def watch_outside(allow_outside: str) -> contextlib.closing[OutsideWatch]:
+    """Return the watch for the argument `allow_outside`, to use in `with`. Raises ValueError."""
+    allowed = read_outside_variable() + split_outside_names(allow_outside)
+    return contextlib.closing(OutsideWatch(allowed, 'allow_outside="{}"'))
+
+
 def try_faults(
     test: Callable[[], object],
     *kinds: str,
@@ -110,12 +118,16 @@ def try_faults(
     timeout_s: float | None = None,
     outage_s: float = OUTAGE_S,
     at: str | None = None,
+    allow_outside: str = "",
 ) -> str:
     """Call `test` once normally, and then once for each of its requests and each kind of fault.
 
     `test` starts its own servers, or resets them. The other arguments are those of the marker `redis_faults`,
-    except `at`, which replays one run from a report. Returns a line that says how many points were tried.
-    If kinds beyond the default ones were asked for, lines before that one name those that could not apply.
+    except `at`, which replays one run from a report, and `allow_outside`, which names the other machines and
+    programs that runs with a fault may use, such as `"postgres:5432,curl"` or `"all"`.
+
+    Returns a line that says how many points were tried. If kinds beyond the default ones were asked for,
+    lines before that one name those that could not apply.
 
     Raises AssertionError with the report if a run fails or no fault is tried, and ValueError for a wrong
     argument. Exceptions of the normal run and of a replay are propagated.
@@ -123,19 +135,32 @@ def try_faults(
     if inspect.iscoroutinefunction(test):
         raise ValueError("the test is asynchronous: pass `lambda: asyncio.run(test())`")
     choice = FaultChoice(kinds, budget=budget, seed=seed, timeout_s=timeout_s, outage_s=outage_s)
-    if at:
-        return _replay(test, at, choice)
-    with inject_fault(None, limit_s=None, choice=choice) as normal_injector:
+    with watch_outside(allow_outside) as outside:
+        if not at:
+            return _try_each_fault(test, choice, allow_errors, outside)
+        with outside.refuse():
+            return _replay(test, at, choice)
+
+
+def _try_each_fault(
+    test: Callable[[], object], choice: FaultChoice, allow_errors: AllowedErrors, outside: OutsideWatch
+) -> str:
+    """Call the test normally, and then with each fault. Returns and raises as `try_faults` does."""
+    with outside.observe(), inject_fault(None, limit_s=None, choice=choice) as normal_injector:
         test()
-    strict_runner = StrictRunner(choice, normal_injector.record())
+    outside.note_unwatched_connections()
+    outside.note_running_programs()
+    strict_runner = StrictRunner(choice, normal_injector.record(), outside.take_obstacle())
 
     async def execute(spec: RunSpec) -> Run:
         errors = []
-        with inject_fault(spec.point, spec.limit_s, choice) as injector:
+        with outside.refuse(), inject_fault(spec.point, spec.limit_s, choice) as injector:
             try:
                 test()
             except (Exception, TookTooLong) as error:
                 errors.append(error)
+        if refusal := outside.take_obstacle():
+            return Run.refused(spec.point, refusal)
         run = injector.record()
         if errors:
             return run.with_failure(errors.pop(), allow_errors)

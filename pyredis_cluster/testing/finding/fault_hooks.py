@@ -5,7 +5,8 @@ These are the *strict* fault runs. Each has fresh fixtures, but pytest reports t
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import contextlib
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
@@ -16,9 +17,10 @@ from pyredis_cluster.diagnosis.wording import counted, did_you_mean
 from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.faults import Trait
 from pyredis_cluster.finders.from_options import build_choice, choice_overrides
+from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.options import FAULT_AT
 from pyredis_cluster.finders.plan.choice import FaultChoice
-from pyredis_cluster.finders.points import Point
+from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.record.failures import AllowedErrors
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.report.texts import (
@@ -110,19 +112,30 @@ class FaultHooks:
         if replayed_point is not None and replayed_point.fault.has(Trait.OF_CALL):
             # Only the bug search can replay this kind of fault. A marked test gets its usual runs instead.
             replayed_point = None
-        first_run = self._runner.run(item, ActiveRun(replayed_point, limit_s=None, choice=choice))
+        first_run = ActiveRun(replayed_point, limit_s=None, choice=choice, watch=self._note_unwatched)
+        self._runner.run(item, first_run)
+        outside = self._runner.outside.take_obstacle()
         has_servers = not _POOL_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
         if marker is None and not (has_servers or first_run.run.requests):
             return first_run.reports
         if first_run.point is not None:
-            vars(first_run.reports[-1])[MARKER] = _summarize_replay(first_run)._asdict()
+            vars(first_run.reports[-1])[MARKER] = _summarize_replay(first_run, outside)._asdict()
         elif first_run.error is None and first_run.was_called:
-            return self._run_with_each_fault(item, first_run, allowed, is_marked=marker is not None)
+            return self._run_with_each_fault(item, first_run, allowed, outside, is_marked=marker is not None)
         return first_run.reports
+
+    @contextlib.contextmanager
+    def _note_unwatched(self, injector: Injector, get_error: object) -> Iterator[None]:
+        """After a test's body, note the connections and programs that its repetitions could use unseen."""
+        yield
+        if injector.point is None and injector.record().requests:
+            self._runner.outside.note_unwatched_connections()
+            self._runner.outside.note_running_programs()
 
     def _run_with_wrong_marker(self, item: pytest.Item, error: ValueError) -> list[pytest.TestReport]:
         """Run a test without faults. If it passes, report the error in its marker as its failure."""
         active = self._runner.run(item, ActiveRun(point=None, limit_s=None, choice=self._default_choice))
+        self._runner.outside.take_obstacle()  # It must not count for the next test.
         if not active.was_called:
             return active.reports
         setup, call, teardown = active.reports
@@ -131,21 +144,30 @@ class FaultHooks:
         return [setup, call, teardown]
 
     def _run_with_each_fault(
-        self, item: pytest.Item, first_run: ActiveRun, allowed: AllowedErrors, *, is_marked: bool
+        self,
+        item: pytest.Item,
+        first_run: ActiveRun,
+        allowed: AllowedErrors,
+        outside: Obstacle | None,
+        *,
+        is_marked: bool,
     ) -> list[pytest.TestReport]:
         """Repeat a test once for each chosen fault.
 
         Returns the pytest reports of `first_run`, which had no fault. The call's report is changed to a
-        failure if any repetition has failed, or if a marked test got no fault at all.
+        failure if any repetition has failed, or if a marked test got no fault at all. With `outside`, the
+        test could reach another machine, and is not repeated.
         """
         setup, call, teardown = first_run.reports
         choice = first_run.choice
-        strict_runner = StrictRunner(choice, first_run.run)
+        strict_runner = StrictRunner(choice, first_run.run, outside)
         cancel_pytest_timeout(item)
 
         async def execute(spec: RunSpec) -> Run:
             active = self._runner.run(item, ActiveRun(spec.point, spec.limit_s, choice))
             call.duration += sum(report.duration for report in active.reports)
+            if refusal := self._runner.outside.take_obstacle():
+                return Run.refused(spec.point, refusal)
             if active.error is not None and not isinstance(active.error, pytest.skip.Exception):
                 return active.run.with_failure(active.error, allowed)
             return active.run
@@ -159,7 +181,7 @@ class FaultHooks:
         if strict_runner.reported_runs or lacks_faults:
 
             def replay(point: Point) -> str:
-                return replay_command(item.config, item.nodeid, str(point))
+                return replay_command(item.config, item.nodeid, str(point), first_run.run.passwords)
 
             call = _make_failed_report(item, call, strict_runner.report(replay))
         vars(teardown)[MARKER] = _summarize_fault_runs(strict_runner, choice)._asdict()
@@ -237,15 +259,17 @@ def _summarize_fault_runs(strict_runner: StrictRunner, choice: FaultChoice) -> _
     )
 
 
-def _summarize_replay(active: ActiveRun) -> _TestSummary:
+def _summarize_replay(active: ActiveRun, refusal: Obstacle | None) -> _TestSummary:
     """Return the summary of a run with `--redis-fault-at`: its fault, and whether the test passed."""
     run = active.run
     outcome = "passes" if active.error is None else "fails"
-    listeners = map(listener_text, run.injection.listeners)
+    notes = list(map(listener_text, run.injection.listeners))
+    if refusal is not None:
+        notes.append(f"{refusal.reason}, which was refused. {refusal.advice}")
     return _TestSummary(
         tried_count=0 if run.faulted_request is None else 1,
         point_count=1,
-        text="; ".join([f"{outcome} {describe_fault(run)}", *listeners]),
+        text="; ".join([f"{outcome} {describe_fault(run)}", *notes]),
         is_notable=True,
     )
 

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.diagnosis.wording import counted
+from pyredis_cluster.finders.guard.outside import OutsideWatch
 from pyredis_cluster.finders.inject.call_scheduler import CallScheduler, ScheduledRun
 from pyredis_cluster.finders.plan.interleavings import OrderGenerator
 from pyredis_cluster.finders.points import NotReachedError
@@ -15,6 +16,7 @@ from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.gates import install_gates
 from pyredis_cluster.finders.report.interleavings import format_columns, format_outcomes
 from pyredis_cluster.printable import printable
+from pyredis_cluster.testing.finding.fault_block import watch_outside
 from pyredis_cluster.testing.finding.saved_data import save_data
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
@@ -27,6 +29,7 @@ def try_interleavings(
     interruptions: int = 2,
     allow_errors: Errors = (),
     timeout_s: float = 5,
+    allow_outside: str = "",
 ) -> str:
     """Run two or more calls concurrently, once for each order of their Redis requests.
 
@@ -39,14 +42,17 @@ def try_interleavings(
     progress for `timeout_s` seconds. An exception in `allow_errors` is not a failure: it becomes that call's
     result.
 
+    The calls and `check` cannot use other machines or programs, except those in `allow_outside`, such as
+    `"postgres:5432,curl"` or `"all"`.
+
     All orders are tried in which the calls are interrupted at most `interruptions` times in total. Returns a
     line that says how many orders passed. Raises AssertionError with the shortest failing order, and
-    ValueError for a wrong argument.
+    ValueError for a wrong argument or a call that needs another machine.
     """
     __tracebackhide__ = True
-    return at_once(
-        _try_all_orders(calls, _Expectation(check, allow_errors), interruptions, timeout_s, is_async=False)
-    )
+    with watch_outside(allow_outside) as outside:
+        expectation = _Expectation(check, allow_errors, outside)
+        return at_once(_try_all_orders(calls, expectation, interruptions, timeout_s, is_async=False))
 
 
 async def async_try_interleavings(
@@ -55,12 +61,13 @@ async def async_try_interleavings(
     interruptions: int = 2,
     allow_errors: Errors = (),
     timeout_s: float = 5,
+    allow_outside: str = "",
 ) -> str:
     """Like `try_interleavings`, for functions that return awaitables. `check` may be asynchronous, too."""
     __tracebackhide__ = True
-    return await _try_all_orders(
-        calls, _Expectation(check, allow_errors), interruptions, timeout_s, is_async=True
-    )
+    with watch_outside(allow_outside) as outside:
+        expectation = _Expectation(check, allow_errors, outside)
+        return await _try_all_orders(calls, expectation, interruptions, timeout_s, is_async=True)
 
 
 class _FailingOrder(NamedTuple):
@@ -76,6 +83,12 @@ class _Expectation(NamedTuple):
 
     check: Callable[[list[Any]], object]
     allowed: Errors
+    outside: OutsideWatch
+
+    def require_no_outside_use(self) -> None:
+        """Raise NotReachedError if the calls have tried to reach another machine, or could do so unseen."""
+        if obstacle := self.outside.take_obstacle():
+            raise NotReachedError(obstacle)
 
     async def find_error(self, scheduled: ScheduledRun, *, is_async: bool) -> BaseException | None:
         """Return the error with which one order fails, or None if it passes.
@@ -83,6 +96,7 @@ class _Expectation(NamedTuple):
         Raises ValueError if the calls sent no request, or if they returned coroutines although `is_async` is
         False.
         """
+        self.require_no_outside_use()
         if scheduled.is_stuck:
             return TimeoutError(
                 "the calls hang: all of them wait without making progress, which may be a deadlock"
@@ -153,14 +167,23 @@ async def _try_all_orders(
     order_count = 0
     failures: list[_FailingOrder] = []
     scheduler = CallScheduler(calls, timeout_s, is_async=is_async)
-    with save_data() as scheduler.reset, install_gates(scheduler), EVERYWHERE.intercept_with(scheduler):
+    expectation.outside.note_unwatched_connections()
+    expectation.outside.note_running_programs()
+    with (
+        expectation.outside.refuse(),
+        save_data() as scheduler.reset,
+        install_gates(scheduler),
+        EVERYWHERE.intercept_with(scheduler),
+    ):
         try:
+            expectation.require_no_outside_use()
             for plan in orders:
                 if _has_enough_failures(failures, orders.interruptions):
                     break
                 async with scheduler.run_schedule(plan) as scheduled:
                     if error := await expectation.find_error(scheduled, is_async=is_async):
                         failures.append(_FailingOrder(orders.interruptions, scheduled, error))
+                expectation.require_no_outside_use()
                 orders.add(plan, [(turn.call_number, turn.ready) for turn in scheduled.schedule.turns])
                 order_count += 1
         except NotReachedError as refusal:

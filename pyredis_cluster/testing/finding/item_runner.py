@@ -12,6 +12,7 @@ from typing import Any, Final
 import pytest
 
 from pyredis_cluster.finders.cluster_check.checker import Checker
+from pyredis_cluster.finders.guard.outside import OutsideWatch
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.plan.choice import FaultChoice
 from pyredis_cluster.finders.points import Point
@@ -90,7 +91,8 @@ class ActiveRun:
 class ItemRunner(ChildProcessHooks):
     """The pytest plugin that runs a test with a fault and a time limit, as an `ActiveRun` specifies."""
 
-    def __init__(self) -> None:
+    def __init__(self, outside: OutsideWatch) -> None:
+        self.outside = outside
         self.current: ActiveRun | None = None
         self.hides_reports = False
         """Whether the reports of repeated runs are made without the hooks of other plugins."""
@@ -103,12 +105,16 @@ class ItemRunner(ChildProcessHooks):
     def run(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
         """Run the test with the settings in `active`, store the results there, and return `active`.
 
-        Only function-scoped fixtures are torn down.
+        Only function-scoped fixtures are torn down. The run cannot reach other machines unless it is the
+        ordinary one. Afterwards, `outside` knows whether it has tried to.
         """
         pytest_internals.forget_previous_run(item)
         with contextlib.ExitStack() as stack:
             if active.point is not None or active.is_repeated:
                 stack.enter_context(self.kill_leftover_processes(item.config, active.has_failed))
+                stack.enter_context(self.outside.refuse())
+            else:
+                stack.enter_context(self.outside.observe())
             patches = stack.enter_context(pytest.MonkeyPatch.context())
             patches.setattr(self, "current", active)
             stack.enter_context(use_tcp_if_needed(active.point))

@@ -185,12 +185,14 @@ def _get_or_register_runner(config: pytest.Config) -> ItemRunner:
     """Return the plugin that repeats tests, and register it on first use. Raises UsageError."""
     from pyredis_cluster.testing.finding.first_run_data import FirstRunData
     from pyredis_cluster.testing.finding.item_runner import ItemRunner
+    from pyredis_cluster.testing.finding.outside_hooks import SharedFixtures, build_outside_watch
 
     runner: ItemRunner | None = config.pluginmanager.get_plugin(_RUNNER_PLUGIN)
     if runner is not None:
         return runner
-    runner = ItemRunner()
+    runner = ItemRunner(build_outside_watch(config))
     config.pluginmanager.register(runner, _RUNNER_PLUGIN)
+    config.pluginmanager.register(SharedFixtures(runner))
     try:
         if keeps_data(config) or config.option.redis_replace_fakeredis:
             config.pluginmanager.register(FirstRunData(config, runner))

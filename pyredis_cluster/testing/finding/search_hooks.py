@@ -8,6 +8,7 @@ import sys
 import threading
 import warnings
 from collections.abc import Generator, Iterator
+from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
@@ -36,6 +37,7 @@ from pyredis_cluster.testing.finding.forked_tests import ForkedTests
 from pyredis_cluster.testing.finding.item_runner import ItemRunner, pause_cluster_checks
 from pyredis_cluster.testing.finding.leaked_settings import LeakedSettings
 from pyredis_cluster.testing.finding.options import NO_PAIRS, NO_SEARCH
+from pyredis_cluster.testing.finding.outside_hooks import OrdinaryRuns
 from pyredis_cluster.testing.finding.progress import Progress
 from pyredis_cluster.testing.finding.replay import replay_command
 from pyredis_cluster.testing.finding.search_runs import UNDER_GEVENT, SearchRuns, is_under_gevent
@@ -78,6 +80,8 @@ class SearchHooks:
         self._report: SearchReport | None = None
         self._rows = FlushedRows(config)
         config.pluginmanager.register(LeakedSettings())
+        self._ordinary_runs = OrdinaryRuns(runner)
+        config.pluginmanager.register(self._ordinary_runs)
         self._forked = ForkedTests(config, "Not searched for bugs, because they ran in a forked process:")
         # Some faults need real packets. Use TCP from the start, because the clients of class, module and
         # session fixtures stay connected until the search.
@@ -107,6 +111,7 @@ class SearchHooks:
         run = injector.record()
         self._overhead_s += run.overhead_s
         if run.requests:
+            self._runner.outside.note_unwatched_connections()
             allows_pairs = item.get_closest_marker(NO_PAIRS) is None
             self._items[item.nodeid] = item
             self._tests[item.nodeid] = Test(item.nodeid, run, allows_pairs)
@@ -154,6 +159,18 @@ class SearchHooks:
         limit_s = request.limit_s(default_limit_s(suite_s, self._overhead_s))
         return TimeBudget(request.choice, limit_s, is_hurried=not request.has_budget)
 
+    def _mark_tests_with_outside_use(self) -> list[Test]:
+        """Return the recorded tests, each with the reason why it could reach another machine, if any.
+
+        Any of them could use a program or an unwatched connection that the suite has left open.
+        """
+        outside = self._runner.outside
+        outside.note_unwatched_connections()
+        outside.note_running_programs()
+        for_all = outside.take_obstacle()
+        obstacles = self._ordinary_runs.obstacles
+        return [replace(test, outside=obstacles.get(name, for_all)) for name, test in self._tests.items()]
+
     def _search(self, suite_s: float) -> None:
         """Repeat the recorded tests with faults, and store the results.
 
@@ -161,7 +178,7 @@ class SearchHooks:
         """
         if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):
             terminal.write("\nSearching for bugs ...", flush=True)
-        search = Search(list(self._tests.values()), self._request, self._time_budget(suite_s))
+        search = Search(self._mark_tests_with_outside_use(), self._request, self._time_budget(suite_s))
         runs = SearchRuns(
             self._runner,
             self._items,
@@ -172,6 +189,7 @@ class SearchHooks:
         self._runner.hides_reports = True
         self._results = search.results
         with (
+            self._runner.outside.refuse(),  # Also between the runs, when their threads may still be at work.
             _suppress_warnings(),
             pause_coverage(),
             pause_cluster_checks(),
@@ -233,7 +251,11 @@ class SearchHooks:
     def _replay_command(self, matched: MatchedRun) -> str:
         """Return the shell command that reproduces a finding."""
         return replay_command(
-            self._config, matched.test, matched.point, with_search=not matched.shows_in_test
+            self._config,
+            matched.test,
+            matched.point,
+            self._results.passwords,
+            with_search=not matched.shows_in_test,
         )
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:

@@ -84,6 +84,12 @@ class SearchRuns:
 
         A failure of the test is part of the record. An internal error of the search is raised.
         """
+        run = self._execute(spec)
+        if refusal := self._runner.outside.take_obstacle():
+            return Run.refused(spec.point, refusal)
+        return run
+
+    def _execute(self, spec: RunSpec) -> Run:
         if spec.calls and (reason := describe_missing_names(Part.RACES)):
             obstacle = Obstacle(reason, "Upgrade pyredis-cluster, or use earlier versions of those packages.")
             return Run(injection=Injection(spec.point, obstacle=obstacle))
@@ -91,6 +97,7 @@ class SearchRuns:
             return Run(injection=Injection(spec.point, obstacle=UNDER_GEVENT))
         item = self._items[spec.test.name]
         self._tear_down_unshared(item)
+        self._runner.outside.take_obstacle()  # That teardown belongs to another test.
         self._previous_item = item
         if spec.calls:
             return self._pairs.run(item, spec)

@@ -52,6 +52,7 @@ def failures(program: str, package: str, *variables: str) -> int:
     with tempfile.TemporaryDirectory(prefix="known-bugs-") as directory:
         report = Path(directory, "report.json")
         words = [sys.executable, "-m", "pyredis_cluster", "run", *case.options.split(), "--find-bugs"]
+        words += ["--allow-outside=all"]  # The programs use only the nodes of `run`.
         words += ["--faults-json", report, "--", "env", *variables, *install(program, package, directory)]
         done = subprocess.run(words, cwd=Path(__file__).parent, input="", capture_output=True, text=True)
         if not (report.exists() and report.read_text()):

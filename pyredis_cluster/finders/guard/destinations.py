@@ -1,0 +1,138 @@
+"""Decides where a repeated test may connect and send: to loopback, our servers, and what the user allows."""
+
+from __future__ import annotations
+
+import _socket
+import contextlib
+import os
+from collections.abc import Collection, Iterator
+from typing import Any, Final
+from unittest.mock import patch
+from urllib.parse import urlsplit
+
+from pyredis_cluster.finders.guard.call_stack import is_called_by
+from pyredis_cluster.finders.guard.machine import (
+    EVERYTHING,
+    is_this_host,
+    list_network_addresses,
+    normalize_host,
+)
+from pyredis_cluster.finders.guard.network import get_peer_address
+from pyredis_cluster.server.net.inheritance import list_noted
+
+_GETADDRINFO: Final = _socket.getaddrinfo
+_PROXY_VARIABLES: Final = ("http_proxy", "https_proxy", "all_proxy")
+_OWN_PACKAGES: Final = ("pyredis_cluster.server", "pyredis_cluster.deployment")
+_TOOLS: Final = ("execnet", "_pydevd_bundle")
+"""xdist and the debugger of VS Code and PyCharm may be controlled from another machine."""
+
+
+class Destinations:
+    """Knows which hosts and programs a repeated test may use. `allowed` has the names that the user gave."""
+
+    def __init__(self, allowed: Collection[str]) -> None:
+        self._allowed = frozenset(name.lower() for name in allowed)
+        self._network_addresses = list_network_addresses()
+        self._proxy_ports = set(_find_local_proxy_ports())
+        self._server_ports: set[int] = set()
+        """The ports that our servers have had. A client may also connect while a server is down."""
+        self._name_of: dict[str, str] = {}
+        """For each IP address, the last host name that the tests have resolved to it."""
+        self._addresses_of: dict[str, set[str]] = {}
+
+    def allows_unwatched(self, name: str) -> bool:
+        """Return whether a program or package, whose traffic we cannot see, may be used."""
+        has_way_out = bool(self._network_addresses or self._proxy_ports)
+        return not has_way_out or self._is_allowed(name)
+
+    def name_if_forbidden(self, address: Any, own_port: int) -> str | None:
+        """Return a name such as `postgres:5432` if an address must not be used, and otherwise None.
+
+        `own_port` is the port of this end of the connection, or 0.
+        """
+        if not isinstance(address, tuple) or not isinstance(address[0], str | bytes):
+            return None  # a Unix socket, or the kernel
+        host, port = normalize_host(os.fsdecode(address[0])), address[1]
+        if is_this_host(host) and port not in self._proxy_ports:
+            return None
+        if self._is_local(host, port, own_port) or self._is_allowed_host(host, port) or is_called_by(*_TOOLS):
+            return None
+        return f"{self._name_of.get(host, host)}:{port}"
+
+    @contextlib.contextmanager
+    def watch_lookups(self) -> Iterator[None]:
+        """Remember the host names that are resolved during the block, since sockets know only addresses."""
+        getaddrinfo = _socket.getaddrinfo
+
+        def look_up(host: Any, *args: Any, **options: Any) -> Any:
+            results = getaddrinfo(host, *args, **options)
+            if host:
+                self._name_of.update(dict.fromkeys(_hosts_in(results), os.fsdecode(host)))
+            return results
+
+        with patch.object(_socket, "getaddrinfo", look_up):
+            yield
+
+    def note_server_ports(self) -> None:
+        """Remember the ports on which our servers listen now, or which are reserved for them."""
+        for owner in list_noted():
+            if isinstance(owner, _socket.socket) and get_peer_address(owner) is None:
+                self._server_ports.add(get_own_port(owner))
+        self._server_ports.discard(0)
+
+    def _is_local(self, host: str, port: int, own_port: int) -> bool:
+        """Return whether a host resolves to loopback, or this is our servers' traffic on this machine."""
+        addresses = {address for address in self._resolve(host) if not is_this_host(address)}
+        if not addresses:
+            return port not in self._proxy_ports
+        if not addresses <= self._network_addresses:
+            return False
+        ports = {port, own_port}
+        if self._server_ports.isdisjoint(ports):
+            self.note_server_ports()
+        return not self._server_ports.isdisjoint(ports) or is_called_by(*_OWN_PACKAGES)
+
+    def _is_allowed_host(self, host: str, port: int) -> bool:
+        name = self._name_of.get(host, host)
+        if any(map(self._is_allowed, (host, f"{host}:{port}", name, f"{name}:{port}"))):
+            return True
+        if name != host:  # Many sites share one address, so the name decides.
+            return False
+        # The name was resolved by compiled code, or before the tests began.
+        return any(host in self._resolve(allowed.removesuffix(f":{port}")) for allowed in self._allowed)
+
+    def _is_allowed(self, name: str) -> bool:
+        return EVERYTHING in self._allowed or name.lower() in self._allowed
+
+    def _resolve(self, host: str) -> set[str]:
+        """Return the IP addresses of a host. If it has none, return its name in their place."""
+        if host not in self._addresses_of:
+            try:
+                self._addresses_of[host] = _hosts_in(_GETADDRINFO(host, None))
+            except (OSError, UnicodeError):
+                self._addresses_of[host] = {host}
+        return self._addresses_of[host]
+
+
+def _hosts_in(results: list[Any]) -> set[str]:
+    """Return the IP addresses in a result of `getaddrinfo`."""
+    return {normalize_host(str(address[0])) for *_, address in results}
+
+
+def get_own_port(sock: _socket.socket | None) -> int:
+    """Return the port of a socket's own end, or 0 if it has none."""
+    try:
+        address = None if sock is None else sock.getsockname()
+    except OSError:  # It is closed or, on Windows, not bound yet.
+        return 0
+    return int(address[1]) if isinstance(address, tuple) else 0
+
+
+def _find_local_proxy_ports() -> Iterator[int]:
+    """Yield the ports of the environment's proxies on loopback, which pass requests on to other machines."""
+    for variable, url in os.environ.items():
+        if variable.lower() in _PROXY_VARIABLES and url:
+            with contextlib.suppress(ValueError):
+                proxy = urlsplit(url if "//" in url else f"//{url}")
+                if is_this_host(proxy.hostname or ""):
+                    yield proxy.port or 80
