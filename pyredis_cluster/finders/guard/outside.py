@@ -170,7 +170,8 @@ class OutsideWatch(TrafficWatch):
             self._report(name)
 
     def _check_connect(self, sock: _socket.socket, address: Any) -> None:
-        if sock.type != socket.SOCK_DGRAM:  # That sends nothing. Programs use it to find their own address.
+        # Connecting a UDP socket sends nothing. Programs do it to find their own address.
+        if self._is_active and sock.type != socket.SOCK_DGRAM:
             self.check_address(address, sock)
 
     def _check_import(self, module: str, extension_file: str | None, *_: object) -> None:
