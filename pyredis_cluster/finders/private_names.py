@@ -83,7 +83,8 @@ PRIVATE_NAMES: Final = (
     # finders/guard/compiled_clients.py and outside.py keep repeated runs from reaching other machines.
     PrivateName(Part.RUNS, "multiprocessing.spawn", "get_preparation_data"),
     PrivateName(Part.RUNS, "psycopg2", "_connect"),
-    PrivateName(Part.RUNS, "psycopg", "BaseConnection._connect_gen"),
+    PrivateName(Part.RUNS, "psycopg", "Connection._get_connection_params"),
+    PrivateName(Part.RUNS, "psycopg", "AsyncConnection._get_connection_params"),
     # testing/finding/backoff.py skips the pauses of a client's retries.
     PrivateName(Part.PAUSES, "redis.cluster", "NodesManager._refresh_due", since=(8, 2)),
     PrivateName(Part.PAUSES, "redis.asyncio.cluster", "NodesManager._refresh_due", since=(8, 2)),

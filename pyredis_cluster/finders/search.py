@@ -161,7 +161,7 @@ class Search(Engine[MatchedRun]):
         steps = list(list_steps(test, kinds))
         for step in steps:
             self.results.skip(step.subjects, step.point.fault.kind, obstacle)
-        self.results.possible += sorted({step.point.fault.kind for step in steps})
+        self.results.possible += sorted({step.point.fault.kind for step in steps} | self._call_kinds)
 
     @property
     def tests_to_trace_count(self) -> int:

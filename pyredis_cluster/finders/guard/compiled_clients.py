@@ -10,7 +10,7 @@ import multiprocessing
 import os
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import PurePath
 from types import BuiltinMethodType
 from typing import Any, Final
@@ -108,16 +108,22 @@ def check_psycopg2(check: _Check) -> _Patch:
     return patch.object(psycopg2, "_connect", checked)
 
 
-def check_psycopg(check: _Check) -> _Patch:
-    """Like `check_psycopg2`, for psycopg 3."""
+@contextlib.contextmanager
+def check_psycopg(check: _Check) -> Iterator[None]:
+    """Like `check_psycopg2`, for psycopg 3. Patching `connect` would miss `from psycopg import connect`."""
     psycopg = sys.modules["psycopg"]
-    connect = psycopg.BaseConnection._connect_gen.__func__
 
-    def checked(cls: Any, /, conninfo: str = "", **options: Any) -> Any:
-        _check_postgres(psycopg.conninfo.conninfo_to_dict(conninfo), check)
-        return connect(cls, conninfo, **options)
+    def add_check(connection_class: Any) -> _Patch:
+        get_parameters = connection_class._get_connection_params.__func__
 
-    return patch.object(psycopg.BaseConnection, "_connect_gen", classmethod(checked))
+        def checked(cls: Any, /, conninfo: str, **options: Any) -> Any:
+            _check_postgres(psycopg.conninfo.conninfo_to_dict(conninfo) | options, check)
+            return get_parameters(cls, conninfo, **options)
+
+        return patch.object(connection_class, "_get_connection_params", classmethod(checked))
+
+    with add_check(psycopg.Connection), add_check(psycopg.AsyncConnection):
+        yield
 
 
 def check_mysqlclient(check: _Check) -> _Patch:

@@ -36,8 +36,8 @@ class Destinations:
         self._proxy_ports = set(_find_local_proxy_ports())
         self._server_ports: set[int] = set()
         """The ports that our servers have had. A client may also connect while a server is down."""
-        self._name_of: dict[str, str] = {}
-        """For each IP address, the last host name that the tests have resolved to it."""
+        self._name_of: dict[tuple[str, int], str] = {}
+        """For each IP address and port, the last host name that the tests have resolved to it."""
         self._addresses_of: dict[str, set[str]] = {}
 
     def allows_unwatched(self, name: str) -> bool:
@@ -57,7 +57,7 @@ class Destinations:
             return None
         if self._is_local(host, port, own_port) or self._is_allowed_host(host, port) or is_called_by(*_TOOLS):
             return None
-        return f"{self._name_of.get(host, host)}:{port}"
+        return f"{self._name_of.get((host, port), host)}:{port}"
 
     @contextlib.contextmanager
     def watch_lookups(self) -> Iterator[None]:
@@ -67,7 +67,7 @@ class Destinations:
         def look_up(host: Any, *args: Any, **options: Any) -> Any:
             results = getaddrinfo(host, *args, **options)
             if host:
-                self._name_of.update(dict.fromkeys(_hosts_in(results), os.fsdecode(host)))
+                self._name_of.update(dict.fromkeys(_addresses_in(results), os.fsdecode(host)))
             return results
 
         with patch.object(_socket, "getaddrinfo", look_up):
@@ -93,7 +93,7 @@ class Destinations:
         return not self._server_ports.isdisjoint(ports) or is_called_by(*_OWN_PACKAGES)
 
     def _is_allowed_host(self, host: str, port: int) -> bool:
-        name = self._name_of.get(host, host)
+        name = self._name_of.get((host, port), host)
         if any(map(self._is_allowed, (host, f"{host}:{port}", name, f"{name}:{port}"))):
             return True
         if name != host:  # Many sites share one address, so the name decides.
@@ -108,15 +108,15 @@ class Destinations:
         """Return the IP addresses of a host. If it has none, return its name in their place."""
         if host not in self._addresses_of:
             try:
-                self._addresses_of[host] = _hosts_in(_GETADDRINFO(host, None))
+                self._addresses_of[host] = {ip for ip, _ in _addresses_in(_GETADDRINFO(host, None))}
             except (OSError, UnicodeError):
                 self._addresses_of[host] = {host}
         return self._addresses_of[host]
 
 
-def _hosts_in(results: list[Any]) -> set[str]:
-    """Return the IP addresses in a result of `getaddrinfo`."""
-    return {normalize_host(str(address[0])) for *_, address in results}
+def _addresses_in(results: list[Any]) -> set[tuple[str, int]]:
+    """Return the IP addresses and ports in a result of `getaddrinfo`."""
+    return {(normalize_host(str(address[0])), address[1]) for *_, address in results}
 
 
 def get_own_port(sock: _socket.socket | None) -> int:

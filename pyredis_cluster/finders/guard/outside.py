@@ -14,6 +14,7 @@ import _socket
 import contextlib
 import mmap
 import multiprocessing.spawn
+import os
 import socket
 import sys
 import threading
@@ -47,14 +48,18 @@ class _SharedState:
 
     def __init__(self) -> None:
         self._memory = mmap.mmap(-1, _SHARED_BYTES)
+        self._process_id = os.getpid()
+        self._own_mode = _Mode.OFF
+        """In a forked child, the mode at its birth. The child of a repeated run stays refused."""
 
     @property
     def mode(self) -> _Mode:
-        return _Mode(self._memory[0])
+        return _Mode(max(self._own_mode, self._memory[0]))
 
     @mode.setter
     def mode(self, mode: _Mode) -> None:
-        self._memory[0] = mode
+        if os.getpid() == self._process_id:  # A child may return into our code, too.
+            self._own_mode = self._memory[0] = mode
 
     @property
     def names(self) -> list[str]:
@@ -240,8 +245,11 @@ class OutsideWatch(TrafficWatch):
     def _build_obstacle(self, names: list[str]) -> Obstacle:
         """Describe the use of hosts, which have a port in their names, and of programs and packages."""
         names = sorted(names)
-        uses = [f"reaches {name}" for name in names if ":" in name]
-        uses += [f"may use {name}, whose traffic cannot be watched" for name in names if ":" not in name]
+        uses = []
+        if hosts := [name for name in names if ":" in name]:
+            uses.append(f"reaches {', '.join(hosts)}")
+        if programs := [name for name in names if ":" not in name]:
+            uses.append(f"may use {', '.join(programs)}, whose traffic cannot be watched")
         advice = f"Mock that, or pass {self._option.format(','.join(names))}."
         return Obstacle(f"the test {' and '.join(uses)}", advice, is_outside=True)
 

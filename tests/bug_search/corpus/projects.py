@@ -46,6 +46,10 @@ class Project:
             steps.append("tar xf ../*.tar.gz --strip-components=1 --no-same-owner")
         steps.append(self.setup)
         if self.pytest:
+            # With this comment, a change of our own dependencies installs the project again.
+            steps.append(
+                f"# {tomllib.loads((ROOT / 'pyproject.toml').read_text())['project']['dependencies']}"
+            )
             steps.append(f'"$UV" venv --no-project --python {self.python} ../venv')
             steps.append(f'"$UV" pip install -p ../venv -r "$ROOT/pyproject.toml" pytest {self.packages}')
         script, done, source = "\n".join(steps), self.home / "installed.sh", self.home / "source"
