@@ -21,7 +21,7 @@ from pyredis_cluster.finders.guard.network import get_peer_address
 from pyredis_cluster.server.net.inheritance import list_noted
 
 _GETADDRINFO: Final = _socket.getaddrinfo
-_PROXY_VARIABLES: Final = ("http_proxy", "https_proxy", "all_proxy")
+_PROXY_VARIABLES: Final = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY")
 _OWN_PACKAGES: Final = ("pyredis_cluster.server", "pyredis_cluster.deployment")
 _TOOLS: Final = ("execnet", "_pydevd_bundle")
 """xdist and the debugger of VS Code and PyCharm may be controlled from another machine."""
@@ -131,7 +131,7 @@ def get_own_port(sock: _socket.socket | None) -> int:
 def _find_local_proxy_ports() -> Iterator[int]:
     """Yield the ports of the environment's proxies on loopback, which pass requests on to other machines."""
     for variable, url in os.environ.items():
-        if variable.lower() in _PROXY_VARIABLES and url:
+        if variable.upper() in _PROXY_VARIABLES and url:
             with contextlib.suppress(ValueError):
                 proxy = urlsplit(url if "//" in url else f"//{url}")
                 if is_this_host(proxy.hostname or ""):
