@@ -14,6 +14,7 @@ pytestmark = pytest.mark.level(1)
         ("requirepass hunter2 # private", "requirepass ***"),
         ('requirepass "hunter2', "requirepass ***"),
         ("requirepas hunter2", "requirepas ***"),
+        ("masterauth=hunter2", "masterauth=***"),
         ("MASTERAUTH my hunter2", "MASTERAUTH ***"),
         ("tls-key-file-pass my hunter2", "tls-key-file-pass ***"),
         ("sentinel auth-pass mymaster hunter2", "sentinel auth-pass ***"),

@@ -18,7 +18,7 @@ COMMAND_LINE: Final = "the command line"
 MAPPING: Final = "a mapping of directives"
 """The sources of lines that are not in a file."""
 _SECRET: Final = re.compile(
-    rb"""( \S*(?:pass?|password|auth)\s  # requirepass, masterauth, tls-key-file-pass
+    rb"""( [^\s=]*(?:pass?|password|auth)[\s=]  # requirepass, masterauth, tls-key-file-pass
          | sentinel\s+\S+-pass\s
          | user\s.*?\s["']?[<>]  # the first rule with a password
          ).+""",

@@ -81,3 +81,9 @@ def test_a_start_that_writes_nothing_leaves_nothing(tmp_path):
     with create_directory(str(tmp_path / "empty")), create_directory(str(tmp_path / "new")):
         pass
     assert (os.listdir(tmp_path), os.listdir(tmp_path / "empty")) == (["empty"], [])
+
+
+def test_an_equals_sign_after_a_directive_does_not_show_its_value(project):
+    error = project.run("up --requirepass=hunter2", code=2).stderr
+    assert "with a space" in error
+    assert "hunter2" not in error

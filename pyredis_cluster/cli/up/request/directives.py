@@ -80,6 +80,9 @@ def _check_names(lines: bytes, option_names: Sequence[str]) -> None:
 
 
 def _unknown_name_message(name: str, option_names: Sequence[str]) -> str:
+    name, equals_sign, _ = name.partition("=")  # The value may be a password.
+    if equals_sign and find(name.encode()) is not None:
+        return f"Separate --{name} from its value with a space, as for redis-server."
     message = f"No such option or directive: --{name}."
     if name in _ADVICE:
         return f"{message} {_ADVICE[name]}"
