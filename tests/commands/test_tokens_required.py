@@ -108,7 +108,9 @@ def test_a_url_has_no_password_that_could_replace_a_token():
 
 async def test_protected_mode_still_refuses_other_hosts():
     async with Server(token_user="app") as server:
-        assert "protected mode" in str(server.server.clients.admission.refusal("192.0.2.7", is_unix=False))
+        assert "protected mode" in str(
+            server.server.clients.admission.refusal("192.0.2.7", "192.0.2.1", is_unix=False)
+        )
 
 
 async def test_a_server_replicates_another_without_a_password():

@@ -107,12 +107,13 @@ def test_a_repeated_up_gives_a_killed_primary_the_data_of_its_replica(project, s
     project.run(up)
     ask(port, "SET", "b", "old")
     ask(port, "SAVE")
-    write_to_replica(port, "new")
-    project.run(f"node kill {port}")
-    done = project.run(up)
-    assert "starts with the newer data" in done.stdout + done.stderr
-    assert "lose any writes" not in done.stdout + done.stderr
-    assert ask(port, "GET", "b") == b"new"
+    for value in (b"new", b"newer"):  # After the first round, the snapshot is of an earlier process.
+        write_to_replica(port, value)
+        project.run(f"node kill {port}")
+        done = project.run(up)
+        assert "starts with the newer data" in done.stdout + done.stderr
+        assert "lose any writes" not in done.stdout + done.stderr
+        assert ask(port, "GET", "b") == value
 
 
 @pytest.mark.parametrize("option", ["--config", "--include"])

@@ -114,8 +114,8 @@ class UpNode(LocalNode):
         self._record_history()
 
     def _record_history(self) -> None:
-        """With --dir, begin the record that tells the next start which server has the newest data."""
-        if self._options.directory is None or self._plan.is_sentinel or len(self._options.shape.ports) == 1:
+        """Begin the record that tells the next start which server has the newest data."""
+        if self._plan.is_sentinel or len(self._options.shape.ports) == 1:
             return
         if self.is_up and self.server.has_loaded and not self._is_starting:
             HistoryRecorder(self.server).begin()
@@ -299,8 +299,8 @@ def start_failure_message(host: str, port: int, warnings: list[str], version_opt
         lines.append(advise_version(version_option))
     elif any("Can't handle RDB format version" in warning for warning in warnings):
         lines.append(
-            "The data was saved in a format that this version cannot read. Use the --redis-version or"
-            " --valkey-version that saved it, or another --dir."
+            "The data was saved in a format that this version cannot read. Start it with the"
+            " --redis-version or --valkey-version that saved it."
         )
     return "\n  ".join(lines)
 
