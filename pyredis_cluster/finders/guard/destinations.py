@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterator
 from typing import Any, Final
 from unittest.mock import patch
 from urllib.parse import urlsplit
+from urllib.request import getproxies_environment
 
 from pyredis_cluster.finders.guard.call_stack import is_called_by
 from pyredis_cluster.finders.guard.machine import (
@@ -21,7 +22,8 @@ from pyredis_cluster.finders.guard.network import get_peer_address
 from pyredis_cluster.server.net.inheritance import list_noted
 
 _GETADDRINFO: Final = _socket.getaddrinfo
-_PROXY_VARIABLES: Final = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY")
+_PROXY_SCHEMES: Final = ("http", "https", "all")
+"""They stand for the variables HTTP_PROXY, HTTPS_PROXY and ALL_PROXY."""
 _OWN_PACKAGES: Final = ("pyredis_cluster.server", "pyredis_cluster.deployment")
 _TOOLS: Final = ("execnet", "_pydevd_bundle")
 """xdist and the debugger of VS Code and PyCharm may be controlled from another machine."""
@@ -130,8 +132,8 @@ def get_own_port(sock: _socket.socket | None) -> int:
 
 def _find_local_proxy_ports() -> Iterator[int]:
     """Yield the ports of the environment's proxies on loopback, which pass requests on to other machines."""
-    for variable, url in os.environ.items():
-        if variable.upper() in _PROXY_VARIABLES and url:
+    for scheme, url in getproxies_environment().items():
+        if scheme in _PROXY_SCHEMES:
             with contextlib.suppress(ValueError):
                 proxy = urlsplit(url if "//" in url else f"//{url}")
                 if is_this_host(proxy.hostname or ""):

@@ -58,7 +58,7 @@ class Provider:
 def provider(monkeypatch):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         provider = Provider(listener)
-        monkeypatch.setenv("ALL_PROXY", provider.name)
+        monkeypatch.setenv("all_proxy", provider.name)
         monkeypatch.delenv(OUTSIDE_VARIABLE)
         yield provider
 
@@ -282,7 +282,7 @@ APP = """
 import os, socket
 
 def call():
-    socket.create_connection(os.environ["ALL_PROXY"].split(":")).close()
+    socket.create_connection(os.environ["all_proxy"].split(":")).close()
 
 def pay(client):
     client.set("order", "new")
