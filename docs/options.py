@@ -24,6 +24,10 @@ VARIABLES = {
         "`pyredis-cli`",
         "The file of the history; `~/.pyredis_cli_history` by default.",
     ),
+    **dict.fromkeys(
+        ("PGHOST", "PGHOSTADDR", "PGPORT", "PGSERVICE"),
+        ("the bug search and fault runs", "Tells whether psycopg connects to another machine."),
+    ),
     "PYREDIS_CLUSTER_ALLOW_OUTSIDE": (
         "the bug search and fault runs",
         "The [other machines](bug-search.md#other-machines) that repeated tests may reach, or `all`.",

@@ -141,12 +141,15 @@ def check_mysqlclient(check: _Check) -> _Patch:
 
 def _check_postgres(settings: dict[str, Any], check: _Check) -> None:
     """Call `check` for each host in the settings of a connection of libpq."""
-
-    def read(name: str) -> str:
-        return str(settings.get(name) or os.environ.get(f"PG{name.upper()}", ""))
-
-    hosts = (read("host") or read("hostaddr") or read("service")).split(",")
-    ports = read("port").split(",")
+    hosts = (
+        settings.get("host")
+        or settings.get("hostaddr")
+        or settings.get("service")
+        or os.environ.get("PGHOST")
+        or os.environ.get("PGHOSTADDR")
+        or os.environ.get("PGSERVICE", "")
+    ).split(",")
+    ports = str(settings.get("port") or os.environ.get("PGPORT", "")).split(",")
     for host, port in zip(hosts, ports * len(hosts), strict=False):
         if not host.startswith(("/", "@")):  # Otherwise it is a Unix socket.
             check((host, int(port) if port.isdigit() else 5432))
