@@ -17,6 +17,7 @@ from pyredis_cluster.cli.garbage_collection import CAN_FREEZE, ShortCollections
 from pyredis_cluster.cli.preload import preload_soon
 from pyredis_cluster.cli.texts import HELP, NO_MEMORY_TEST, SYSTEM_IS_FINE, version_line
 from pyredis_cluster.cli.version_variable import VersionVariableError, defaults_from_environment
+from pyredis_cluster.cli.windows_console import handle_closed_console
 from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.errors import UnusedSettingsError
@@ -346,8 +347,6 @@ def handle_signals(
     for signal_number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(signal_number, on_signal)
     if sys.platform == "win32":  # No program can send SIGTERM there.
-        from pyredis_cluster.cli.windows_console import handle_closed_console
-
         signal.signal(signal.SIGBREAK, on_signal)
         handle_closed_console(lambda: on_signal(signal.SIGBREAK, None))
     if hasattr(signal, "SIGHUP"):

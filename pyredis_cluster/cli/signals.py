@@ -9,8 +9,7 @@ import sys
 import time
 from collections.abc import Callable, Collection
 
-if sys.platform == "win32":
-    from pyredis_cluster.cli.windows_console import handle_closed_console
+from pyredis_cluster.cli.windows_console import handle_closed_console
 
 ENDING = ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")
 """The signals that ask a program to stop: Ctrl-C, `kill`, a closed terminal, and Ctrl-Break on Windows.

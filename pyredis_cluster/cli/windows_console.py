@@ -7,13 +7,10 @@ handlers have returned, which is before Python runs a signal handler.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import sys
 import threading
 from collections.abc import Callable
 from typing import Final
-
-assert sys.platform == "win32"
 
 _CTRL_CLOSE_EVENT: Final = 2
 _HANDLERS: Final[list[object]] = []
@@ -23,10 +20,10 @@ _HANDLERS: Final[list[object]] = []
 def handle_closed_console(begin_shutdown: Callable[[], object]) -> None:
     """Call `begin_shutdown` in another thread when the console is closed, and wait for the exit.
 
-    Windows allows five seconds for that. Call this after the handler of SIGBREAK is installed.
+    Windows allows five seconds for that. Call this after the handler of SIGBREAK is installed. On other
+    systems, this does nothing.
     """
 
-    @ctypes.WINFUNCTYPE(ctypes.c_int, ctypes.c_uint)  # type: ignore[untyped-decorator]
     def handle(event: int) -> bool:
         if event == _CTRL_CLOSE_EVENT:
             with contextlib.suppress(RuntimeError):  # The event loop is closed, so the program is exiting.
@@ -34,5 +31,9 @@ def handle_closed_console(begin_shutdown: Callable[[], object]) -> None:
             threading.Event().wait()
         return False
 
-    _HANDLERS.append(handle)
-    ctypes.windll.kernel32.SetConsoleCtrlHandler(handle, True)
+    if sys.platform == "win32":
+        import ctypes
+
+        callback = ctypes.WINFUNCTYPE(ctypes.c_int, ctypes.c_uint)(handle)
+        _HANDLERS.append(callback)
+        ctypes.windll.kernel32.SetConsoleCtrlHandler(callback, True)

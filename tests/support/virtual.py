@@ -219,7 +219,8 @@ def run(scenario: Callable[[World], Coroutine[Any, Any, None]], seed: int = 1) -
             world.run(scenario(world))
         finally:
             for host in world.hosts:
-                host.stop()
+                if host.is_up:
+                    host.server.shutdown(save=False, now=True, force=True)  # A test may have made saves slow.
         for host in world.hosts:
             log = b"".join(host.log_lines).decode("utf-8", "replace")
             assert "Traceback" not in log, log

@@ -54,7 +54,7 @@ def write_and_reset(pool, cluster, clearers):
     for node in cluster.nodes:
         state = node.server.state
         assert pool.thread.call(state.keyspace.key_count) == 0
-        assert state.table.named(b"set").calls == state.table.named(b"flushall").calls == 0
+        assert state.table.named(b"set").calls == state.table.named(b"flushdb").calls == 0
     return clearers
 
 
