@@ -5,9 +5,12 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cluster import bitmap, wire
+
+if TYPE_CHECKING:
+    from pyredis_cluster.cluster.messages import Header
 
 _NODE_ID: Final = re.compile(r"[a-z0-9]{40}\Z")
 
@@ -44,6 +47,8 @@ class Link:
     connected: bool = False
     peer_ip: str = ""
     local_ip: str = ""
+    last_gossip: Header | None = None
+    """The header of the latest PING, PONG or MEET that has arrived on this link."""
 
 
 @dataclass(slots=True, eq=False)

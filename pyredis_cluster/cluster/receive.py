@@ -46,6 +46,7 @@ def receive(state: ClusterState, link: Link, message: Message, size: int = 0) ->
             sender.repl_offset = header.offset
             note_standstill(state, sender, header)
     if isinstance(body, Gossip):
+        link.last_gossip = header
         handle_gossip(state, link, sender, header, body)
     elif isinstance(body, Failing):
         handle_fail(state, sender, header.sender, body.node_id)

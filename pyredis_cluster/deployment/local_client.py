@@ -33,7 +33,7 @@ class LocalClient(NoConnection):
         server.state.users.update(session)
 
     def ignore_stall(self) -> None:
-        """Run commands even while `Server.stall` keeps all other clients waiting."""
+        """Run commands even while a step of an operation keeps all other clients waiting."""
         self._session.set_gate(GATE_FROZEN, self._server.freezer.is_paused)
 
     def run(self, *words: str | bytes | int) -> Any:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -18,12 +17,14 @@ from pyredis_cluster.deployment.saved_data.copy_folder import finish_copy, unfin
 from pyredis_cluster.deployment.saved_data.copy_record import CopyRecord
 from pyredis_cluster.deployment.saved_data.files import get_file_names
 from pyredis_cluster.deployment.saved_data.node_copy import Digests, NodeFolder, copy_node, copy_records
+from pyredis_cluster.deployment.steps import holding, release
 from pyredis_cluster.server.errors import StateError
 from pyredis_cluster.server.storage.restore_guard import COPIES_FOLDER, format_restore_command
 from pyredis_cluster.version import title_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Timeline
+    from pyredis_cluster.deployment.operation_queue import OperationQueue
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,11 +47,13 @@ class UserFolder:
 class SafetyCopy:
     """The copy of one deployment. `find_folder` returns None if the nodes' files are temporary."""
 
-    def __init__(self, find_folder: Callable[[], UserFolder | None], timeline: Timeline) -> None:
+    def __init__(
+        self, find_folder: Callable[[], UserFolder | None], timeline: Timeline, operations: OperationQueue
+    ) -> None:
+        self._operations = operations
         self._find_folder = find_folder
         self._timeline = timeline
         self._name = ""
-        self._lock = asyncio.Lock()
 
     def describe(self) -> str:
         """Return a sentence about the copy and how to go back to it, or an empty string if there is none."""
@@ -70,7 +73,9 @@ class SafetyCopy:
     async def keep_before(self, node: Member, changes: NodeChanges) -> None:
         """Make the copy before a start with `changes`, unless it exists. Raises StateError if that fails."""
         try:
-            async with self._lock:
+            if self._find_folder() is None:  # The start need not wait for a turn.
+                return
+            async with self._operations.take_turn():
                 await self._keep(node, changes)
         except OSError as error:
             cause = describe_os_error(error)
@@ -117,7 +122,7 @@ async def _copy_folder(folder: UserFolder) -> str:
     versions = []
     with unfinished_copy(folder.path) as target:
         digests = copy_records(folder.path, folder.records, target)
-        async with _stalling(list(folder.nodes)):
+        async with _holding_all(list(folder.nodes)):
             for node, node_folder in [*folder.nodes.items(), *[(None, each) for each in folder.other_nodes]]:
                 place = node_folder.path.relative_to(folder.path)
                 if node is not None and node.is_up:
@@ -165,22 +170,16 @@ def _copy_running_node(node: LocalNode, folder: NodeFolder, target: Path) -> _Co
 
 
 @contextlib.asynccontextmanager
-async def _stalling(nodes: Sequence[Member]) -> AsyncIterator[None]:
-    """Keep nodes in other processes from working, so that no key can move to one that was copied already.
-
-    Nodes in this process do nothing between two of our calls anyway.
-    """
-    remote_nodes = [node for node in nodes if node.is_up and not isinstance(node, LocalNode)]
-    try:
-        for node in remote_nodes:
-            await node.call(_stall, True)
+async def _holding_all(nodes: Sequence[Member]) -> AsyncIterator[None]:
+    """Hold the running nodes, so that no key can move to one that was copied already."""
+    async with contextlib.AsyncExitStack() as stack:
+        for node in nodes:
+            if node.is_up:
+                await stack.enter_async_context(holding(node))
+                stack.push_async_callback(node.query, _resume)
         yield
-    finally:
-        for node in remote_nodes:
-            with contextlib.suppress(StateError):  # Its process has ended.
-                await node.call(_stall, False)
 
 
-def _stall(node: LocalNode, on: bool) -> None:
-    node.server.freezer.stall(on, "safety copy")
-    node.server.clock_moved()  # The other nodes were stalled, too, so their silence is no failure.
+def _resume(node: LocalNode) -> None:
+    release(node)
+    node.server.clock_moved()  # The other nodes were held, too, so their silence is no failure.

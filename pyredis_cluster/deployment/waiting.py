@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Final, TypeVar
 
 from pyredis_cluster.interpreter import real_time
+from pyredis_cluster.server.errors import StateError
 
 _T = TypeVar("_T")
 
@@ -109,7 +110,7 @@ class Backoff:
 def at_once(work: Coroutine[Any, Any, _T]) -> _T:
     """Run a coroutine that never suspends, without an event loop, and return its result.
 
-    Use it for coroutines that only call nodes in this process. Raises AssertionError if it does suspend.
+    Use it for coroutines that only call nodes in this process. Raises RuntimeError if it does suspend.
     """
     try:
         work.send(None)
@@ -117,4 +118,4 @@ def at_once(work: Coroutine[Any, Any, _T]) -> _T:
         result: _T = end.value
         return result
     work.close()
-    raise AssertionError(f"{work} has to wait")
+    raise StateError("this call cannot wait for the running operation or script: await that first")

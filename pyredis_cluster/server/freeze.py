@@ -20,9 +20,11 @@ class Freezer:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._handle: asyncio.Handle | None = None
-        self._until_s = 0.0
+        self.paused_until_s = 0.0
+        """The loop's time at which the latest `freeze` ends."""
         self._postponed: list[Callable[[], None]] = []
-        self._stalls: set[str] = set()
+        self.stalls: set[str] = set()
+        """The kinds of work for which `stall` is in effect."""
         self.turns = Turns(loop)
         """The input that waits. After a freeze, it is handled after the postponed callbacks."""
         self.is_paused = False
@@ -41,10 +43,10 @@ class Freezer:
     def freeze(self, duration_ms: float = math.inf) -> None:
         """Freeze for a time, or until `thaw`. This can extend a freeze, but not shorten it."""
         until_s = self._loop.time() + duration_ms / 1000
-        if self.is_paused and until_s <= self._until_s:
+        if self.is_paused and until_s <= self.paused_until_s:
             return
         self._stop_timer()
-        self._until_s = until_s
+        self.paused_until_s = until_s
         if until_s < math.inf:
             # uvloop's clock has whole milliseconds, so its timers can be that much early.
             margin_s = 0.001 if duration_ms and type(self._loop).__module__.startswith("uvloop") else 0
@@ -60,7 +62,7 @@ class Freezer:
 
     def stall(self, on: bool, work: str = "script") -> None:
         """Freeze while some `work` runs, or end that. This, other work and `freeze` do not end each other."""
-        self._stalls = self._stalls | {work} if on else self._stalls - {work}
+        self.stalls = self.stalls | {work} if on else self.stalls - {work}
         self._update()
 
     def _update(self) -> None:
@@ -68,7 +70,7 @@ class Freezer:
 
         If a callback in `on_thaw` freezes the server again, the others wait for the end of that freeze.
         """
-        if self.is_frozen == (self.is_paused or bool(self._stalls)):
+        if self.is_frozen == (self.is_paused or bool(self.stalls)):
             return
         self.is_frozen = is_freezing = not self.is_frozen
         if is_freezing:

@@ -57,7 +57,7 @@ FORWARDINGS = {
     "RemoteCluster": Forwarding(
         Cluster,
         "_group",
-        "primaries replicas node_for replicas_for snapshot partition",
+        "primaries replicas node_for replicas_for partition",
         thread_safe="addresses url",
         node_handle="_ClusterNodeT",
     ),

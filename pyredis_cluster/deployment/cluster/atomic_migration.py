@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cluster.migration.job import Outcome, Phase
-from pyredis_cluster.deployment.cluster.key_transfer import stall_clients
 from pyredis_cluster.deployment.cluster.membership import get_node_id
-from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
+from pyredis_cluster.deployment.cluster.move_steps import require_idle_primary
 from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver
-from pyredis_cluster.deployment.waiting import at_once, until
+from pyredis_cluster.deployment.steps import holding, run_step
+from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.slot_ranges import range_words, ranges_of
 from pyredis_cluster.server.errors import UnsupportedError
@@ -19,8 +19,6 @@ from pyredis_cluster.version import is_valkey
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.cluster.migration.driver import MigrationDriver
-
-_MemberT = TypeVar("_MemberT", bound=Member)
 
 _PHASE_LIMIT_S: Final = 600.0
 _PROPAGATION_LIMIT_S: Final = 2.0
@@ -39,11 +37,6 @@ async def agree_on_secret(nodes: Iterable[Member]) -> None:
         await node.call(_set_secret, lowest)
 
 
-def share_secret(nodes: Iterable[LocalNode]) -> None:
-    """Run `agree_on_secret` synchronously, for nodes in this process."""
-    at_once(agree_on_secret(nodes))
-
-
 def _get_secret(node: LocalNode) -> bytes:
     return get_cluster_driver(node).core.state.secret
 
@@ -52,18 +45,23 @@ def _set_secret(node: LocalNode, secret: bytes) -> None:
     get_cluster_driver(node).core.state.secret = secret
 
 
-class AtomicMigration(MigrationSteps[_MemberT]):
+class AtomicMigration:
     """An atomic migration of `slots`, which a test can stop halfway.
 
     After `begin`, the keys are copied, but the target becomes the owner (the handover) only at `finish`.
     """
 
     _name: str
-    _initiator: _MemberT
+    _initiator: Member
     """The node that runs the migration: the target in Redis, the source in Valkey."""
 
-    def __init__(self, slots: Sequence[int], source: _MemberT, target: _MemberT) -> None:
-        super().__init__(slots[0], source, target)
+    def __init__(
+        self, slots: Sequence[int], source: Member, target: Member, primaries: Sequence[Member]
+    ) -> None:
+        self.slot = slots[0]
+        self.source = source
+        self.target = target
+        self._primaries = primaries
         self.pending_slots = self._slots = slots
         """The slots that wait for the handover; empty after `finish`."""
 
@@ -77,8 +75,9 @@ class AtomicMigration(MigrationSteps[_MemberT]):
         if await self.source.call(_is_valkey):
             words = [b"SLOTSRANGE", *words, b"NODE", (await self.target.call(get_node_id)).encode()]
             self._initiator = self.source
-        async with stall_clients(self.source):
-            self._name = await self._initiator.call(_start_migration, words)
+        await run_step(self.target, require_idle_primary)
+        async with holding(self.source, require_idle_primary):
+            self._name = await run_step(self._initiator, _start_migration, words)
             await self.source.call(_pause_before_handover, self._name, True)
 
     async def move_keys(self, part: float = 1.0) -> list[bytes]:
@@ -90,21 +89,24 @@ class AtomicMigration(MigrationSteps[_MemberT]):
         await self._wait_for_phase(_PHASES_AFTER_COPYING, "the keys are copied")
         return []
 
-    async def finish(self, primaries: Iterable[_MemberT] = ()) -> None:
-        """Hand the slots over, and wait until the source and `primaries` know the new owner.
+    async def finish(self) -> None:
+        """Hand the slots over, and wait until the primaries know the new owner.
 
         Raises CommandError if the migration fails.
         """
         self.pending_slots = ()
         if self.source.is_up:
-            await self.source.call(_pause_before_handover, self._name, False)
+            await run_step(self.source, _pause_before_handover, self._name, False)
         await self._wait_for_phase([Phase.ENDED], "the slots have moved")
-        nodes = (self.source, *primaries)
         target_id = await self.target.call(get_node_id)
 
         async def all_know_new_owner() -> bool:
             return all(
-                [await node.call(_get_owner_id, self.slot) == target_id for node in nodes if node.is_up]
+                [
+                    await node.call(_get_owner_id, self.slot) == target_id
+                    for node in self._primaries
+                    if node.is_up
+                ]
             )
 
         with suppress(TimeoutError):
@@ -123,19 +125,14 @@ class AtomicMigration(MigrationSteps[_MemberT]):
 
 
 async def move_atomically(
-    owners: Mapping[int, _MemberT], target: _MemberT, primaries: Sequence[_MemberT]
+    slots_by_owner: Mapping[Member, Sequence[int]], target: Member, primaries: Sequence[Member]
 ) -> None:
-    """Move slots to `target` atomically, with one migration for each current owner.
-
-    `owners` maps each slot to its current owner. Waits briefly until `primaries` know the new owner. Raises
-    CommandError if a migration is refused or fails.
-    """
-    for source in dict.fromkeys(owners.values()):
+    """Move slots to `target` with one migration for each owner. Raises CommandError if one fails."""
+    for source, slots in slots_by_owner.items():
         if source is not target:
-            slots = [slot for slot, owner in owners.items() if owner is source]
-            migration = AtomicMigration(slots, source, target)
+            migration = AtomicMigration(slots, source, target, primaries)
             await migration.begin()
-            await migration.finish(primaries)
+            await migration.finish()
 
 
 def _get_migration_driver(node: LocalNode) -> MigrationDriver:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -71,7 +72,7 @@ class FaultOperations:
         """Like `perform`, but raises the original exceptions, which `failures_as_replies` lists."""
         work = getattr(self, f"_{operation}")(*arguments)
         if operation in _CANCELLED_BY_RESET:
-            return await self._deployment.run_unless_reset(work)
+            return await self._deployment.operations.run_unless_reset(work)
         return await work
 
     def _find_node(self, port: int, *, is_up: bool | None = True) -> Member:
@@ -220,27 +221,29 @@ class FaultOperations:
 
         If `port` is 0, the target is chosen by `ClusterDeployment.next_owner`.
         """
-        from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owners
+        from pyredis_cluster.deployment.cluster.slot_owners import group_by_owner
         from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
 
         cluster = self._deployment
         if not isinstance(cluster, ClusterDeployment):
             raise MissingError("slots can only be moved in a cluster")
-        primaries = await cluster.primaries()
-        # Check all slots before any of them moves.
-        owners = await find_slot_owners(slots, primaries)
-        target: Member | None = next((node for node in primaries if node.port == port), None)
-        if port and target is None:
-            raise MissingError(f"no primary is running on port {port}")
-        target = target or await cluster.next_owner(slots[0])
-        if part is None:
-            await cluster.move_slots(slots, target, atomic=atomic)
-            return target.port
-        for slot, owner in owners.items():
-            if owner is not target:
+        async with cluster.operations.take_turn():
+            primaries = await cluster.primaries()
+            slots_by_owner = await group_by_owner(
+                slots, primaries
+            )  # Check all slots before any of them moves.
+            target: Member | None = next((node for node in primaries if node.port == port), None)
+            if port and target is None:
+                raise MissingError(f"no primary is running on port {port}")
+            target = target or await cluster.next_owner(slots[0])
+            if part is None:
+                await cluster.move_slots(slots, target, atomic=atomic)
+                return target.port
+            slots_by_owner.pop(target, None)
+            for slot in itertools.chain(*slots_by_owner.values()):
                 await cluster.half_migrate(slot, target, part, atomic=atomic)
-            await asyncio.sleep(0)  # Serve clients, and let the nodes hear each other.
-        return target.port
+                await asyncio.sleep(0)  # Serve clients, and let the nodes hear each other.
+            return target.port
 
     async def _events(self, has_fields: bool) -> list[object]:
         """Return the events of all nodes: as maps if `has_fields` is true, or else as lines of text."""

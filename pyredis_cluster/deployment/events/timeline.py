@@ -182,8 +182,8 @@ class NodeObserver:
         self._core = core
         self._watch: ClusterWatch | None = None
         self._cross_slot_fields: Fields = {}
-        self.slot_moves = 0
-        """The number of moves of many slots that are under way. The events of slots wait for their end."""
+        self.is_moving_slots = False
+        """Whether a move of many slots is under way. The events of slots wait for its end."""
 
     def error_replied(self, entry: Entry | None, error: CommandError) -> None:
         """Record an error reply to a client as an event.
@@ -252,7 +252,7 @@ class NodeObserver:
 
             self._watch = ClusterWatch(core.state)
             return
-        for kind, fields in self._watch.detect_changes(with_slots=not self.slot_moves):
+        for kind, fields in self._watch.detect_changes(with_slots=not self.is_moving_slots):
             self.happened(kind, **fields)
 
 

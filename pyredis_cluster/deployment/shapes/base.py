@@ -37,6 +37,7 @@ from pyredis_cluster.deployment.node_state import (
     read_replication_progress,
     read_state,
 )
+from pyredis_cluster.deployment.operation_queue import OperationQueue
 from pyredis_cluster.deployment.partitions import cut, forget_cuts, join_side
 from pyredis_cluster.deployment.readiness import (
     Obstacle,
@@ -49,6 +50,7 @@ from pyredis_cluster.deployment.readiness import (
 from pyredis_cluster.deployment.settling.conditions import EarlierWrites
 from pyredis_cluster.deployment.settling.settler import Settler
 from pyredis_cluster.deployment.shapes.node_changer import NodeChanger
+from pyredis_cluster.deployment.steps import run_step
 from pyredis_cluster.deployment.waiting import Deadline, WaitTimeoutError, describe_timeout, now_s, until
 from pyredis_cluster.server.errors import StartError, StateError, UnsupportedError
 
@@ -86,8 +88,7 @@ class Deployment(ABC, Generic[MemberT]):
         self._initial_fingerprints: list[Fingerprint | None] = []
         self._settler = Settler(lambda: self.nodes)
         self._changer = NodeChanger(node_host, lambda: self.nodes)
-        self._operations: dict[asyncio.Task[Any], bool] = {}
-        """Maps each task that is in `run_unless_reset` to whether a reset has cancelled it."""
+        self.operations = OperationQueue()
 
     def end(self) -> None:
         """Mark the deployment as ended, and run the `on_end` callbacks.
@@ -105,7 +106,9 @@ class Deployment(ABC, Generic[MemberT]):
         """The copy of the data in a user's folder from before the first changed start."""
         from pyredis_cluster.deployment.safety_copy import SafetyCopy
 
-        return SafetyCopy(lambda: self.node_host.describe_user_folder(self.nodes), self.node_host.timeline)
+        return SafetyCopy(
+            lambda: self.node_host.describe_user_folder(self.nodes), self.node_host.timeline, self.operations
+        )
 
     @property
     def running(self) -> list[MemberT]:
@@ -260,7 +263,7 @@ class Deployment(ABC, Generic[MemberT]):
 
     async def is_at_rest(self) -> bool:
         """Return whether all nodes are up, ready and among themselves, and no other task is changing them."""
-        if len(self.running) < len(self.nodes) or self._operations.keys() - {asyncio.current_task()}:
+        if len(self.running) < len(self.nodes) or self.operations.tasks - {asyncio.current_task()}:
             return False
         states = await collect_states(self.nodes)
         is_ready = not any(self._find_obstacles(states)) and are_replicas_listed(states)
@@ -320,31 +323,6 @@ class Deployment(ABC, Generic[MemberT]):
         """
         await cut(some, others, one_way=one_way)
 
-    async def run_unless_reset(self, operation: Awaitable[object]) -> object:
-        """Await an operation on the nodes. If a reset happens first, cancel it and raise RuntimeError."""
-        if (task := asyncio.current_task()) is None:
-            return await operation
-        self._operations[task] = False
-        try:
-            return await operation
-        except asyncio.CancelledError:
-            was_cancelled_by_reset = self._operations[task]
-            # If another cancellation is pending besides that of the reset, pass it on.
-            if was_cancelled_by_reset and not task.uncancel():
-                raise StateError("the nodes were reset before the operation had finished") from None
-            raise
-        finally:
-            del self._operations[task]
-
-    async def _cancel_operations(self) -> None:
-        """Cancel the operations in `run_unless_reset`, and wait until they have ended."""
-        self._operations |= {task: task.cancel() for task in self._operations}
-        await until(
-            lambda: not any(self._operations.values()),
-            STEP_LIMIT_S,
-            "the running FAULT commands are cancelled",
-        )
-
     async def reset(self) -> None:
         """Return all nodes to the state that they had just after the start. Raises StartError.
 
@@ -352,13 +330,14 @@ class Deployment(ABC, Generic[MemberT]):
         their files are deleted, and they are started again.
         """
         self._require_temporary_nodes("are not reset, because that would delete the data in the directory")
-        await self._undo_changes_keeping_files()
-        if not await self.clear():
-            await self._cancel_operations()
-            await self._restart_from_scratch()
-            await self._load_initial_data()
-            await self._remember_initial_state()
-            self.node_host.begin_again(self.nodes)
+        has_cancelled = await self.operations.cancel_for_reset()
+        async with self.operations.take_turn():
+            await self._undo_changes_keeping_files()
+            if has_cancelled or not await self._clear():
+                await self._restart_from_scratch()
+                await self._load_initial_data()
+                await self._remember_initial_state()
+                self.node_host.begin_again(self.nodes)
 
     async def _restart_from_scratch(self) -> None:
         """Kill all nodes, and start the initial ones with their initial settings and without files."""
@@ -385,10 +364,13 @@ class Deployment(ABC, Generic[MemberT]):
     async def clear(self) -> bool:
         """Try to reset the nodes without restarting them, and return whether that was possible.
 
-        All faults end in either case. For a single server in this process, the coroutine does not suspend
+        For a single server in this process, the coroutine does not suspend
         unless the server is paused, has faults, or has unprocessed input.
         """
-        if self._operations or not all(await self._call_each(self.running, prepare_clearing)):
+        return not self.operations.tasks and await self._clear()
+
+    async def _clear(self) -> bool:
+        if not all(await self._call_each(self.running, prepare_clearing)):
             return False
         if self._changer.has_changes:
             return False
@@ -447,11 +429,13 @@ class Deployment(ABC, Generic[MemberT]):
 
     async def snapshot(self) -> Data | ClusterSnapshot:
         """Copy all keys with their remaining TTL. O(data)."""
-        return await (await self.primary()).call(LocalNode.snapshot)
+        async with self.operations.take_turn():
+            return await run_step(await self.primary(), LocalNode.snapshot)
 
     async def restore(self, snapshot: Any) -> None:
         """Restore the data of a snapshot, and wait until the reachable replicas have it. O(data)."""
-        await (await self.primary()).call(LocalNode.restore, snapshot)
+        async with self.operations.take_turn():
+            await run_step(await self.primary(), LocalNode.restore, snapshot)
         writes = EarlierWrites(is_clock_frozen=self._is_clock_frozen)
         async with self._explaining_timeouts():
             await self._settler.wait_for(

@@ -5,30 +5,28 @@ from __future__ import annotations
 import contextlib
 from collections.abc import AsyncIterator, Iterable, Sequence
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyredis_cluster.cluster.initial_config import initial_nodes_confs
 from pyredis_cluster.deployment.cluster import founding, membership, promotion
-from pyredis_cluster.deployment.cluster.slot_groups import move_in_groups, summing_up_slot_events
-from pyredis_cluster.deployment.cluster.slot_migration import (
-    MigrationSteps,
-    drain_bus,
-    find_migration_target,
-    find_slot_owner,
-    find_slot_owners,
-    prepare_migration_source,
-)
+from pyredis_cluster.deployment.cluster.move_steps import NodePausedError, require_idle_primary
+from pyredis_cluster.deployment.cluster.mover import Mover, OpenSlot, find_incoming, summing_up_slot_events
+from pyredis_cluster.deployment.cluster.slot_owners import find_slot_owner, group_by_owner
 from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data, has_same_owners
-from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver, is_replica
+from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver, is_replica
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.node_state import NodeState, Shard, collect_states, read_state
 from pyredis_cluster.deployment.readiness import are_replicas_listed, are_serving, is_ready
 from pyredis_cluster.deployment.shapes.base import Deployment
+from pyredis_cluster.deployment.steps import run_step
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.errors import MissingError, StateError, UnsupportedError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.cluster.atomic_migration import AtomicMigration
 
 _ANNOUNCE_INTERVAL_S: Final = 1.0
 """How long the start waits before nodes announce their replication offsets again.
@@ -51,7 +49,8 @@ class ClusterDeployment(Deployment[MemberT]):
         self._initial_nodes_conf: Sequence[str] = ()
         self._nodes_by_port = {node.port: node for node in nodes}
         """All nodes that the cluster has ever had, because a snapshot may bring a removed one back."""
-        self._unfinished_migrations: list[Any] = []
+        self.mover = Mover(lambda: self.nodes)
+        self._unfinished_migrations: list[AtomicMigration] = []
         """The atomic migrations that `half_migrate` has begun. Finished ones have no `pending_slots`."""
         self.is_partly_created = False
         """Whether new nodes.conf files were written, but not all nodes have started with them."""
@@ -62,6 +61,7 @@ class ClusterDeployment(Deployment[MemberT]):
         If no node has a nodes.conf yet, first write the texts in `nodes_conf`, or by default those of a new
         cluster.
         """
+        self.mover = Mover(lambda: self.nodes)
         self._unfinished_migrations.clear()
         await self._call_each(self.nodes, _prepare)
         is_new = self.is_partly_created = all(await self._call_each(self.nodes, founding.is_new))
@@ -104,17 +104,18 @@ class ClusterDeployment(Deployment[MemberT]):
 
         Raises RuntimeError if a node is down or the cluster is not ready.
         """
-        if not await self._is_up_and_ready():
-            raise StateError(
-                "cannot take a snapshot until the whole cluster is ready: start any stopped"
-                " nodes, and wait for the cluster to recover"
-            )
-        ports = tuple(node.port for node in self.nodes)
-        self._nodes_by_port.update(zip(ports, self.nodes, strict=True))  # Nodes may have moved.
-        nodes_conf = tuple(await self._call_each(self.nodes, _render_nodes_conf))
-        data: list[Data | None] = []
-        for node in self.nodes:
-            data.append(None if await node.call(is_replica) else await node.call(LocalNode.snapshot))
+        async with self.operations.take_turn():
+            if not await self._is_up_and_ready():
+                raise StateError(
+                    "cannot take a snapshot until the whole cluster is ready: start any stopped"
+                    " nodes, and wait for the cluster to recover"
+                )
+            ports = tuple(node.port for node in self.nodes)
+            self._nodes_by_port.update(zip(ports, self.nodes, strict=True))  # Nodes may have moved.
+            nodes_conf = tuple(await self._call_each(self.nodes, _render_nodes_conf))
+            data: list[Data | None] = []
+            for node in self.nodes:
+                data.append(None if await node.call(is_replica) else await run_step(node, LocalNode.snapshot))
         return ClusterSnapshot(ports, nodes_conf, tuple(data))
 
     async def _is_up_and_ready(self) -> bool:
@@ -122,6 +123,10 @@ class ClusterDeployment(Deployment[MemberT]):
 
     async def restore(self, snapshot: ClusterSnapshot) -> None:
         """Restore the data, roles and slots of a snapshot. If roles or slots differ, restart all nodes."""
+        async with self.operations.take_turn():
+            await self._restore(snapshot)
+
+    async def _restore(self, snapshot: ClusterSnapshot) -> None:
         await self.heal()
         if not await self._has_topology_of(snapshot):
             self._require_temporary_nodes(
@@ -140,7 +145,7 @@ class ClusterDeployment(Deployment[MemberT]):
         await promotion.allow_elections(self.nodes)
         for node, data in zip(self.nodes, snapshot.data, strict=True):
             if data is not None:
-                await node.call(LocalNode.restore, data)
+                await run_step(node, LocalNode.restore, data)
         await self._wait_for_replicas()
 
     async def _has_topology_of(self, snapshot: ClusterSnapshot) -> bool:
@@ -158,8 +163,8 @@ class ClusterDeployment(Deployment[MemberT]):
 
     @contextlib.asynccontextmanager
     async def _changing_cluster(self) -> AsyncIterator[None]:
-        """Let the reachable nodes agree on their roles and slots, both before and after the block."""
-        async with self._explaining_timeouts():
+        """Take a turn. Before and after the block, let the reachable nodes agree on roles and slots."""
+        async with self.operations.take_turn(), self._explaining_timeouts():
             await self._settler.wait_for_agreement()
             yield
             await self._settler.wait_for_agreement()
@@ -241,7 +246,7 @@ class ClusterDeployment(Deployment[MemberT]):
         async with self._explaining_timeouts():
             await promotion.promote(replica, force=force, limit_s=limit_s, nodes=self.nodes)
 
-    async def next_owner(self, slot: int) -> MemberT:
+    async def next_owner(self, slot: int) -> Member:
         """Return the primary to which a slot should move if the user names no target.
 
         If the slot is already migrating, that is the target of this migration. Otherwise it is the primary
@@ -254,80 +259,74 @@ class ClusterDeployment(Deployment[MemberT]):
             raise MissingError("there is no other primary that could take over the slot")
         for migration in self._unfinished_migrations:
             if slot in migration.pending_slots:
-                atomic_target: MemberT = migration.target
-                return atomic_target
+                return migration.target
         next_primary = primaries[(primaries.index(owner) + 1) % len(primaries)]
-        return await find_migration_target(slot, owner, primaries) or next_primary
+        return next(iter(await find_incoming([slot], primaries)), next_primary)
 
-    async def move_slots(self, slots: Iterable[int], to: MemberT, *, atomic: bool) -> None:
+    async def move_slots(self, slots: Iterable[int], to: Member, *, atomic: bool) -> None:
         """Move slots with all their keys to the primary `to`, and wait until the reachable nodes know that.
 
-        With `atomic`, use atomic slot migration. An atomic migration of these slots that `half_migrate` has
-        left open is finished first. Raises MissingError if a slot has no running owner, RuntimeError if a
-        needed node is down or paused, and `hiredis.ReplyError` if one refuses the keys.
+        With `atomic`, use atomic slot migration. Raises MissingError if a slot has no running owner,
+        RuntimeError if a node is down or stays paused, and `hiredis.ReplyError` if one refuses the keys.
         """
         slots = list(dict.fromkeys(slots))
-        async with summing_up_slot_events(self.nodes if len(slots) > 1 else ()), self._changing_cluster():
-            primaries = await self._check_migration(slots, to)
-            await self._move_slots(slots, to, primaries, atomic=atomic)
+        summed_up = self.nodes if len(slots) > 1 else ()
+        async with self.operations.take_turn(), summing_up_slot_events(summed_up), self._changing_cluster():
+            primaries = await self._check_move(slots, to)
+            await self._finish_atomic_migrations(slots, primaries)
+            if atomic:
+                from pyredis_cluster.deployment.cluster.atomic_migration import (
+                    agree_on_secret,
+                    move_atomically,
+                )
 
-    async def _check_migration(self, slots: Sequence[int], to: MemberT) -> list[MemberT]:
-        """Raise the errors of `move_slots` before any slot has moved. Return the primaries to notify."""
-        primaries = await self.primaries()
-        owners = await find_slot_owners(slots, primaries)
-        involved = {to, *owners.values()}
-        for node in involved:
-            await node.call(_require_responsive)
-        if to not in primaries:
-            raise CommandError("ERR Target node is not a master")
-        reachable = await self._settler.find_reachable()
-        return [node for node in primaries if node in involved or node in reachable]
-
-    async def _move_slots(
-        self, slots: list[int], to: MemberT, primaries: list[MemberT], *, atomic: bool
-    ) -> None:
-        overlapping = [
-            unfinished
-            for unfinished in self._unfinished_migrations
-            if set(slots).intersection(unfinished.pending_slots)
-        ]
-        for unfinished in overlapping:
-            try:
-                await unfinished.finish(primaries)
-            except CommandError:
-                # If a failover has broken the migration, the slots are moved anew below.
-                if unfinished.source in primaries and unfinished.target in primaries:
-                    raise
-        if atomic:
-            from pyredis_cluster.deployment.cluster.atomic_migration import agree_on_secret, move_atomically
-
-            await agree_on_secret(self.nodes)
-            owners = await find_slot_owners(slots, primaries)
-            await move_atomically(owners, to, primaries)
-        else:
-            await move_in_groups(slots, to, primaries)
+                await agree_on_secret(self.nodes)
+                await move_atomically(await group_by_owner(slots, primaries), to, primaries)
+            else:
+                await self.mover.move(slots, to, primaries)
 
     async def half_migrate(
-        self, slot: int, to: MemberT, part: float, *, atomic: bool, steps: type[Any] = MigrationSteps
-    ) -> Any:
-        """Start migrating a slot to the primary `to`, and leave the migration unfinished.
-
-        `part` is the fraction of the keys to move, from 0 to 1. Returns the `MigrationSteps` object that can
-        finish it.
-        """
-        source = await prepare_migration_source(slot, to, await self._check_migration([slot], to), steps)
-        await drain_bus()
-        migration = steps(slot, source, to)
-        if atomic:
+        self, slot: int, to: Member, part: float, *, atomic: bool
+    ) -> OpenSlot | AtomicMigration:
+        """Move the share `part` of a slot's keys to the primary `to`, and return the unfinished migration."""
+        async with self.operations.take_turn():
+            primaries = await self._check_move([slot], to)
+            await self.mover.finish_other_moves([slot], to, primaries)
+            source = await find_slot_owner(slot, primaries)
+            if not atomic:
+                open_slot = OpenSlot(self.mover, slot, source, to)
+                await open_slot.move_keys(part)
+                return open_slot
             from pyredis_cluster.deployment.cluster.atomic_migration import AtomicMigration, agree_on_secret
 
             await agree_on_secret(self.nodes)
-            migration = AtomicMigration([slot], source, to)
-        await migration.begin()
-        await migration.move_keys(part)
-        if atomic:
+            migration = AtomicMigration([slot], source, to, primaries)
+            await migration.begin()
+            await migration.move_keys(part)
             self._unfinished_migrations.append(migration)
-        return migration
+            return migration
+
+    async def _check_move(self, slots: Sequence[int], to: Member) -> list[Member]:
+        """Raise the errors of `move_slots` before any slot has moved. Return the primaries to notify."""
+        primaries: list[Member] = list(await self.primaries())
+        involved = [to, *await group_by_owner(slots, primaries)]
+        if await to.call(is_replica):
+            raise CommandError("ERR Target node is not a master")
+        for node in involved:
+            await run_step(node, _require_responsive)
+        reachable = await self._settler.find_reachable()
+        return [node for node in primaries if node in involved or node in reachable]
+
+    async def _finish_atomic_migrations(self, slots: Sequence[int], primaries: Sequence[Member]) -> None:
+        """Finish the atomic migrations of these slots that `half_migrate` has left open."""
+        for unfinished in self._unfinished_migrations:
+            if not set(slots).isdisjoint(unfinished.pending_slots):
+                try:
+                    await unfinished.finish()
+                except CommandError:
+                    # If a failover has broken the migration, the slots are moved anew.
+                    if unfinished.source in primaries and unfinished.target in primaries:
+                        raise
 
 
 def _prepare(node: LocalNode) -> None:
@@ -335,8 +334,9 @@ def _prepare(node: LocalNode) -> None:
 
 
 def _require_responsive(node: LocalNode) -> None:
-    if read_state(node).is_paused:
-        raise StateError(f"the server on {node.address} is paused")
+    require_idle_primary(node)
+    if read_state(node).is_paused:  # A fault drops all its packets.
+        raise NodePausedError(f"the server on {node.address} is paused")
 
 
 def _render_nodes_conf(node: LocalNode) -> str:

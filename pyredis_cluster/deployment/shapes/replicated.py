@@ -140,36 +140,38 @@ class ReplicatedDeployment(Deployment[MemberT]):
 
     async def add_node(self, primary: MemberT | None = None, changes: NodeChanges = NO_CHANGES) -> MemberT:
         """Start another replica, and return it when the sentinels know it. It may still be syncing."""
-        current_primary = await self.primary()
-        if primary not in (None, current_primary):
-            raise UnsupportedError(
-                f"a new server can only follow the primary, which is on port {current_primary.port}"
-            )
-        node = await self._start_new_node(current_primary, changes)
-        host = current_primary.host
-        if self.sentinels and self.node_host.open_socket is not None:
-            host = await current_primary.call(_choose_watched_address)
-        await node.call(set_replicaof, host, current_primary.port)
-        if current_primary in await self._settler.find_reachable():
-            await self._settler.wait_for_agreement()
+        async with self.operations.take_turn():
+            current_primary = await self.primary()
+            if primary not in (None, current_primary):
+                raise UnsupportedError(
+                    f"a new server can only follow the primary, which is on port {current_primary.port}"
+                )
+            node = await self._start_new_node(current_primary, changes)
+            host = current_primary.host
+            if self.sentinels and self.node_host.open_socket is not None:
+                host = await current_primary.call(_choose_watched_address)
+            await node.call(set_replicaof, host, current_primary.port)
+            if current_primary in await self._settler.find_reachable():
+                await self._settler.wait_for_agreement()
         return node
 
     async def remove_node(self, node: MemberT) -> None:
         """Kill a replica or a sentinel, and make the sentinels forget it. The primary cannot be removed."""
-        primary = await self.primary()
-        if node is primary:
-            raise UnsupportedError("the primary cannot be removed: fail over first")
-        await self._kill_and_remove(node)
+        async with self.operations.take_turn():
+            primary = await self.primary()
+            if node is primary:
+                raise UnsupportedError("the primary cannot be removed: fail over first")
+            await self._kill_and_remove(node)
 
-        def find_listing(states: Sequence[NodeState]) -> Iterator[Obstacle]:
-            # Sentinels would learn of the replica again from a primary that still lists it.
-            for state in states:
-                if node.port in state.replica_ports:
-                    yield Obstacle(state, "still lists the removed node")
+            def find_listing(states: Sequence[NodeState]) -> Iterator[Obstacle]:
+                # Sentinels would learn of the replica again from a primary that still lists it.
+                for state in states:
+                    if node.port in state.replica_ports:
+                        yield Obstacle(state, "still lists the removed node")
 
-        await self._settler.wait_briefly(find_listing)
-        self._settler.removed.add(node.port)
-        await self._settler.wait_for_agreement()
+            await self._settler.wait_briefly(find_listing)
+            self._settler.removed.add(node.port)
+            await self._settler.wait_for_agreement()
 
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:
         """Promote a reachable replica, and wait until the reachable nodes follow the new primary.

@@ -271,6 +271,13 @@ class AppendOnlyFile(AppendOnly):
         self._writer.flush(force=True)
         return self._writer.write_error
 
+    def commit(self) -> OSError | None:
+        """Like `write_buffered`, but with `appendfsync always` also wait for the disk, as a reply would."""
+        error = self.write_buffered()
+        if error is None and self._config.text("appendfsync") == ALWAYS and self._may_sync():
+            return self._writer.sync()
+        return error
+
     def _finish(self, force: bool) -> bool:
         """Stop a running rewrite and sync the AOF before a shutdown.
 

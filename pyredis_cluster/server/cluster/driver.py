@@ -425,11 +425,14 @@ class ClusterDriver(Cluster):
         self.flush(updates_health=False)
 
     def set_slots(self, slots: Sequence[int], action: str, node_id: str) -> None:
-        """Apply CLUSTER SETSLOT with IMPORTING, MIGRATING or NODE to many slots at the cost of about one."""
+        """Apply CLUSTER SETSLOT to many slots at the cost of about one. STABLE ignores `node_id`."""
         marks = {"IMPORTING": slot_migration.mark_importing, "MIGRATING": slot_migration.mark_migrating}
         try:
             if action == "NODE":
                 slot_migration.assign_all(self._cluster, slots, node_id)
+            elif action == "STABLE":
+                for slot in slots:
+                    slot_migration.mark_stable(self._cluster, slot)
             else:
                 for slot in slots:
                     marks[action](self._cluster, slot, node_id)

@@ -187,7 +187,8 @@ class BlockingSlotMigration(RemoteSlotMigration[BlockingClusterNode]):
         """Move keys of the slot from the source to the target, in the order of their names.
 
         `part` is the share of the source's remaining keys to move in each database, from 0 to 1. Returns
-        the moved keys. Raises `redis.ResponseError` and `redis.ConnectionError`.
+        the moved keys. Raises `redis.ResponseError` if a node refuses them, and RuntimeError if it is down or
+        has failed over. `move_slots` then finishes the work.
         """
         return self._thread.run(self._migration.move_keys(part))
 
@@ -300,8 +301,8 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         migration is finished. As in Redis, a primary that gives away its last slot becomes a replica of `to`.
 
         Raises LookupError for a slot that no running node owns, ValueError for a number that is not a slot,
-        CommandError if `to` is not a primary, RuntimeError if `to` or an owner is down or paused, and
-        `redis.ResponseError` if a node refuses the keys. If a move fails halfway, repeat it.
+        CommandError if `to` is not a primary, RuntimeError if `to` or an owner is down, stays paused or
+        fails over, and `redis.ResponseError` if a node refuses the keys. If a move stops halfway, repeat it.
 
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
@@ -329,8 +330,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         the source serves the slot as usual until `finish`.
 
         Raises LookupError if no running node owns the slot, ValueError for a number that is not a slot,
-        CommandError if `to` is not another primary, and `redis.ResponseError` or `redis.ConnectionError` if
-        keys cannot be moved.
+        CommandError if `to` is not another primary, and the errors of `move_slots` if keys cannot be moved.
         """
         self._note_use("half_migrate")
         unwrapped_to = None if to is None else self._unwrap(to)

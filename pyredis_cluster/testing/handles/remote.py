@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from pyredis_cluster.deployment.faults import NodeFaults
 
@@ -303,6 +303,15 @@ class RemoteCluster(RemoteServerGroup[_ClusterNodeT]):
     def __init__(self, cluster: Cluster, thread: LoopThread, node_type: type[_ClusterNodeT]) -> None:
         super().__init__(cluster, thread, node_type)
 
+    def snapshot(self) -> ClusterSnapshot:
+        """Copy all keys with their remaining TTL, and the roles and slots of the nodes. O(data).
+
+        Pass the result to `restore`. Raises RuntimeError unless all nodes run and agree (see `wait_ready`).
+        """
+        self._note_use("snapshot")
+        # Unlike the cluster's own method, this one can wait for another operation or a script.
+        return cast("ClusterSnapshot", self._thread.run(self._group.deployment.snapshot()))
+
     # `python -m tests.support.handles` generates the rest of this class.
 
     @property
@@ -342,14 +351,6 @@ class RemoteCluster(RemoteServerGroup[_ClusterNodeT]):
         ValueError for a number that is not a slot.
         """
         return [self._wrap(node) for node in self._thread.call(self._group.replicas_for, key)]
-
-    def snapshot(self) -> ClusterSnapshot:
-        """Copy all keys with their remaining TTL, and the roles and slots of the nodes. O(data).
-
-        Pass the result to `restore`. Raises RuntimeError unless all nodes run and agree (see `wait_ready`).
-        """
-        self._note_use("snapshot")
-        return self._thread.call(self._group.snapshot)
 
     def partition(
         self, some: Iterable[_ClusterNodeT], others: Iterable[_ClusterNodeT], *, one_way: bool = False

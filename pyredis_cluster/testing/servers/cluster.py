@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import inspect
 import os
 from collections.abc import Hashable, Iterable, Mapping, Sequence
@@ -11,7 +10,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, SupportsIndex, cast
 
 from pyredis_cluster.config.bind import client_host, is_loopback_alias
-from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owner
+from pyredis_cluster.deployment.cluster.slot_owners import find_slot_owner
 from pyredis_cluster.deployment.configuration.directives import (
     DirectiveValue,
     directive_text,
@@ -357,13 +356,13 @@ class Cluster(ServerGroup[ClusterNode]):
         migration is finished. As in Redis, a primary that gives away its last slot becomes a replica of `to`.
 
         Raises LookupError for a slot that no running node owns, ValueError for a number that is not a slot,
-        CommandError if `to` is not a primary, RuntimeError if `to` or an owner is down or paused, and
-        `redis.ResponseError` if a node refuses the keys. If a move fails halfway, repeat it.
+        CommandError if `to` is not a primary, RuntimeError if `to` or an owner is down, stays paused or
+        fails over, and `redis.ResponseError` if a node refuses the keys. If a move stops halfway, repeat it.
 
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
         """
-        with contextlib.nullcontext() if atomic else raising_response_errors():
+        with raising_response_errors():
             await self._cluster.move_slots(expand_slots(slots), to, atomic=atomic)
 
     async def half_migrate(
@@ -385,17 +384,18 @@ class Cluster(ServerGroup[ClusterNode]):
         the source serves the slot as usual until `finish`.
 
         Raises LookupError if no running node owns the slot, ValueError for a number that is not a slot,
-        CommandError if `to` is not another primary, and `redis.ResponseError` or `redis.ConnectionError` if
-        keys cannot be moved.
+        CommandError if `to` is not another primary, and the errors of `move_slots` if keys cannot be moved.
         """
         number = slot_of(slot)
-        if to is None:
-            primaries = self.primaries
-            to = primaries[(primaries.index(self.node_for(number)) + 1) % len(primaries)]
-        migration: SlotMigration = await self._cluster.half_migrate(
-            number, to, moved, atomic=atomic, steps=SlotMigration
-        )
-        return migration
+        operations = self._cluster.operations
+        async with operations.take_turn():
+            if to is None:
+                primaries = self.primaries
+                to = primaries[(primaries.index(self.node_for(number)) + 1) % len(primaries)]
+            with raising_response_errors():
+                return SlotMigration(
+                    await self._cluster.half_migrate(number, to, moved, atomic=atomic), operations
+                )
 
     def partition(
         self, some: Iterable[ClusterNode], others: Iterable[ClusterNode], *, one_way: bool = False

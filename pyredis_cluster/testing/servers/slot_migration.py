@@ -1,49 +1,53 @@
-"""Slot migration for the Python API, which sends MIGRATE through redis-py and raises its errors."""
+"""Slot migration for the Python API, which raises the errors of redis-py."""
 
 from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
+from typing import TYPE_CHECKING, cast
 
-from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
 from pyredis_cluster.protocol.request import hiredis
-from pyredis_cluster.testing.servers.cluster_node import ClusterNode
-from pyredis_cluster.version import TOOL_NAME
 
-_KEYS_PER_MIGRATE = 100
-_TIMEOUT_MS = 10_000
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.cluster.atomic_migration import AtomicMigration
+    from pyredis_cluster.deployment.cluster.mover import OpenSlot
+    from pyredis_cluster.deployment.operation_queue import OperationQueue
+    from pyredis_cluster.testing.servers.cluster_node import ClusterNode
 
 
-class SlotMigration(MigrationSteps[ClusterNode]):
+class SlotMigration:
     """The migration of one slot from the node `source` to the node `target`.
 
-    The steps are those of `redis-cli --cluster reshard`, with the same commands. A test may stop after any of
-    them. If keys cannot be moved, `redis.ResponseError` or `redis.ConnectionError` is raised.
-
-    If `rename-command` or ACL rules could refuse MIGRATE, the keys move without a connection instead.
+    The steps are those of `redis-cli --cluster reshard`. A test may stop after any of them.
     """
 
-    async def _transfer(self, keys: list[bytes], index: int) -> None:
-        """Move `keys` of database `index` from the source to the target, with MIGRATE in batches."""
-        from redis import ResponseError
+    def __init__(self, steps: OpenSlot | AtomicMigration, operations: OperationQueue) -> None:
+        self._steps = steps
+        self._operations = operations
+        self.slot = steps.slot
+        self.source = cast("ClusterNode", steps.source)
+        self.target = cast("ClusterNode", steps.target)
 
-        if _restricts_clients(self.source) or _restricts_clients(self.target):
+    async def move_keys(self, part: float = 1.0) -> list[bytes]:
+        """Move keys of the slot from the source to the target, in the order of their names.
+
+        `part` is the share of the source's remaining keys to move in each database, from 0 to 1. Returns
+        the moved keys. Raises `redis.ResponseError` if a node refuses them, and RuntimeError if it is down or
+        has failed over. `move_slots` then finishes the work.
+        """
+        async with self._operations.take_turn():
             with raising_response_errors():
-                await super()._transfer(keys, index)
-            return
-        async with self.source.client(db=index) as client:
-            with contextlib.suppress(ResponseError):
-                # When a hosted service is emulated, only clients with this name may send MIGRATE.
-                await client.client_setname(TOOL_NAME.decode())
-            for start in range(0, len(keys), _KEYS_PER_MIGRATE):
-                await client.migrate(
-                    self.target.host,
-                    self.target.port,
-                    keys[start : start + _KEYS_PER_MIGRATE],
-                    destination_db=index,
-                    timeout=_TIMEOUT_MS,
-                    auth=self.target.password,
-                )
+                return await self._steps.move_keys(part)
+
+    async def finish(self) -> None:
+        """Move the remaining keys, and make the target the owner of the slot.
+
+        Source and target know the new owner at once; the other nodes learn it from the cluster bus. Raises
+        the errors of `move_keys`.
+        """
+        async with self._operations.take_turn():
+            with raising_response_errors():
+                await self._steps.finish()
 
 
 @contextlib.contextmanager
@@ -55,14 +59,3 @@ def raising_response_errors() -> Iterator[None]:
         from redis import ResponseError
 
         raise ResponseError(str(error).removeprefix("ERR ")) from None
-
-
-def _restricts_clients(node: ClusterNode) -> bool:
-    """Return whether a running node has renamed commands, or limits its default user."""
-    if not node.is_up:
-        return False
-    state = node.server.state
-    user = state.users.default
-    password = (node.password or "").encode()
-    can_log_in = user.has_own_password or user.accepts(password)
-    return state.table.has_renamed or not (user.allows_everything and can_log_in)

@@ -1,0 +1,204 @@
+"""The steps of a move of slots, each on one node. `route.py` has the rules, and calls them in order.
+
+Keys move as with MIGRATE, but without a connection, and so without a login.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Container, Sequence
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.cluster import bitmap
+from pyredis_cluster.commands.keys.migrate import build_restores, delete_moved, log_departures
+from pyredis_cluster.deployment.local_client import InternalClient
+from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver
+from pyredis_cluster.deployment.steps import HOLD, WAITING_STEP, NodeBusyError
+from pyredis_cluster.protocol.request import Request, hiredis
+from pyredis_cluster.protocol.slots import key_slot
+from pyredis_cluster.server.errors import StateError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.keyspace.database import Database
+
+ChooseKeys = Callable[["Database", int], list[bytes]]
+"""Returns the keys of a slot that should move. Those that do not exist are skipped."""
+Location = tuple[int, bytes]
+"""The number of a database, and a key in it."""
+
+
+class NodePausedError(NodeBusyError):
+    """A node is paused until the user resumes it, which may never happen."""
+
+    limit_s = 3.0
+
+
+def require_idle_primary(node: LocalNode) -> None:
+    """Raise NodeBusyError if a node would not run MIGRATE now, and StateError if it is no primary."""
+    server, freezer = node.server, node.server.freezer
+    if freezer.is_paused:
+        error = NodePausedError if math.isinf(freezer.paused_until_s) else NodeBusyError
+        raise error(f"the server on {node.address} is paused")
+    if server.loading.is_active or server.state.pauses.is_active or freezer.stalls - {HOLD, WAITING_STEP}:
+        raise NodeBusyError(f"the server on {node.address} is loading, busy, or has paused its clients")
+    if node.is_replica:
+        raise StateError(f"the server on {node.address} has become a replica")
+
+
+def has_heard_claims(node: LocalNode, slots: Sequence[int], source_id: str, source_epoch: int) -> bool:
+    """Whether the target can begin to import, because no message from before the source's claim is left.
+
+    Valkey takes a slot that it imports as soon as a message of the source does not claim it.
+    """
+    state = get_cluster_driver(node).core.state
+    source = state.lookup(source_id)
+    if not state.settings.is_valkey or source is None:
+        return True
+    wanted = bitmap.to_int(bitmap.from_slots(slots))
+    headers = [link.last_gossip for link in (source.link, source.inbound_link) if link is not None]
+    return all(
+        header and header.config_epoch >= source_epoch and bitmap.to_int(header.slots) & wanted == wanted
+        for header in headers
+    )
+
+
+def export_keys(node: LocalNode, slots: Sequence[int], choose: ChooseKeys) -> dict[Location, Request]:
+    """On the source, return a RESTORE request for each chosen key."""
+    _require_held_owner(node, slots)
+    state = node.server.state
+    if refusal := state.write_stops.refusal(is_write=True, is_ping=False):
+        raise hiredis.ReplyError(str(refusal))
+    exported: dict[Location, Request] = {}
+    for db in state.keyspace.databases:
+        restores = build_restores(state, db, [key for slot in slots for key in choose(db, slot)])
+        log_departures(state, db, restores)
+        exported |= {(db.index, request[1]): request for request in restores}
+    node.server.work(state.settle_alone)  # Some keys may have expired.
+    return exported
+
+
+def import_keys(
+    node: LocalNode,
+    slots: Sequence[int],
+    source_id: str,
+    keys: dict[Location, Request],
+    stale: Container[Location],
+) -> None:
+    """On the target, open the slots, and store all keys durably, or none. Raises `hiredis.ReplyError`.
+
+    A key that the target already has is replaced only if its value is the same, or if it is in `stale`.
+    """
+    require_idle_primary(node)
+    _set_slots(node, slots, "IMPORTING", source_id)
+    restored = []
+    try:
+        with InternalClient(node.server) as client:
+            client.ignore_stall()
+            selected = 0
+            for location, request in keys.items():
+                if location[0] != selected:
+                    client.run("SELECT", selected := location[0])
+                may_replace = location in stale or _has_same_value(node, location, request)
+                client.run(*request, *(["REPLACE"] if may_replace else []))
+                restored.append(location)
+        if failure := _commit(node):
+            raise StateError(f"the server on {node.address} cannot write its AOF: {failure.strerror}")
+    except Exception:
+        if node.is_up:
+            _delete(node, restored)
+        raise
+
+
+def _has_same_value(node: LocalNode, location: Location, restore: Request) -> bool:
+    state = node.server.state
+    db, key = state.keyspace.databases[location[0]], location[1]
+    return key in db.values and any(own[3] == restore[3] for own in build_restores(state, db, [key]))
+
+
+def drop_keys(node: LocalNode, slots: Sequence[int], target_id: str, keys: Sequence[Location]) -> None:
+    """On the source, open the slots, and delete the keys that the target has stored."""
+    _require_held_owner(node, slots)
+    _set_slots(node, slots, "MIGRATING", target_id)
+    _delete(node, keys)
+
+
+def take_slots(node: LocalNode, slots: Sequence[int], epoch: int) -> None:
+    """Make the target the owner, with a config epoch above `epoch`, even if it has not yet heard of that."""
+    require_idle_primary(node)
+    state = get_cluster_driver(node).core.state
+    state.current_epoch = max(state.current_epoch, epoch)
+    _set_slots(node, slots, "NODE", state.myself.node_id)
+
+
+def learn_owner(node: LocalNode, slots: Sequence[int], owner_id: str) -> None:
+    """Tell a primary who owns the slots."""
+    if not node.is_replica:
+        _set_slots(node, slots, "NODE", owner_id)
+
+
+def end_empty_imports(node: LocalNode, slots: Sequence[int]) -> list[int]:
+    """On the target, close the slots of which it has no key, and return them."""
+    require_idle_primary(node)
+    state = get_cluster_driver(node).core.state
+    empty = [slot for slot in slots if not state.keys_in_slot(slot)]
+    _set_slots(node, [slot for slot in empty if slot in state.importing_from], "STABLE")
+    return empty
+
+
+def end_migrations(node: LocalNode, slots: Sequence[int], target_id: str) -> None:
+    """Close those of the slots that a primary is migrating to `target_id`."""
+    marks = get_cluster_driver(node).core.state.migrating_to
+    if not node.is_replica:
+        _set_slots(
+            node, [slot for slot in slots if slot in marks and marks[slot].node_id == target_id], "STABLE"
+        )
+
+
+def _require_held_owner(node: LocalNode, slots: Sequence[int]) -> None:
+    state = get_cluster_driver(node).core.state
+    if HOLD not in node.server.freezer.stalls:
+        raise StateError(f"the server on {node.address} has restarted")
+    for slot in slots:
+        if state.slots[slot] is not state.myself:
+            raise StateError(f"the server on {node.address} no longer owns slot {slot}")
+
+
+def _set_slots(node: LocalNode, slots: Sequence[int], action: str, node_id: str = "") -> None:
+    """Apply CLUSTER SETSLOT where it changes anything. A Valkey primary also sends it to its replicas."""
+    driver = get_cluster_driver(node)
+    state, replicas = driver.core.state, node.server.state.replicas
+    other = state.lookup(node_id)
+    if other is not None and action == "NODE":
+        open_slots = state.migrating_to.keys() | state.importing_from.keys()
+        slots = [slot for slot in slots if state.slots[slot] is not other or slot in open_slots]
+    elif other is not None:
+        marks = state.importing_from if action == "IMPORTING" else state.migrating_to
+        slots = [slot for slot in slots if marks.get(slot) is not other]
+    if not slots:
+        return
+    driver.set_slots(slots, action, node_id)
+    if driver.settings.is_valkey and replicas and not driver.is_replica:
+        for slot in slots:
+            replicas.replicate(f"CLUSTER SETSLOT {slot} {action} {node_id}".encode().split())
+    node.server.deliver_effects()  # This saves nodes.conf.
+
+
+def _delete(node: LocalNode, keys: Sequence[Location]) -> None:
+    """Delete keys durably. Each slot gets its own DEL, because replicas refuse a mix."""
+    state = node.server.state
+    groups: dict[tuple[int, int], list[bytes]] = {}
+    for db_index, key in keys:
+        groups.setdefault((db_index, key_slot(key)), []).append(key)
+    for (db_index, _), names in groups.items():
+        delete_moved(state, state.keyspace.databases[db_index], names)
+        state.settle(db_index, [b"DEL", *names])
+    _commit(node)
+    state.flush_outboxes()
+
+
+def _commit(node: LocalNode) -> OSError | None:
+    """Pass the changes to the AOF and the replicas, as Redis does before it replies. Return any error."""
+    server = node.server
+    error = server.append_only.commit()
+    server.replicas.stream.send_now()
+    return error
