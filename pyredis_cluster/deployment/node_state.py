@@ -123,6 +123,16 @@ class NodeState:
         return self.node_id or self.port
 
     @property
+    def primary_id(self) -> str:
+        """The id of a cluster node's primary, or "" if it is no replica."""
+        return self.view[self.node_id][0]
+
+    @property
+    def own_slots(self) -> int:
+        """The slots that a cluster node claims, as bits."""
+        return self.view[self.node_id][1]
+
+    @property
     def is_sentinel(self) -> bool:
         """Whether the node is a sentinel."""
         return self.watched is not None

@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import math
 from collections.abc import AsyncIterator, Callable
+from functools import partial
 from typing import Final, TypeVar, TypeVarTuple
 
 from pyredis_cluster.deployment.node import LocalNode, Member
@@ -22,6 +23,7 @@ _Args = TypeVarTuple("_Args")
 HOLD: Final = "hold"
 WAITING_STEP: Final = "step"
 """The names of our two stalls in a server's `Freezer`. Operations take turns, so each has only one user."""
+BRIEF_LIMIT_S: Final = 3.0
 _POLL_S: Final = 0.001
 
 
@@ -45,8 +47,15 @@ async def run_step(
                     raise
             await real_time.sleep(_POLL_S)
     except BaseException:
-        await node.query(_stop_waiting)
+        await node.query(partial(release, stall=WAITING_STEP))
         raise
+
+
+async def try_step(node: Member, step: Callable[[LocalNode, *_Args], _T], *arguments: *_Args) -> _T | None:
+    """Run a step that may be left out. Return None if the node is down, or stays busy for a few seconds."""
+    with contextlib.suppress(StateError):
+        return await run_step(node, step, *arguments, limit_s=BRIEF_LIMIT_S)
+    return None
 
 
 def _call_between_scripts(
@@ -61,11 +70,7 @@ def _call_between_scripts(
         return step(node, *arguments)
     finally:
         if node.is_up:
-            _stop_waiting(node)
-
-
-def _stop_waiting(node: LocalNode) -> None:
-    node.server.freezer.stall(False, WAITING_STEP)
+            release(node, WAITING_STEP)
 
 
 @contextlib.asynccontextmanager
@@ -84,6 +89,6 @@ def _hold(node: LocalNode, check: Callable[[LocalNode], object] | None) -> None:
     node.server.freezer.stall(True, HOLD)
 
 
-def release(node: LocalNode) -> None:
-    """Let a node that `holding` has stopped go on."""
-    node.server.freezer.stall(False, HOLD)
+def release(node: LocalNode, stall: str = HOLD) -> None:
+    """End one of our stalls."""
+    node.server.freezer.stall(False, stall)

@@ -1,4 +1,4 @@
-"""The rules in `deployment/cluster/route.py`, each with its trouble at a chosen moment."""
+"""The rules in `deployment/cluster/slot_migration.py`, each with its trouble at a chosen moment."""
 
 import asyncio
 import itertools
@@ -43,8 +43,8 @@ def after_step(monkeypatch, name, trouble):
     """Call `trouble` once, after the first step of that name which carries any key."""
     step = getattr(move_steps, name)
 
-    def step_then_trouble(node, slots, node_id, keys, *others):
-        step(node, slots, node_id, keys, *others)
+    def step_then_trouble(node, slots, node_id, keys):
+        step(node, slots, node_id, keys)
         if keys:
             monkeypatch.setattr(move_steps, name, step)
             trouble()

@@ -15,13 +15,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pyredis_cluster import Cluster, SentinelGroup, testing
+from pyredis_cluster.deployment.cluster.slot_migration import SlotMigration
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.testing.handles.uses import DISTURBING, INSPECTING, REACHING
 from pyredis_cluster.testing.servers.base import ServerGroup
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.servers.server import ServerNode
-from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 
 DIRECTORY = Path(testing.__file__).with_name("handles")
 MARKER = "    # `python -m tests.support.handles` generates the rest of this class.\n"
@@ -96,7 +96,7 @@ _RESULT_CONVERSIONS = {
     "None": "{call}",
     "NODE": "return self._wrap({call})",
     "list[NODE]": "return [self._wrap(node) for node in {call}]",
-    "SlotMigration": "return self._wrap_migration({call})",
+    "SlotMigration[NODE]": "return self._wrap_migration({call})",
 }
 
 _BLOCKING_DOCSTRING = '''"""Handles for tests without an event loop: each method returns when it is done.
@@ -152,7 +152,7 @@ def _generate_method(forwarding, name):
 
     signature = f"def {name}({ast.unparse(function.args)}) -> {ast.unparse(function.returns)}:"
     signature = _NODE_TYPE.sub(forwarding.node_handle, signature)
-    signature = signature.replace("SlotMigration", "AwaitableSlotMigration")
+    signature = re.sub(r"SlotMigration\[\w+\]", "AwaitableSlotMigration", signature)
     if isinstance(function, ast.AsyncFunctionDef):
         signature = f"async {signature}"
     if is_property:

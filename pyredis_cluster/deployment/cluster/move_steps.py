@@ -1,4 +1,4 @@
-"""The steps of a move of slots, each on one node. `route.py` has the rules, and calls them in order.
+"""The steps of a move of slots, each on one node. `slot_migration.py` has the rules, and calls them in order.
 
 Keys move as with MIGRATE, but without a connection, and so without a login.
 """
@@ -6,22 +6,23 @@ Keys move as with MIGRATE, but without a connection, and so without a login.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Container, Sequence
-from typing import TYPE_CHECKING
+import sys
+from collections.abc import Callable, Sequence
+from typing import Final
 
 from pyredis_cluster.cluster import bitmap
-from pyredis_cluster.commands.keys.migrate import build_restores, delete_moved, log_departures
 from pyredis_cluster.deployment.local_client import InternalClient
 from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver
-from pyredis_cluster.deployment.steps import HOLD, WAITING_STEP, NodeBusyError
+from pyredis_cluster.deployment.steps import BRIEF_LIMIT_S, HOLD, WAITING_STEP, NodeBusyError
+from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.protocol.request import Request, hiredis
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import StateError
 
-if TYPE_CHECKING:
-    from pyredis_cluster.keyspace.database import Database
+_KEYS_PER_GROUP: Final = 500
+"""A group ends with the slot that brings it above this number, because clients wait while its keys move."""
 
-ChooseKeys = Callable[["Database", int], list[bytes]]
+ChooseKeys = Callable[[Database, int], list[bytes]]
 """Returns the keys of a slot that should move. Those that do not exist are skipped."""
 Location = tuple[int, bytes]
 """The number of a database, and a key in it."""
@@ -30,7 +31,7 @@ Location = tuple[int, bytes]
 class NodePausedError(NodeBusyError):
     """A node is paused until the user resumes it, which may never happen."""
 
-    limit_s = 3.0
+    limit_s = BRIEF_LIMIT_S
 
 
 def require_idle_primary(node: LocalNode) -> None:
@@ -57,13 +58,43 @@ def has_heard_claims(node: LocalNode, slots: Sequence[int], source_id: str, sour
     wanted = bitmap.to_int(bitmap.from_slots(slots))
     headers = [link.last_gossip for link in (source.link, source.inbound_link) if link is not None]
     return all(
-        header and header.config_epoch >= source_epoch and bitmap.to_int(header.slots) & wanted == wanted
+        header and header.current_epoch >= source_epoch and bitmap.to_int(header.slots) & wanted == wanted
         for header in headers
     )
 
 
+def owns(node: LocalNode, slot: int) -> bool:
+    """Whether a node claims a slot."""
+    state = get_cluster_driver(node).core.state
+    return state.slots[slot] is state.myself
+
+
+def choose_group(node: LocalNode, slots: Sequence[int]) -> dict[int, int]:
+    """On the source, return the first of `slots`, each with its number of keys."""
+    state = get_cluster_driver(node).core.state
+    key_counts = {}
+    for slot in slots:
+        key_counts[slot] = state.keys_in_slot(slot)
+        if sum(key_counts.values()) > _KEYS_PER_GROUP:
+            break
+    return key_counts
+
+
+def any_keys(db: Database, slot: int, limit: int = sys.maxsize) -> list[bytes]:
+    """Choose all keys of a slot, or `limit` of them."""
+    return db.keys_in_slot(slot, limit)
+
+
+def first_keys(db: Database, slot: int, part: float) -> list[bytes]:
+    """Choose that share of a slot's keys, in the order of their names."""
+    keys = sorted(any_keys(db, slot))
+    return keys[: math.ceil(len(keys) * part)]
+
+
 def export_keys(node: LocalNode, slots: Sequence[int], choose: ChooseKeys) -> dict[Location, Request]:
     """On the source, return a RESTORE request for each chosen key."""
+    from pyredis_cluster.commands.keys.migrate import build_restores, log_departures
+
     _require_held_owner(node, slots)
     state = node.server.state
     if refusal := state.write_stops.refusal(is_write=True, is_ping=False):
@@ -77,17 +108,8 @@ def export_keys(node: LocalNode, slots: Sequence[int], choose: ChooseKeys) -> di
     return exported
 
 
-def import_keys(
-    node: LocalNode,
-    slots: Sequence[int],
-    source_id: str,
-    keys: dict[Location, Request],
-    stale: Container[Location],
-) -> None:
-    """On the target, open the slots, and store all keys durably, or none. Raises `hiredis.ReplyError`.
-
-    A key that the target already has is replaced only if its value is the same, or if it is in `stale`.
-    """
+def import_keys(node: LocalNode, slots: Sequence[int], source_id: str, keys: dict[Location, Request]) -> None:
+    """On the target, open the slots, and store all keys durably, or none. Raises `hiredis.ReplyError`."""
     require_idle_primary(node)
     _set_slots(node, slots, "IMPORTING", source_id)
     restored = []
@@ -98,18 +120,22 @@ def import_keys(
             for location, request in keys.items():
                 if location[0] != selected:
                     client.run("SELECT", selected := location[0])
-                may_replace = location in stale or _has_same_value(node, location, request)
-                client.run(*request, *(["REPLACE"] if may_replace else []))
+                client.run(*request, *([b"REPLACE"] if _has_same_value(node, location, request) else []))
                 restored.append(location)
         if failure := _commit(node):
             raise StateError(f"the server on {node.address} cannot write its AOF: {failure.strerror}")
-    except Exception:
+    except Exception as error:
         if node.is_up:
             _delete(node, restored)
+        if isinstance(error, hiredis.ReplyError):
+            raise hiredis.ReplyError(f"Target instance replied with error: {error}") from None
         raise
 
 
 def _has_same_value(node: LocalNode, location: Location, restore: Request) -> bool:
+    """Whether the node has this key already, as after a move that another program has left unfinished."""
+    from pyredis_cluster.commands.keys.migrate import build_restores
+
     state = node.server.state
     db, key = state.keyspace.databases[location[0]], location[1]
     return key in db.values and any(own[3] == restore[3] for own in build_restores(state, db, [key]))
@@ -132,26 +158,22 @@ def take_slots(node: LocalNode, slots: Sequence[int], epoch: int) -> None:
 
 def learn_owner(node: LocalNode, slots: Sequence[int], owner_id: str) -> None:
     """Tell a primary who owns the slots."""
-    if not node.is_replica:
-        _set_slots(node, slots, "NODE", owner_id)
+    _set_slots(node, slots, "NODE", owner_id)
 
 
 def end_empty_imports(node: LocalNode, slots: Sequence[int]) -> list[int]:
-    """On the target, close the slots of which it has no key, and return them."""
+    """On the target, close the slots that it is importing but has no key of, and return them."""
     require_idle_primary(node)
     state = get_cluster_driver(node).core.state
-    empty = [slot for slot in slots if not state.keys_in_slot(slot)]
-    _set_slots(node, [slot for slot in empty if slot in state.importing_from], "STABLE")
+    empty = [slot for slot in slots if slot in state.importing_from and not state.keys_in_slot(slot)]
+    _set_slots(node, empty, "STABLE")
     return empty
 
 
-def end_migrations(node: LocalNode, slots: Sequence[int], target_id: str) -> None:
-    """Close those of the slots that a primary is migrating to `target_id`."""
-    marks = get_cluster_driver(node).core.state.migrating_to
-    if not node.is_replica:
-        _set_slots(
-            node, [slot for slot in slots if slot in marks and marks[slot].node_id == target_id], "STABLE"
-        )
+def end_migrations(node: LocalNode, slots: Sequence[int]) -> None:
+    """Close those of the slots that a primary is migrating."""
+    migrating = get_cluster_driver(node).core.state.migrating_to
+    _set_slots(node, [slot for slot in slots if slot in migrating], "STABLE")
 
 
 def _require_held_owner(node: LocalNode, slots: Sequence[int]) -> None:
@@ -174,10 +196,10 @@ def _set_slots(node: LocalNode, slots: Sequence[int], action: str, node_id: str 
     elif other is not None:
         marks = state.importing_from if action == "IMPORTING" else state.migrating_to
         slots = [slot for slot in slots if marks.get(slot) is not other]
-    if not slots:
+    if not slots or driver.is_replica:
         return
     driver.set_slots(slots, action, node_id)
-    if driver.settings.is_valkey and replicas and not driver.is_replica:
+    if driver.settings.is_valkey and replicas and not node.is_replica:  # It may have lost its last slot.
         for slot in slots:
             replicas.replicate(f"CLUSTER SETSLOT {slot} {action} {node_id}".encode().split())
     node.server.deliver_effects()  # This saves nodes.conf.
@@ -185,6 +207,8 @@ def _set_slots(node: LocalNode, slots: Sequence[int], action: str, node_id: str 
 
 def _delete(node: LocalNode, keys: Sequence[Location]) -> None:
     """Delete keys durably. Each slot gets its own DEL, because replicas refuse a mix."""
+    from pyredis_cluster.commands.keys.migrate import delete_moved
+
     state = node.server.state
     groups: dict[tuple[int, int], list[bytes]] = {}
     for db_index, key in keys:
@@ -198,7 +222,6 @@ def _delete(node: LocalNode, keys: Sequence[Location]) -> None:
 
 def _commit(node: LocalNode) -> OSError | None:
     """Pass the changes to the AOF and the replicas, as Redis does before it replies. Return any error."""
-    server = node.server
-    error = server.append_only.commit()
-    server.replicas.stream.send_now()
+    error = node.server.append_only.commit()
+    node.server.replicas.stream.send_now()
     return error

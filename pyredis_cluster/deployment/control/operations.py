@@ -16,7 +16,6 @@ from pyredis_cluster.execution.interfaces.connection import NoConnection
 from pyredis_cluster.execution.interfaces.control import Operation, StartOptions, replacement_reply
 from pyredis_cluster.execution.session import Session
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.server.errors import MissingError, StartError, StateError, UnsupportedError
 
 if TYPE_CHECKING:
@@ -41,7 +40,7 @@ def failures_as_replies(operation: Operation) -> Iterator[None]:
     except StartError as error:
         reason = " ".join(str(error).split()) or "see its log"
         raise CommandError(f"ERR a node cannot be started: {reason}") from None
-    except (MissingError, UnsupportedError, hiredis.ReplyError) as error:
+    except (MissingError, UnsupportedError) as error:
         prefix = "cannot migrate: " if operation == "migrate" else ""
         raise CommandError(f"ERR {prefix}{str(error).removeprefix('ERR ')}") from None
     except (StateError, OSError) as error:
@@ -221,29 +220,35 @@ class FaultOperations:
 
         If `port` is 0, the target is chosen by `ClusterDeployment.next_owner`.
         """
+        from redis import ResponseError
+
+        try:
+            async with self._deployment.operations.take_turn():
+                return await self._migrate_in_turn(slots, port, part, atomic)
+        except ResponseError as error:
+            raise UnsupportedError(str(error)) from None
+
+    async def _migrate_in_turn(self, slots: range, port: int, part: float | None, atomic: bool) -> int:
         from pyredis_cluster.deployment.cluster.slot_owners import group_by_owner
         from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
 
         cluster = self._deployment
         if not isinstance(cluster, ClusterDeployment):
             raise MissingError("slots can only be moved in a cluster")
-        async with cluster.operations.take_turn():
-            primaries = await cluster.primaries()
-            slots_by_owner = await group_by_owner(
-                slots, primaries
-            )  # Check all slots before any of them moves.
-            target: Member | None = next((node for node in primaries if node.port == port), None)
-            if port and target is None:
-                raise MissingError(f"no primary is running on port {port}")
-            target = target or await cluster.next_owner(slots[0])
-            if part is None:
-                await cluster.move_slots(slots, target, atomic=atomic)
-                return target.port
-            slots_by_owner.pop(target, None)
-            for slot in itertools.chain(*slots_by_owner.values()):
-                await cluster.half_migrate(slot, target, part, atomic=atomic)
-                await asyncio.sleep(0)  # Serve clients, and let the nodes hear each other.
+        primaries = await cluster.primaries()
+        slots_by_owner = await group_by_owner(slots, primaries)  # Check all slots before any of them moves.
+        target: Member | None = next((node for node in primaries if node.port == port), None)
+        if port and target is None:
+            raise MissingError(f"no primary is running on port {port}")
+        target = target or await cluster.next_owner(slots[0])
+        if part is None:
+            await cluster.move_slots(slots, target, atomic=atomic)
             return target.port
+        slots_by_owner.pop(target, None)
+        for slot in itertools.chain(*slots_by_owner.values()):
+            await cluster.half_migrate(slot, target, part, atomic=atomic)
+            await asyncio.sleep(0)  # Serve clients, and let the nodes hear each other.
+        return target.port
 
     async def _events(self, has_fields: bool) -> list[object]:
         """Return the events of all nodes: as maps if `has_fields` is true, or else as lines of text."""

@@ -5,28 +5,32 @@ from __future__ import annotations
 import contextlib
 from collections.abc import AsyncIterator, Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from pyredis_cluster.cluster.initial_config import initial_nodes_confs
 from pyredis_cluster.deployment.cluster import founding, membership, promotion
-from pyredis_cluster.deployment.cluster.move_steps import NodePausedError, require_idle_primary
-from pyredis_cluster.deployment.cluster.mover import Mover, OpenSlot, find_incoming, summing_up_slot_events
-from pyredis_cluster.deployment.cluster.slot_owners import find_slot_owner, group_by_owner
+from pyredis_cluster.deployment.cluster.atomic_migration import AtomicMigration
+from pyredis_cluster.deployment.cluster.move_steps import (
+    Location,
+    NodePausedError,
+    learn_owner,
+    require_idle_primary,
+)
+from pyredis_cluster.deployment.cluster.slot_migration import SlotMigration
+from pyredis_cluster.deployment.cluster.slot_owners import find_slot_owner, group_by_owner, group_by_target
 from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data, has_same_owners
-from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver, is_replica
+from pyredis_cluster.deployment.events.timeline import NodeObserver
+from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver, is_replica
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.node_state import NodeState, Shard, collect_states, read_state
 from pyredis_cluster.deployment.readiness import are_replicas_listed, are_serving, is_ready
 from pyredis_cluster.deployment.shapes.base import Deployment
-from pyredis_cluster.deployment.steps import run_step
+from pyredis_cluster.deployment.steps import run_step, try_step
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.errors import MissingError, StateError, UnsupportedError
-
-if TYPE_CHECKING:
-    from pyredis_cluster.deployment.cluster.atomic_migration import AtomicMigration
 
 _ANNOUNCE_INTERVAL_S: Final = 1.0
 """How long the start waits before nodes announce their replication offsets again.
@@ -49,8 +53,8 @@ class ClusterDeployment(Deployment[MemberT]):
         self._initial_nodes_conf: Sequence[str] = ()
         self._nodes_by_port = {node.port: node for node in nodes}
         """All nodes that the cluster has ever had, because a snapshot may bring a removed one back."""
-        self.mover = Mover(lambda: self.nodes)
-        self._unfinished_migrations: list[AtomicMigration] = []
+        self.stale_keys: set[Location] = set()
+        self._unfinished_migrations: list[AtomicMigration[MemberT]] = []
         """The atomic migrations that `half_migrate` has begun. Finished ones have no `pending_slots`."""
         self.is_partly_created = False
         """Whether new nodes.conf files were written, but not all nodes have started with them."""
@@ -61,7 +65,7 @@ class ClusterDeployment(Deployment[MemberT]):
         If no node has a nodes.conf yet, first write the texts in `nodes_conf`, or by default those of a new
         cluster.
         """
-        self.mover = Mover(lambda: self.nodes)
+        self.stale_keys.clear()
         self._unfinished_migrations.clear()
         await self._call_each(self.nodes, _prepare)
         is_new = self.is_partly_created = all(await self._call_each(self.nodes, founding.is_new))
@@ -246,7 +250,7 @@ class ClusterDeployment(Deployment[MemberT]):
         async with self._explaining_timeouts():
             await promotion.promote(replica, force=force, limit_s=limit_s, nodes=self.nodes)
 
-    async def next_owner(self, slot: int) -> Member:
+    async def next_owner(self, slot: int) -> MemberT:
         """Return the primary to which a slot should move if the user names no target.
 
         If the slot is already migrating, that is the target of this migration. Otherwise it is the primary
@@ -261,63 +265,73 @@ class ClusterDeployment(Deployment[MemberT]):
             if slot in migration.pending_slots:
                 return migration.target
         next_primary = primaries[(primaries.index(owner) + 1) % len(primaries)]
-        return next(iter(await find_incoming([slot], primaries)), next_primary)
+        return next(iter(await group_by_target([slot], primaries)), next_primary)
 
-    async def move_slots(self, slots: Iterable[int], to: Member, *, atomic: bool) -> None:
+    async def move_slots(self, slots: Iterable[int], to: MemberT, *, atomic: bool) -> None:
         """Move slots with all their keys to the primary `to`, and wait until the reachable nodes know that.
 
-        With `atomic`, use atomic slot migration. Raises MissingError if a slot has no running owner,
-        RuntimeError if a node is down or stays paused, and `hiredis.ReplyError` if one refuses the keys.
+        Raises MissingError if a slot has no running owner, and the errors of `SlotMigration.move_keys`.
         """
         slots = list(dict.fromkeys(slots))
-        summed_up = self.nodes if len(slots) > 1 else ()
-        async with self.operations.take_turn(), summing_up_slot_events(summed_up), self._changing_cluster():
-            primaries = await self._check_move(slots, to)
-            await self._finish_atomic_migrations(slots, primaries)
-            if atomic:
-                from pyredis_cluster.deployment.cluster.atomic_migration import (
-                    agree_on_secret,
-                    move_atomically,
-                )
+        async with self.operations.take_turn():
+            try:
+                await self._hold_slot_events(on=len(slots) > 1)
+                async with self._changing_cluster():
+                    primaries = await self._prepare_move(slots, to)
+                    await self._finish_atomic_migrations(slots, primaries)
+                    await self._move(slots, to, primaries, atomic=atomic)
+            finally:
+                await self._hold_slot_events(on=False)
 
-                await agree_on_secret(self.nodes)
-                await move_atomically(await group_by_owner(slots, primaries), to, primaries)
-            else:
-                await self.mover.move(slots, to, primaries)
+    async def _hold_slot_events(self, *, on: bool) -> None:
+        """Let each node report what happens to its slots only once, when this is turned off again."""
+        for node in self.nodes:
+            await node.query(partial(_hold_slot_events, on=on))
 
     async def half_migrate(
-        self, slot: int, to: Member, part: float, *, atomic: bool
-    ) -> OpenSlot | AtomicMigration:
+        self, slot: int, to: MemberT, part: float, *, atomic: bool
+    ) -> SlotMigration[MemberT]:
         """Move the share `part` of a slot's keys to the primary `to`, and return the unfinished migration."""
         async with self.operations.take_turn():
-            primaries = await self._check_move([slot], to)
-            await self.mover.finish_other_moves([slot], to, primaries)
-            source = await find_slot_owner(slot, primaries)
-            if not atomic:
-                open_slot = OpenSlot(self.mover, slot, source, to)
-                await open_slot.move_keys(part)
-                return open_slot
-            from pyredis_cluster.deployment.cluster.atomic_migration import AtomicMigration, agree_on_secret
-
-            await agree_on_secret(self.nodes)
-            migration = AtomicMigration([slot], source, to, primaries)
-            await migration.begin()
+            source = await find_slot_owner(slot, await self._prepare_move([slot], to))
+            kind = AtomicMigration if atomic else SlotMigration
+            migration = kind(self, [slot], source, to)
             await migration.move_keys(part)
-            self._unfinished_migrations.append(migration)
+            if isinstance(migration, AtomicMigration):
+                self._unfinished_migrations.append(migration)
             return migration
 
-    async def _check_move(self, slots: Sequence[int], to: Member) -> list[Member]:
-        """Raise the errors of `move_slots` before any slot has moved. Return the primaries to notify."""
-        primaries: list[Member] = list(await self.primaries())
+    async def _prepare_move(self, slots: Sequence[int], to: MemberT) -> list[MemberT]:
+        """Check the nodes, finish the moves of `slots` to other primaries, and return those to notify."""
+        primaries = await self.primaries()
         involved = [to, *await group_by_owner(slots, primaries)]
         if await to.call(is_replica):
             raise CommandError("ERR Target node is not a master")
         for node in involved:
             await run_step(node, _require_responsive)
         reachable = await self._settler.find_reachable()
-        return [node for node in primaries if node in involved or node in reachable]
+        primaries = [node for node in primaries if node in involved or node in reachable]
 
-    async def _finish_atomic_migrations(self, slots: Sequence[int], primaries: Sequence[Member]) -> None:
+        incoming = await group_by_target(slots, primaries)
+        # A node that is importing ignores a failover of its source, and then considers the cluster down.
+        for node, its_slots in incoming.items():
+            for owner, owned in (await group_by_owner(its_slots, primaries)).items():
+                await run_step(node, learn_owner, owned, await owner.call(membership.get_node_id))
+        for node, its_slots in incoming.items():
+            if node is not to:  # Otherwise clients would no longer find the keys that it has received.
+                await self._move(its_slots, node, primaries, atomic=False)
+        return primaries
+
+    async def _move(self, slots: list[int], to: MemberT, primaries: list[MemberT], *, atomic: bool) -> None:
+        kind = AtomicMigration if atomic else SlotMigration
+        for source, owned in (await group_by_owner(slots, primaries)).items():
+            if source is not to:
+                await kind(self, owned, source, to).move_all()
+        if not atomic:
+            for node in primaries:  # An interrupted move may have left the slots open on any of them.
+                await try_step(node, learn_owner, slots, await to.call(membership.get_node_id))
+
+    async def _finish_atomic_migrations(self, slots: Sequence[int], primaries: list[MemberT]) -> None:
         """Finish the atomic migrations of these slots that `half_migrate` has left open."""
         for unfinished in self._unfinished_migrations:
             if not set(slots).isdisjoint(unfinished.pending_slots):
@@ -331,6 +345,12 @@ class ClusterDeployment(Deployment[MemberT]):
 
 def _prepare(node: LocalNode) -> None:
     node.prepare()
+
+
+def _hold_slot_events(node: LocalNode, on: bool) -> None:
+    if isinstance(observer := node.server.state.observer, NodeObserver):
+        observer.is_moving_slots = on
+        observer.cluster_changed()
 
 
 def _require_responsive(node: LocalNode) -> None:

@@ -24,7 +24,8 @@ from pyredis_cluster.finders.inject.waiters import find_waiters
 from pyredis_cluster.finders.points import WAITS_FOR_REPLICA, NotReachedError, Obstacle, RequestPosition
 
 if TYPE_CHECKING:
-    from pyredis_cluster.deployment.cluster.mover import OpenSlot
+    from pyredis_cluster.deployment.cluster.slot_migration import SlotMigration
+    from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.execution.session import Session
     from pyredis_cluster.finders.inject.active_fault import ActiveFault
     from pyredis_cluster.finders.inject.fault_driver import PendingRequest
@@ -237,7 +238,7 @@ class ReshardHalf(AsyncFaultKind):
     The migration is finished once the client has followed that redirection.
     """
 
-    _migration: OpenSlot | None = None
+    _migration: SlotMigration[LocalNode] | None = None
     _has_sent_asking = False
     _has_forgotten_asking = False
 

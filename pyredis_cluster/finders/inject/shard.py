@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from pyredis_cluster.deployment.cluster.founding import announce_offset
-from pyredis_cluster.deployment.cluster.mover import Mover, OpenSlot
 from pyredis_cluster.deployment.cluster.promotion import allow_elections
+from pyredis_cluster.deployment.cluster.slot_migration import MovingCluster, SlotMigration
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.node import get_cluster_driver, run_internal
 from pyredis_cluster.deployment.node_state import read_state
@@ -265,18 +265,18 @@ class Shard:
             self._demote()
         await self.wait_until_healthy()
 
-    async def begin_migration(self, key: bytes) -> OpenSlot:
+    async def begin_migration(self, key: bytes) -> SlotMigration[LocalNode]:
         """Open the slot of `key` for migration to the next primary, and move only that key."""
         primaries = self._primaries()
         target = primaries[(primaries.index(self.node) + 1) % len(primaries)]
-        migration = OpenSlot(Mover(self._running_nodes), key_slot(key), self.node, target)
+        migration = SlotMigration(cast("MovingCluster", self.deployment), [key_slot(key)], self.node, target)
         await migration.move_chosen_keys(lambda db, slot: [key])
         return migration
 
-    async def finish_migration(self, migration: OpenSlot) -> None:
+    async def finish_migration(self, migration: SlotMigration[LocalNode]) -> None:
         """Move the slot's remaining keys, and wait until all nodes know its new owner."""
         await migration.finish()
-        await migration.target.call(lambda node: get_cluster_driver(node).announce())
+        get_cluster_driver(migration.target).announce()
         await self._advance_clock_until(lambda: is_ready(_read_states(self._running_nodes())))
 
     def _has_failed_over(self) -> bool:

@@ -23,12 +23,12 @@ if TYPE_CHECKING:
     from redis.cluster import ClusterNode as StartupNode
     from redis.sentinel import Sentinel
 
+    from pyredis_cluster.deployment.cluster.slot_migration import SlotMigration
     from pyredis_cluster.deployment.configuration.directives import DirectiveValue
     from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
     from pyredis_cluster.testing.loop_thread import LoopThread
     from pyredis_cluster.testing.servers.cluster import Cluster
     from pyredis_cluster.testing.servers.sentinel_group import SentinelGroup
-    from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 
 
 class BlockingClock(RemoteClock):
@@ -225,7 +225,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         self._note_use("client")
         return clients.create_cluster_client(self._group, options)
 
-    def _wrap_migration(self, migration: SlotMigration) -> BlockingSlotMigration:
+    def _wrap_migration(self, migration: SlotMigration[Any]) -> BlockingSlotMigration:
         source, target = self._wrap(migration.source), self._wrap(migration.target)
         return BlockingSlotMigration(migration, self._thread, source, target)
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from pyredis_cluster.deployment.faults import NodeFaults
 
 if TYPE_CHECKING:
+    from pyredis_cluster.deployment.cluster.slot_migration import SlotMigration
     from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
     from pyredis_cluster.deployment.events.timeline import Event
     from pyredis_cluster.server.tls.certificates import Certificates
@@ -23,7 +24,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.testing.servers.cluster_node import ClusterNode
     from pyredis_cluster.testing.servers.node import Node
     from pyredis_cluster.testing.servers.server import ServerNode
-    from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 
 
 class RemoteNode:
@@ -218,7 +218,7 @@ class RemoteSlotMigration(Generic[_ClusterNodeT]):
     """The handle of one slot's migration from the node `source` to `target`, which run in another thread."""
 
     def __init__(
-        self, migration: SlotMigration, thread: LoopThread, source: _ClusterNodeT, target: _ClusterNodeT
+        self, migration: SlotMigration[Any], thread: LoopThread, source: _ClusterNodeT, target: _ClusterNodeT
     ) -> None:
         self._migration = migration
         self._thread = thread

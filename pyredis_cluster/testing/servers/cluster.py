@@ -10,6 +10,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, SupportsIndex, cast
 
 from pyredis_cluster.config.bind import client_host, is_loopback_alias
+from pyredis_cluster.deployment.cluster.slot_migration import SlotMigration
 from pyredis_cluster.deployment.cluster.slot_owners import find_slot_owner
 from pyredis_cluster.deployment.configuration.directives import (
     DirectiveValue,
@@ -30,7 +31,6 @@ from pyredis_cluster.testing.option_names import checks_option_names
 from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, expand_slots, slot_of
 from pyredis_cluster.testing.servers.shared_resources import HOST
-from pyredis_cluster.testing.servers.slot_migration import SlotMigration, raising_response_errors
 from pyredis_cluster.testing.settings import parse_changes, require_mapping
 
 if TYPE_CHECKING:
@@ -362,8 +362,7 @@ class Cluster(ServerGroup[ClusterNode]):
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
         """
-        with raising_response_errors():
-            await self._cluster.move_slots(expand_slots(slots), to, atomic=atomic)
+        await self._cluster.move_slots(expand_slots(slots), to, atomic=atomic)
 
     async def half_migrate(
         self,
@@ -372,7 +371,7 @@ class Cluster(ServerGroup[ClusterNode]):
         *,
         moved: float = 0.5,
         atomic: bool = False,
-    ) -> SlotMigration:
+    ) -> SlotMigration[ClusterNode]:
         """Begin to migrate a slot to another primary, and stop when a part of its keys has moved.
 
         `slot` is the number of a slot, or a key in it. `moved` is the share of the keys to move, from 0 to 1.
@@ -387,15 +386,11 @@ class Cluster(ServerGroup[ClusterNode]):
         CommandError if `to` is not another primary, and the errors of `move_slots` if keys cannot be moved.
         """
         number = slot_of(slot)
-        operations = self._cluster.operations
-        async with operations.take_turn():
+        async with self._cluster.operations.take_turn():
             if to is None:
                 primaries = self.primaries
                 to = primaries[(primaries.index(self.node_for(number)) + 1) % len(primaries)]
-            with raising_response_errors():
-                return SlotMigration(
-                    await self._cluster.half_migrate(number, to, moved, atomic=atomic), operations
-                )
+            return await self._cluster.half_migrate(number, to, moved, atomic=atomic)
 
     def partition(
         self, some: Iterable[ClusterNode], others: Iterable[ClusterNode], *, one_way: bool = False

@@ -34,7 +34,8 @@ INTERNAL_IN_THE_LOOP = {
     ),
     *(
         "leap",
-        "move_key",
+        "move_chosen_keys",
+        "move_all",
         "sentinel_client_options",
         "load_summary",
         "load_time_ms",

@@ -8,6 +8,7 @@ import inspect
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup
+from pyredis_cluster.deployment.cluster.slot_migration import SlotMigration
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.testing import (
     AwaitableCluster,
@@ -26,7 +27,6 @@ from pyredis_cluster.testing import (
 from pyredis_cluster.testing.handles.awaitable import AwaitableClock, AwaitableSlotMigration
 from pyredis_cluster.testing.handles.blocking import BlockingClock, BlockingSlotMigration
 from pyredis_cluster.testing.servers.server import ServerNode
-from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 from tests.support.handles import generate_files
 
 HANDLES = {
