@@ -62,6 +62,8 @@ _OUT_OF_MEMORY = "OOM allow-oom flag is not set on the script, can not run it wh
 _NO_MEMORY = b"not enough memory"
 _NO_MEMORY_LEFT = (False, None, _NO_MEMORY)
 """The result of a run for which there was not enough memory."""
+_FINISH_LIMIT_NS = 5_000_000_000
+"""How long a shutdown waits for a script, even if `busy-reply-threshold` is higher or off."""
 _KILLED = b"ERR Script killed by user with SCRIPT KILL..."
 _LOAD_TIMED_OUT = b"ERR FUNCTION LOAD timeout"
 _MAX_PLAIN_ARGUMENTS = 4000
@@ -311,6 +313,13 @@ class Engine:
         self._server.blocking.is_held = False
         self._server.set_gate(GATE_BUSY, False)
         self._server.host.hold_background(False)
+
+    def finish_paused(self) -> bool:
+        """Run a paused script to its end, unless it is slow. Return False if it leaves writes half done."""
+        end_ns = self._server.monotonic_ns() + _FINISH_LIMIT_NS
+        while self._left is not None and not self._run.is_slow and self._server.monotonic_ns() < end_ns:
+            self._go_on()
+        return self._left is None or not self._run.has_written
 
     def release(self) -> None:
         """End the running script, and send no reply for it, because the server stops."""

@@ -124,6 +124,9 @@ class Scripting(interface.Scripting):
         call.session.set_gate(GATE_CLOSING, True)
         self._server.host.call_soon(session.begin)
 
+    def finish_paused(self) -> bool:
+        return self.engine.finish_paused()
+
     def release(self) -> None:
         self.engine.release()
         for session in list(self.debugging):

@@ -124,12 +124,16 @@ class Stopping:
         if server.background.is_saving:
             log.warning("There is a child saving an .rdb. Killing it!")
             server.background.cancel()
+        saves = bool(server.config.save_points) if save is None else save
+        if saves and server.state.scripting is not None and not server.state.scripting.finish_paused():
+            log.warning("Not saving the DB, because a script that has written is still running.")
+            if not force:
+                return False
+            saves = False
         if not all(keep(force) for keep in self.before_saving):
             return False
         # An incompletely loaded dataset must not replace the file.
-        if save is False or not server.has_whole_dataset:
-            return True
-        if not save and not server.config.save_points:
+        if not saves or not server.has_whole_dataset:
             return True
         log.notice("Saving the final RDB snapshot before exiting.")
         if server.persistence.save():

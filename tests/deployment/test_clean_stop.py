@@ -1,8 +1,12 @@
 """By default, a clean stop saves and a kill does not. `test_life_cycle.py` restarts each shape."""
 
+import asyncio
+
 import pytest
 
 from pyredis_cluster import Server, SimulatedWorld
+from pyredis_cluster.deployment.waiting import until
+from tests.support.inloop import peer
 
 pytest_plugins = ["pytester"]
 
@@ -47,6 +51,22 @@ def test_a_reset_empties_all_databases_without_saving():
         server.reset()
         assert server.client().info("keyspace") == {}
         assert not any("saved" in line for line in server.log)
+
+
+@pytest.mark.parametrize(
+    ("loop", "expected"), [("i < 3e6", [b"-1", b"1"]), ("true", [b"0", b"0"])], ids=["long", "endless"]
+)
+async def test_a_restart_saves_no_half_of_a_script(loop, expected):
+    script = f"redis.call('decr', 'from') local i = 0 while {loop} do i = i + 1 end redis.call('incr', 'to')"
+    threshold_ms = 50 if loop == "true" else 5000
+    async with Server(config={"busy-reply-threshold": threshold_ms}) as server, peer(server.port) as client:
+        server.run("MSET", "from", 0, "to", 0)
+        server.run("SAVE")
+        call = asyncio.ensure_future(client.call("EVAL", script, 0))
+        await until(lambda: server.server.is_frozen, 5, "the script runs")
+        await server.restart()
+        await asyncio.gather(call, return_exceptions=True)
+        assert server.run("MGET", "from", "to") == expected
 
 
 def test_a_simulated_host_saves_when_it_stops():

@@ -45,5 +45,8 @@ class Scripting(Protocol):
     def figures(self) -> ScriptingFigures:
         """Statistics for INFO."""
 
+    def finish_paused(self) -> bool:
+        """Before a save, run a paused script to its end. Return False if it is slow, and has written."""
+
     def release(self) -> None:
         """Stop the running script, since the server shuts down."""

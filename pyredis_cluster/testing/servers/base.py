@@ -441,7 +441,8 @@ class ServerGroup(ABC, Generic[_NodeT]):
                 continue
             server.end_disk_faults()
             server.background.cancel()
-            if not server.persistence.save():
+            is_whole = server.state.scripting is None or server.state.scripting.finish_paused()
+            if not (is_whole and server.persistence.save()):
                 reasons = [line for line in node.log if WARNING_MARK in line][-_WARNINGS_SHOWN:]
                 raise StateError("\n".join([f"the server on {node.address} cannot save its data", *reasons]))
 
