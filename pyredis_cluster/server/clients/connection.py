@@ -150,12 +150,15 @@ class ClientConnection(PacedProtocol):
                 self._execute_recorded(session, data)
             else:
                 session.execute(self._parse(data))
+            self._reply(session, data)
         except ProtocolError as error:
             self._protocol_error(session, error, data)
-            return
         except Exception as failure:
             self.fail(failure)
-            return
+
+    def _reply(self, session: Session, data: bytes) -> None:
+        """Pass on the changes that the requests in `data` have made, and send or delay their replies."""
+        state = self._state
         if state.propagation.batch or state.before_replies:
             if state.delays_output is not None:
                 state.delays_output(session)  # now, so that the replies wait for no later fsync than the next
@@ -172,6 +175,7 @@ class ClientConnection(PacedProtocol):
             wire = b"".join(out)
             out.clear()
             size = len(wire)
+            statistics = state.statistics
             statistics.writes_processed += 1
             statistics.net_output_bytes += size
             if (
@@ -196,12 +200,20 @@ class ClientConnection(PacedProtocol):
         session = self.session
         if session is None:
             return
-        if self._transport is None or self._transport.is_closing():
-            session.close(after_flush=True)  # As in Redis, the rest of a pipeline is dropped.
-            return
-        self.flush()
-        if not self._is_writable:
-            self._limit_unread(session)
+        try:
+            if self._transport is None or self._transport.is_closing():
+                session.close(after_flush=True)  # As in Redis, the rest of a pipeline is dropped.
+                return
+            self.flush()
+            if not self._is_writable:
+                self._limit_unread(session)
+        except Exception as failure:
+            self._fail_output(session, failure)
+
+    def _fail_output(self, session: Session, error: Exception) -> None:
+        """Log an unexpected exception, and close this client without another attempt to send its output."""
+        self._server.clients.failed(session, error)
+        self.close(after_flush=False)
 
     def _execute_recorded(self, session: Session, data: bytes) -> None:
         """Parse and run requests while changes are recorded for replicas or the AOF.
@@ -305,11 +317,20 @@ class ClientConnection(PacedProtocol):
         session.close(after_flush=True)
 
     def flush(self) -> None:
-        """Send the waiting replies and messages to the client, unless they must be delayed."""
+        """Send the waiting replies and messages to the client, unless they must be delayed.
+
+        An internal error closes this client, and is not raised: callers go on to flush other clients.
+        """
         session = self.session
-        if session is None or self._transport is None:
+        if session is None or session.gate & GATE_FROZEN:
             return
-        if session.gate & GATE_FROZEN:
+        try:
+            self._flush(session)
+        except Exception as failure:
+            self._fail_output(session, failure)
+
+    def _flush(self, session: Session) -> None:
+        if self._transport is None:
             return
         if self.holds_output:
             if session.out:  # Output that waits for an fsync has left `out`.

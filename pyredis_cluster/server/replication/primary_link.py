@@ -179,13 +179,15 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
             return
         self._is_carrying_out = True
         side = self._side
-        while side.out and not self._is_stopped:
-            try:
-                self._do(side.out.pop(0))
-            except Exception as failure:
-                self._log.failure("Failure in the link to the primary", failure)
-                side.reset(self._now_s())
-        self._is_carrying_out = False
+        try:
+            while side.out and not self._is_stopped:
+                try:
+                    self._do(side.out.pop(0))
+                except Exception as failure:
+                    self._log.failure("Failure in the link to the primary", failure)
+                    side.reset(self._now_s())
+        finally:
+            self._is_carrying_out = False
         self._owner.link_changed()
 
     def _do(self, effect: Effect) -> None:

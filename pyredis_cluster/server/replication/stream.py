@@ -195,8 +195,10 @@ class ReplicationStream:
         self._last_writer_id = session.id
         if is_only_writer and self._outputs:
             self.is_sending_due = True  # so that `feed` schedules nothing
-            self._server.deliver_effects()
-            self._send()
+            try:
+                self._server.deliver_effects()
+            finally:
+                self._send()
         else:
             self._server.deliver_effects()
 
@@ -204,12 +206,16 @@ class ReplicationStream:
         """Call `send_replies` when the replicas have been sent this turn's changes; see `is_sending_due`.
 
         Redis writes in this order, too. So a client that reads from a replica mostly finds its own write.
+        `send_replies` must handle its own exceptions.
         """
         self._waiting_replies[send_replies] = None
 
     def _send(self) -> None:
         self.is_sending_due = False
-        self._send_unsent()
+        try:
+            self._send_unsent()
+        except Exception as error:
+            self._server.log.failure("Failure while sending to the replicas", error)
         waiting, self._waiting_replies = self._waiting_replies, {}
         for send_replies in waiting:
             send_replies()
