@@ -165,16 +165,16 @@ class LocalTransport(asyncio.Transport):
         protocol = self._protocol
         if protocol is None or not self._is_reading or self._is_closing:
             return
-        if self._inbox:
-            inbox, self._inbox, self._inbox_bytes = self._inbox, [], 0
-            try:
+        try:
+            if self._inbox:
+                inbox, self._inbox, self._inbox_bytes = self._inbox, [], 0
                 protocol.data_received(inbox[0] if len(inbox) == 1 else b"".join(inbox))
-            except Exception as error:
-                self._fail(error)
-                return
-            self.peer._resume_writing()
-        if self._has_peer_ended and self._is_reading and not self._is_closing and not protocol.eof_received():
-            self.close()
+                self.peer._resume_writing()
+            is_at_eof = self._has_peer_ended and self._is_reading and not self._is_closing
+            if is_at_eof and not protocol.eof_received():
+                self.close()
+        except Exception as error:
+            self._fail(error)
 
     def _fail(self, error: Exception) -> None:
         context = {"message": "Failure of a protocol", "exception": error, "transport": self}

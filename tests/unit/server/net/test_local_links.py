@@ -196,6 +196,20 @@ def test_a_failure_costs_one_connection() -> None:
     assert pair.client.seen == ["made", "eof", "lost"]
 
 
+def test_a_failure_at_the_end_of_a_stream_delays_no_other_connection(monkeypatch: pytest.MonkeyPatch) -> None:
+    pair = Pair()
+    other, talker = End(), End()
+    pair.links.offer("127.0.0.2", 17000, lambda: other)
+    assert pair.links.connect(lambda: talker, "127.0.0.2", 17000)
+    pair.loop.run()
+    monkeypatch.setattr(pair.server, "eof_received", lambda: 1 / 0)
+    pair.client.transport.close()
+    talker.transport.write(b"hello")
+    pair.loop.run()
+    assert len(pair.loop.failures) == 1
+    assert other.seen == ["made", b"hello"]
+
+
 def test_a_turn_delivers_all_that_was_there_and_no_answer_to_it() -> None:
     pair = Pair()
     other = End(echo=True)
