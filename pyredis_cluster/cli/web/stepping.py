@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 from pyredis_cluster.admin.link import Credentials
+from pyredis_cluster.admin.slot_view import SlotView
 from pyredis_cluster.cli.web.client import NodeClient
 from pyredis_cluster.cli.web.plans import ActionRequest, Plan, Step
 from pyredis_cluster.cli.web.watched_nodes import RefusalError
@@ -46,6 +47,10 @@ async def plan_next_step(action: ActionRequest, client: NodeClient, login: Crede
     request = [b"CLUSTER", b"GETKEYSINSLOT", b"%d" % slot, b"%d" % _MAX_KEYS_PER_STEP]
     keys = sorted([key.text for key in (await client.call(source.address, request)).items])
     if not keys:
+        # The survey may be older than a failover. The new primary would delete the keys that it got since.
+        nodes = await client.call(source.address, [b"CLUSTER", b"NODES"])
+        if nodes.is_error or slot not in SlotView(nodes.text.decode(errors="replace"), slot).myself().slots:
+            raise RefusalError(f"{source.address} no longer owns slot {slot}. Take the next step again.")
         words = ("CLUSTER", "SETSLOT", slot, "NODE", target.node_id)
         steps = [Step(node.address, words) for node in (target, source)]
         return Plan(f"Make {target.address} the owner of slot {slot}", steps)

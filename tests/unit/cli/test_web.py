@@ -18,6 +18,7 @@ from pyredis_cluster import Cluster, SentinelGroup, virtual_time
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.cli.web.browser_tab import BrowserTab
+from pyredis_cluster.cli.web.client import NodeClient
 from pyredis_cluster.cli.web.console import locate_key
 from pyredis_cluster.cli.web.page import serve_live_page
 from pyredis_cluster.cli.web.page_state import PageState
@@ -284,3 +285,23 @@ async def test_memory_stays_bounded_if_a_browser_tab_never_reads_its_updates() -
             sizes.append(size_of(tab, without=state.watched))
         assert len(state.timeline.entries) == ENTRIES_KEPT
         assert 50_000 < sizes[2] < 1.05 * sizes[0]
+
+
+async def test_a_step_does_not_assign_a_slot_whose_source_has_just_failed_over(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with Cluster(config=CONFIG) as cluster, opened(watched_nodes_of(cluster)) as page:
+        source, target = cluster.primaries[:2]
+        replica = cluster.replicas[0]
+        target.run("CLUSTER", "SETSLOT", 0, "IMPORTING", source.node_id)
+        source.run("CLUSTER", "SETSLOT", 0, "MIGRATING", target.node_id)
+        call = NodeClient.call
+
+        async def fail_over_first(client: NodeClient, address: str, words: list[bytes]) -> Any:
+            if b"GETKEYSINSLOT" in words:
+                await cluster.fail_over(replica)
+            return await call(client, address, words)
+
+        monkeypatch.setattr(NodeClient, "call", fail_over_first)
+        refusal = await page.ask("act", action="step", first=0, to=target.address)
+        assert refusal.startswith(f"{source.address} no longer owns slot 0.")
