@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from pyredis_cluster.admin.claims import NewClaims
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import ReplyError
+from pyredis_cluster.admin.failovers import FailoverWatch
 from pyredis_cluster.admin.joining import wait_for_epoch
 from pyredis_cluster.admin.link import Reply
 from pyredis_cluster.admin.live import LiveCluster
@@ -67,6 +68,7 @@ class Executor:
             case MoveSlot(source, target, slot, is_open=is_open):
                 self._new_claims.wait_before_import(target, source, slot)
                 self._mover.move(source, target, slot, is_open=is_open)
+                FailoverWatch(self._cluster, source, target, slot).require_same_roles()
                 self._new_claims.add(target, slot)
             case Together(changes):
                 self._apply(changes)

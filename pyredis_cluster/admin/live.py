@@ -26,6 +26,8 @@ class LiveCluster(Topology):
         self.links: dict[Node, Link] = {}
         self.unreachable: list[Node] = []
         """The nodes that do not answer or have failed, as the first node describes them."""
+        self.earlier_primary_ids: set[str] = set()
+        """The nodes that any node listed as primaries when the cluster was loaded."""
         self._has_databases: dict[Node, bool] = {}
 
     def add(self, node: Node, link: Link) -> None:
@@ -139,7 +141,7 @@ class LiveCluster(Topology):
                 raise result
             text, count = without_errors(result)
             view = SlotView(text_of(text), slot)
-            newer = _itself(view.myself(), node.address)
+            newer = view.myself()
             if newer.is_replica or view.primary_ids() & replica_ids:
                 self.refresh()
                 return self.holdings([slot])[slot]
@@ -272,6 +274,7 @@ def load_into(cluster: LiveCluster, environment: Environment, address: Address) 
         link.close()
         raise
     cluster.add(first, link)
+    cluster.earlier_primary_ids |= _primary_ids(nodes)
     for seen in nodes:
         if not seen.is_myself and not _add_friend(cluster, environment, seen):
             cluster.unreachable.append(seen)
@@ -298,7 +301,8 @@ def _add_friend(cluster: LiveCluster, environment: Environment, seen: Node) -> b
         environment.console.error(str(error))
         return False
     try:
-        node = _itself(ask_nodes(link), seen.address)
+        view = ask_nodes(link)
+        node = _itself(view, seen.address)
     except AdminError as error:
         if isinstance(error, UnreachableError):
             environment.console.complain(str(error))
@@ -309,7 +313,12 @@ def _add_friend(cluster: LiveCluster, environment: Environment, seen: Node) -> b
         link.close()
         return False
     cluster.add(node, link)
+    cluster.earlier_primary_ids |= _primary_ids(view)
     return True
+
+
+def _primary_ids(view: Iterable[Node]) -> set[str]:
+    return {node.node_id for node in view if not node.is_replica}
 
 
 def _itself(nodes: Iterable[Node], address: Address) -> Node:

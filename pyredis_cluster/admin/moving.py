@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pyredis_cluster.admin.comparing import find_different
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import AdminError, ReplyError
+from pyredis_cluster.admin.failovers import NODES, FailoverWatch
 from pyredis_cluster.admin.link import Reply, Word
 from pyredis_cluster.admin.live import LiveCluster, ask_nodes
 from pyredis_cluster.admin.topology import Node
@@ -67,20 +68,36 @@ class SlotMover:
         Returns the number of keys. No key is lost if a step fails: the target is set to importing before the
         source is set to migrating, and the target is the first node to know that it owns the slot. With
         `is_open`, the caller has just seen both marks, so they are not set again.
+
+        A failover before the assignment raises ShardChangedError. To notice one during the assignment, the
+        caller must follow its last move with `FailoverWatch.require_same_roles`.
         """
         self._require_databases(source, target)
         self._announce(source, target, slot, quiet)
         if not is_open:
             self._call(target, "CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id)
+            target.importing[slot] = source.node_id
             self._call(source, "CLUSTER", "SETSLOT", slot, "MIGRATING", target.node_id)
+            source.migrating[slot] = target.node_id
         count = self._move_keys(source, target, slot, self._migrate, quiet)
-        self._call(target, "CLUSTER", "SETSLOT", slot, "NODE", target.node_id)
-        self._tell_others(target, slot)
-        source.slots.discard(slot)
-        target.slots.add(slot)
-        source.close(slot)
-        target.close(slot)
+        self._assign(source, target, slot)
         return count
+
+    def _assign(self, source: Node, target: Node, slot: int) -> None:
+        watch = FailoverWatch(self._cluster, source, target, slot)
+        watch.require_open_slot()
+        requests: list[Sequence[Word]] = [("CLUSTER", "SETSLOT", slot, "NODE", target.node_id)]
+        if source.slots <= {slot}:
+            # The whole shard is about to follow the target, which would remove all signs of a failover.
+            requests.insert(0, NODES)
+        *views, _ = self._cluster.call_all_in(target, 0, requests)
+        target.slots.add(slot)
+        target.close(slot)
+        for view in views:
+            watch.check_view(target, view)
+        self._tell_others(target, slot, watch)
+        source.slots.discard(slot)
+        source.close(slot)
 
     def move_keys(self, source: Node, target: Node, slot: int, *, are_hidden: bool = False) -> int:
         """Move the keys of a slot without changing its owner. Returns the number of keys.
@@ -240,7 +257,7 @@ class SlotMover:
             for entry in _items(self._call(node, "CLUSTER", "SLOTS"))
         )
 
-    def _tell_others(self, owner: Node, slot: int) -> None:
+    def _tell_others(self, owner: Node, slot: int, watch: FailoverWatch) -> None:
         """Tell all other primaries who owns the slot now, so that they redirect clients correctly.
 
         A primary that has lost its last slot may refuse: it may have become a replica of the new owner
@@ -249,15 +266,18 @@ class SlotMover:
         others = [node for node in self._cluster.primaries if node is not owner]
         replies = self._cluster.call_each(others, "CLUSTER", "SETSLOT", slot, "NODE", owner.node_id)
         for node, reply in zip(others, replies, strict=True):
-            if isinstance(reply, AdminError) and not self._hears_of(node, owner, slot):
-                raise reply
+            if isinstance(reply, AdminError):
+                # Connect again, since the node may have closed the connection: in Valkey, SETSLOT blocks, and
+                # a node that becomes a replica disconnects blocked clients.
+                self._cluster.links[node].close()
+                self._cluster.links[node] = self._connect(node.address)
+                if slot in node.slots:
+                    watch.require_same_roles()
+                if not self._hears_of(node, owner, slot):
+                    raise reply
 
     def _hears_of(self, node: Node, owner: Node, slot: int) -> bool:
         """Whether `node` lists `owner` as the owner of `slot`. Polls for up to a few seconds."""
-        # Connect again, since the node may have closed the connection: in Valkey, SETSLOT blocks, and a node
-        # that becomes a replica disconnects blocked clients.
-        self._cluster.links[node].close()
-        self._cluster.links[node] = self._connect(node.address)
         for _ in range(_MOST_POLLS):
             for seen in ask_nodes(self._cluster.links[node]):
                 if seen.node_id == owner.node_id and slot in seen.slots:

@@ -11,10 +11,11 @@ from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import AdminError
 from pyredis_cluster.admin.joining import wait_until_up
 from pyredis_cluster.admin.live import LiveCluster, loaded
-from pyredis_cluster.admin.moving import MoveOptions, SlotMover
+from pyredis_cluster.admin.moving import MoveOptions
 from pyredis_cluster.admin.outcome import Outcome
 from pyredis_cluster.admin.slot_plans import Balance, Transfer, plan_rebalance, plan_reshard
 from pyredis_cluster.admin.topology import Node, Topology
+from pyredis_cluster.admin.transferring import Transferrer
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,14 +88,14 @@ def _carry_out(
 ) -> None:
     console = environment.console
     wait_until_up(environment, cluster)
-    mover = SlotMover(environment, cluster, options)
+    transferrer = Transferrer(environment, cluster, options)
     total = sum([transfer.slot_count for transfer in balance.transfers])
     with console.progress("Moving slots", total) as progress:
         for source, target, count in balance.transfers:
             console.write(f"Moving {count} slots from {source} to {target}\n")
-            for slot, _ in plan_reshard([source], count):
-                if not request.simulates:
-                    mover.move(source, target, slot, quiet=True)
+            slots = [move.slot for move in plan_reshard([source], count)]
+            moves = slots if request.simulates else transferrer.move(source, target, slots, quiet=True)
+            for _ in moves:
                 console.write("#")
                 progress.advance()
             console.write("\n")

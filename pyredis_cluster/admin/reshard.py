@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from itertools import groupby
 
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.checking import check_cluster
@@ -12,10 +13,11 @@ from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import AdminError, UsageError
 from pyredis_cluster.admin.joining import wait_until_up
 from pyredis_cluster.admin.live import loaded
-from pyredis_cluster.admin.moving import MoveOptions, SlotMover
+from pyredis_cluster.admin.moving import MoveOptions
 from pyredis_cluster.admin.outcome import Outcome
 from pyredis_cluster.admin.slot_plans import SlotMove, plan_reshard
 from pyredis_cluster.admin.topology import Node, Topology
+from pyredis_cluster.admin.transferring import Transferrer
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 _ALL = "all"
@@ -49,12 +51,13 @@ def reshard(
         if not request.assumes_yes:
             require_yes(console, "Do you want to proceed with the proposed reshard plan (yes/no)? ")
         wait_until_up(environment, cluster)
-        mover = SlotMover(environment, cluster, options)
+        transferrer = Transferrer(environment, cluster, options)
         keys = 0
         with console.progress("Moving slots", len(plan)) as progress:
-            for slot, source in plan:
-                keys += mover.move(source, target, slot)
-                progress.advance()
+            for source, group in groupby(plan, key=lambda move: move.source):
+                for count in transferrer.move(source, target, [move.slot for move in group]):
+                    keys += count
+                    progress.advance()
         moves = [{"slot": slot, "from": source.node_id, "to": target.node_id} for slot, source in plan]
         return Outcome(details={"moved": moves, "keys": keys})
 

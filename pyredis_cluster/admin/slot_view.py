@@ -25,9 +25,12 @@ class SlotView:
         if any(len(fields) < _FIELDS_BEFORE_SLOTS for fields in self._lines):
             raise AdminError("Error: invalid CLUSTER NODES reply")
 
-    def myself(self) -> list[Node]:
-        """The nodes with the flag `myself`: one, unless the reply is invalid."""
-        return [self._parse(fields) for fields in self._lines if "myself" in fields[_FLAGS]]
+    def myself(self) -> Node:
+        """The node that sent the reply."""
+        for fields in self._lines:
+            if "myself" in fields[_FLAGS]:
+                return self._parse(fields)
+        raise AdminError("Error: invalid CLUSTER NODES reply")
 
     def primary_ids(self) -> set[str]:
         """The ids of all primaries."""

@@ -7,7 +7,7 @@ from dataclasses import replace
 from itertools import permutations
 
 from pyredis_cluster.admin.address import Address
-from pyredis_cluster.admin.errors import ReplyError
+from pyredis_cluster.admin.errors import ReplyError, UnreachableError
 from pyredis_cluster.admin.link import NOBODY, Link, NodeLink
 from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.protocol.slots import SLOT_COUNT
@@ -88,6 +88,9 @@ class SimulatedLink(asyncio.Protocol, Link):
         self._reader.feed(data)
         self._has_data.set()
 
+    def connection_lost(self, error):
+        self._has_data.set()
+
     def send(self, requests):
         self._transport.write(b"".join(map(encode, requests)))
 
@@ -99,6 +102,8 @@ class SimulatedLink(asyncio.Protocol, Link):
 
     def _read(self):
         while (reply := self._reader.gets()) is False:
+            if self._transport.is_closing():
+                raise UnreachableError("The connection was lost")
             self._has_data.clear()
             self._world.run(self._has_data.wait())
         return reply
@@ -106,8 +111,16 @@ class SimulatedLink(asyncio.Protocol, Link):
 
 @contextmanager
 def simulated_trio(version, slot_count=SLOT_COUNT, latency_s=0):
-    """Our nodes, which emulate a version such as "redis-8.8". Time passes only in `sleep`.
+    """A `Trio` of `simulated_nodes`."""
+    with simulated_nodes(version, len(NODES), slot_count, latency_s) as nodes:
+        yield Trio(*nodes, slot_count)
 
+
+@contextmanager
+def simulated_nodes(version, count, slot_count=SLOT_COUNT, latency_s=0):
+    """The addresses of empty nodes that emulate a version such as "redis-8.8", `dial` and `sleep`.
+
+    Time passes only in `sleep`.
     `latency_s` delays the traffic between nodes, so time also passes in MIGRATE.
     """
     product, number = version.split("-")
@@ -119,17 +132,16 @@ def simulated_trio(version, slot_count=SLOT_COUNT, latency_s=0):
     }
     with SimulatedWorld(seed=1) as world:
         world.network.quality.latency_s = 0
-        hosts = [world.host(**directives) for _ in NODES]
+        hosts = [world.host(**directives) for _ in range(count)]
         for source, target in permutations(hosts, 2):
             quality = replace(world.network.quality, latency_s=latency_s)
             world.network.set_quality(source.address, target.address, quality)
         for host in hosts:
             world.run(host.start())
-        yield Trio(
+        yield (
             [Address(host.address, host.port, 0) for host in hosts],
             lambda address: SimulatedLink(world, address),
             lambda seconds: world.run(asyncio.sleep(seconds)),
-            slot_count,
         )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from random import Random
 
@@ -18,7 +19,8 @@ class FakeLink(Link):
     """A fake connection to a node. `replies` maps the first words of requests to lists of replies.
 
     The last reply of a list is repeated unless it is an error. Requests without a reply get OK. All links of
-    a test add their requests to `sent`, with the node's port.
+    a test add their requests to `sent`, with the node's port. CLUSTER NODES also shows the slot that the
+    last SETSLOT has opened.
     """
 
     def __init__(self, port: int, sent: list[str]) -> None:
@@ -26,12 +28,23 @@ class FakeLink(Link):
         self.sent = sent
         self.replies: dict[str, list[Reply]] = {}
         self._pending: list[Reply] = []
+        self._mark = b""
 
     def send(self, requests: Sequence[Sequence[Word]]) -> None:
         for words in requests:
             text = " ".join([word.decode() if isinstance(word, bytes) else str(word) for word in words])
             self.sent.append(f"{self.port} {text}")
-            self._pending.append(self._reply(text))
+            reply = self._reply(text)
+            match text.split():
+                case ["CLUSTER", "SETSLOT", slot, "MIGRATING", other]:
+                    self._mark = f" [{slot}->-{other}]".encode()
+                case ["CLUSTER", "SETSLOT", slot, "IMPORTING", other]:
+                    self._mark = f" [{slot}-<-{other}]".encode()
+                case ["CLUSTER", "SETSLOT", *_]:
+                    self._mark = b""
+                case ["CLUSTER", "NODES"] if isinstance(reply, bytes):
+                    reply = re.sub(rb"myself.*", rb"\g<0>" + self._mark, reply)
+            self._pending.append(reply)
 
     def receive(self, count: int) -> list[Reply]:
         if b"CLOSE" in self._pending:

@@ -45,6 +45,9 @@ def test_a_slot_is_never_without_owner_and_all_primaries_hear_of_the_new_one() -
         "7001 CLUSTER GETKEYSINSLOT 5 10",
         "7001 MIGRATE 127.0.0.1 7002  0 60000 KEYS a b",
         "7001 CLUSTER GETKEYSINSLOT 5 10",
+        "7001 CLUSTER NODES",
+        "7002 CLUSTER NODES",
+        "7002 CLUSTER NODES",
         f"7002 CLUSTER SETSLOT 5 NODE {TWO}",
         f"7001 CLUSTER SETSLOT 5 NODE {TWO}",
         f"7003 CLUSTER SETSLOT 5 NODE {TWO}",
@@ -98,7 +101,9 @@ def test_nothing_is_touched_if_the_target_lacks_a_database() -> None:
 def test_who_lost_the_last_slot_may_be_a_replica_by_now(refusal: str) -> None:
     moving = Moving()
     moving.source.refuses(f"CLUSTER SETSLOT 5 NODE {TWO}", refusal)
-    heard = cluster_nodes(moving.one, [replace(moving.one, slots=set()), replace(moving.two, slots={5, 6})])
+    emptied = replace(moving.one, slots=set())
+    heard = cluster_nodes(emptied, [emptied, replace(moving.two, slots={5, 6})])
+    moving.source.replies["CLUSTER NODES"] *= 3  # for the two checks, and the first poll
     moving.source.replies["CLUSTER NODES"].append(heard.encode())
     assert moving.move() == 2
     assert moving.fake.slept_s == pytest.approx(0.1)
@@ -107,8 +112,9 @@ def test_who_lost_the_last_slot_may_be_a_replica_by_now(refusal: str) -> None:
 def test_the_connection_to_who_lost_the_last_slot_may_be_closed() -> None:
     moving = Moving()
     moving.source.replies[f"CLUSTER SETSLOT 5 NODE {TWO}"] = [b"CLOSE"]
-    heard = cluster_nodes(moving.one, [replace(moving.one, slots=set()), replace(moving.two, slots={5, 6})])
-    moving.source.replies["CLUSTER NODES"] = [heard.encode()]
+    emptied = replace(moving.one, slots=set())
+    heard = cluster_nodes(emptied, [emptied, replace(moving.two, slots={5, 6})])
+    moving.source.replies["CLUSTER NODES"].append(heard.encode())
     assert moving.move() == 2
 
 

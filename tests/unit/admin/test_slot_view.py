@@ -27,7 +27,7 @@ TEXT = (
 def test_a_view_of_one_slot_agrees_with_the_whole_reply(slot: int) -> None:
     two, one, _ = parse_nodes(TEXT)
     view = SlotView(TEXT, slot)
-    (myself,) = view.myself()
+    myself = view.myself()
     assert myself.slots == one.slots & {slot}
     assert myself.migrating.get(slot) == one.migrating.get(slot)
     assert myself.importing.get(slot) == one.importing.get(slot)
