@@ -157,7 +157,13 @@ def reshard_with_failover(shards, moment, failing, mode):
 @pytest.mark.level(2)
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.parametrize("failing", [SOURCE, TARGET], ids=["source", "target"])
-@pytest.mark.parametrize("moment", MOMENTS)
+@pytest.mark.parametrize(
+    "moment",
+    [
+        pytest.param(name, marks=pytest.mark.level(2 if name in ("last keys", "assignment") else 3))
+        for name in MOMENTS
+    ],
+)
 @pytest.mark.parametrize(
     "mode", [(), pytest.param(("TAKEOVER",), marks=pytest.mark.level(3))], ids=["planned", "forced"]
 )

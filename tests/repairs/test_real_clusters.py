@@ -194,7 +194,7 @@ def test_a_failover_between_two_open_slots_loses_no_key(version, failing):
         promoted = replicas[failing]
 
         def fail_over_after_first_slot(requests):
-            is_time = ("CLUSTER", "NODES") in requests and "Moving slot 0" in console.text
+            is_time = ("CLUSTER", "NODES") in requests and ("CLUSTER", "COUNTKEYSINSLOT", 1) in requests
             if is_time and "slave" in views(promoted)[id_of(promoted)].flags:
                 with client(promoted) as on_replica:
                     on_replica.execute_command("CLUSTER", "FAILOVER")
