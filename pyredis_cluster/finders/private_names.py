@@ -122,8 +122,8 @@ PRIVATE_NAMES: Final = (
     # finders/guard/ watches for side effects of the calls that the race search repeats.
     PrivateName(Part.RACES, "aiosqlite", "Connection._connector"),
     PrivateName(Part.RACES, "aiosqlite", "Cursor._conn"),
-    PrivateName(Part.RACES, "uvloop.loop", "UVBaseTransport"),
-    PrivateName(Part.RACES, "uvloop.loop", "UVProcessTransport"),
+    PrivateName(Part.RUNS, "uvloop.loop", "UVBaseTransport"),
+    PrivateName(Part.RUNS, "uvloop.loop", "UVProcessTransport"),
     PrivateName(Part.RACES, "django.db.backends.utils", "CursorWrapper._execute_with_wrappers"),
     PrivateName(Part.RACES, "sqlalchemy.engine", "Connection._is_autocommit_isolation", since=(2, 0)),
 )

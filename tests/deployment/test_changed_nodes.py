@@ -140,7 +140,7 @@ def test_a_reset_ends_the_loading(server):
 @pytest.mark.parametrize("shape", [Cluster, SentinelGroup])
 @pytest.mark.parametrize("tls", [False, True])
 def test_a_group_follows_changed_and_added_nodes_until_the_reset(shape, tls):
-    with shape(tls=tls, config={"requirepass": "secret"}) as group:
+    with shape(tls=tls, config={"requirepass": "secret", "save": ""}) as group:
         addresses = group.addresses
         for node in (group.replicas[0], group.nodes[-1]):
             node.restart(redis_version="8.6")
@@ -211,7 +211,7 @@ def test_a_cluster_replaces_a_primary_that_loads_for_too_long():
 @pytest.mark.level(3)
 def test_masterauth_replaces_the_line_that_valkey_has_rewritten(tmp_path):
     conf = tmp_path / "redis.conf"
-    conf.write_text("masterauth secret\n")
+    conf.write_text('masterauth secret\nsave ""\n')
     with Server(config_file=conf, valkey_version="9.1") as server:
         server.run("CONFIG", "REWRITE")
         with pytest.raises(ValueError, match="primaryauth"):

@@ -323,6 +323,6 @@ def test_data_of_a_newer_version_is_refused_with_advice(call: Call) -> None:
     assert call("down").stdout == "Stopped 2 nodes.\n"
     refused = call(*options, "7.2")
     assert refused.returncode == 1
-    assert "Use the --redis-version or --valkey-version that saved it" in refused.stderr
+    assert "with the --redis-version or --valkey-version that saved it" in refused.stderr
     assert call(*options, "8.8").returncode == 0
     assert call("down").returncode == 0

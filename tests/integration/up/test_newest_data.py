@@ -177,6 +177,7 @@ def test_older_folder_with_two_primaries(nodes, aof):
 def test_restart_of_a_primary_warns(nodes):
     nodes.up(*PAIR, "--save", "")
     primary, replica = nodes.ports
+    write("key", primary, replica)
     assert "replicas will copy its data" in nodes.run("node", "restart", primary)
     assert "replicas will copy its data" not in nodes.run("node", "restart", replica)
 
