@@ -8,6 +8,7 @@ import redis
 
 from pyredis_cluster import Cluster
 from pyredis_cluster.deployment.cluster import move_steps
+from pyredis_cluster.deployment.steps import NodeBusyError
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.slots import key_slot
 from tests.support.inloop import peer
@@ -191,6 +192,39 @@ async def test_no_key_moves_to_a_primary_that_was_replaced_behind_a_partition():
         with pytest.raises(RuntimeError, match="has been replaced"):
             await cluster.move_slots(SLOTS, target)
         assert source.run("DBSIZE") == len(KEYS)
+
+
+@pytest.mark.parametrize("one_way", [False, True])
+@pytest.mark.parametrize("step", [1, -1], ids=["from source", "from target"])
+async def test_no_key_moves_across_a_partition(step, one_way):
+    async with Cluster() as cluster:
+        source, target = fill(cluster)
+        cluster.partition(*[[source], [target]][::step], one_way=one_way)
+        with pytest.raises(RuntimeError, match="a partition separates"):
+            await cluster.move_slots(SLOTS, target)
+        assert source.run("DBSIZE") == len(KEYS)
+        cluster.heal()
+        await cluster.move_slots(SLOTS, target)
+        assert target.run("DBSIZE") == len(KEYS)
+
+
+async def test_the_target_of_an_open_migration_is_not_removed_with_its_keys():
+    async with Cluster(replicas_per_primary=0) as cluster:
+        fill(cluster)
+        migration = await cluster.half_migrate(KEYS[0], await cluster.add_node())
+        with pytest.raises(ValueError, match="keys of a half-migrated slot"):
+            await cluster.remove_node(migration.target)
+        await migration.finish()
+        assert read_keys(cluster) == KEYS
+
+
+async def test_a_node_counts_as_busy_until_its_start_has_loaded_all_keys():
+    async with Cluster(replicas_per_primary=0) as cluster:
+        node = cluster.primaries[0]
+        node.kill()
+        node.prepare()
+        with pytest.raises(NodeBusyError, match="is loading"):
+            move_steps.end_empty_imports(node, SLOTS)
 
 
 @products

@@ -40,7 +40,7 @@ def require_idle_primary(node: LocalNode) -> None:
     if freezer.is_paused:
         error = NodePausedError if math.isinf(freezer.paused_until_s) else NodeBusyError
         raise error(f"the server on {node.address} is paused")
-    if server.loading.is_active or server.state.pauses.is_active or freezer.stalls - {HOLD, WAITING_STEP}:
+    if not server.has_whole_dataset or server.state.pauses.is_active or freezer.stalls - {HOLD, WAITING_STEP}:
         raise NodeBusyError(f"the server on {node.address} is loading, busy, or has paused its clients")
     if node.is_replica:
         raise StateError(f"the server on {node.address} has become a replica")
@@ -67,6 +67,12 @@ def owns(node: LocalNode, slot: int) -> bool:
     """Whether a node claims a slot."""
     state = get_cluster_driver(node).core.state
     return state.slots[slot] is state.myself
+
+
+def has_imported_keys(node: LocalNode) -> bool:
+    """Whether a node has keys of a slot that is still on its way to it."""
+    state = get_cluster_driver(node).core.state
+    return not node.is_replica and any(map(state.keys_in_slot, state.importing_from))
 
 
 def choose_group(node: LocalNode, slots: Sequence[int]) -> dict[int, int]:
@@ -125,10 +131,12 @@ def import_keys(node: LocalNode, slots: Sequence[int], source_id: str, keys: dic
         if failure := _commit(node):
             raise StateError(f"the server on {node.address} cannot write its AOF: {failure.strerror}")
     except Exception as error:
-        if node.is_up:
-            _delete(node, restored)
+        if not node.is_up:
+            raise StateError(f"the server on {node.address} has stopped") from None
+        _delete(node, restored)
         if isinstance(error, hiredis.ReplyError):
-            raise hiredis.ReplyError(f"Target instance replied with error: {error}") from None
+            hint = f" The key {location[1]!r} is on both nodes" if "BUSYKEY" in str(error) else ""
+            raise hiredis.ReplyError(f"Target instance replied with error: {error}{hint}") from None
         raise
 
 

@@ -34,6 +34,7 @@ _KEYS_PER_BATCH: Final = 100
 _BREAK_S: Final = 0.003
 """Long enough for a client in another thread to follow a redirection."""
 _BUS_LIMIT_S: Final = 10.0
+_ADVICE: Final = "Repeat it with `move_slots` or FAULT MIGRATE, to the target or to its successor."
 
 
 class MovingCluster(Protocol):
@@ -120,7 +121,7 @@ class SlotMigration(Generic[MemberT]):
                     from redis import ResponseError
 
                     raise ResponseError(f"{cause}. Fix that, and repeat the move.") from None
-                raise StateError(f"the move has stopped: {cause}. Repeat it when all is ready.") from None
+                raise StateError(f"the move has stopped: {cause}. {_ADVICE}") from None
 
     async def _note_roles(self) -> None:
         self._states = {
@@ -160,6 +161,8 @@ class SlotMigration(Generic[MemberT]):
         for node, state in self._states.items():  # After a forced failover, the old primary knows it last.
             if state.primary_id in (source_id, target_id) and await node.query(is_replica) is False:
                 raise StateError(f"the replica on {state.address} has become a primary")
+        if any(cut.peer == (self.target.host, self.target.port) for cut in self.source.cuts.troubles):
+            raise StateError("a partition separates the source from the target")
         keys = await self.source.call(move_steps.export_keys, slots, choose)
         stale = self._cluster.stale_keys
         for location in stale & keys.keys():

@@ -13,6 +13,7 @@ from pyredis_cluster.deployment.cluster.atomic_migration import AtomicMigration
 from pyredis_cluster.deployment.cluster.move_steps import (
     Location,
     NodePausedError,
+    has_imported_keys,
     learn_owner,
     require_idle_primary,
 )
@@ -214,6 +215,10 @@ class ClusterDeployment(Deployment[MemberT]):
                 raise UnsupportedError(
                     "a primary with slots or replicas cannot be removed: move its slots and remove"
                     " its replicas first"
+                )
+            if await node.query(has_imported_keys):
+                raise UnsupportedError(
+                    "the node has keys of a half-migrated slot: finish that move, and move the slot away"
                 )
             await self._kill_and_remove(node)
             self._settler.removed.update(record.node_id for record in records)

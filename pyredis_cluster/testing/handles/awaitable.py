@@ -274,7 +274,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         """Kill `node`, a replica or a primary without slots, and make the reachable nodes forget it.
 
         The other nodes forget it at the first `wait_ready` or other operation after their return.
-        Raises ValueError for a primary that still has slots or replicas.
+        Raises ValueError for a primary that still has slots, replicas, or keys of a half-migrated slot.
         """
         self._note_use("remove_node")
         unwrapped_node = self._unwrap(node)

@@ -326,7 +326,7 @@ class Cluster(ServerGroup[ClusterNode]):
         """Kill `node`, a replica or a primary without slots, and make the reachable nodes forget it.
 
         The other nodes forget it at the first `wait_ready` or other operation after their return.
-        Raises ValueError for a primary that still has slots or replicas.
+        Raises ValueError for a primary that still has slots, replicas, or keys of a half-migrated slot.
         """
         await self._cluster.remove_node(node)
 
