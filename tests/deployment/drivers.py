@@ -6,6 +6,7 @@ Nodes are named by their ports.
 import asyncio
 import contextlib
 import inspect
+import threading
 from urllib.parse import urlsplit
 
 from tests.support.wire import RawClient, parse
@@ -68,6 +69,9 @@ class ByFault:
     def pause(self, port):
         self.fault("NODE", port, "PAUSE")
 
+    def pause_briefly(self, port, duration_ms):
+        self.fault("NODE", port, "PAUSE", duration_ms)
+
     def resume(self, port):
         self.fault("NODE", port, "RESUME")
 
@@ -99,6 +103,18 @@ class ByFault:
 
     def move_slots(self, slots, port):
         self.fault("MIGRATE", "SLOT", slots[0], slots[-1], "TO", port)
+
+    def move_slots_and_kill(self, slots, port, victim):
+        self.move_slots(slots, port)
+        self.kill(victim)
+
+    def half_migrate(self, slot, port):
+        """Move half of the keys, and return a function that finishes the migration."""
+        self.migrate(slot, port, part=0.5)
+        return lambda: self.migrate(slot, port)
+
+    def delay_bus(self, port, latency_ms):
+        self.fault("NODE", port, "WIRE", "KIND", "BUS", "LATENCY", latency_ms)
 
     def refuse_second_import(self, port):
         self.fault("NODE", port, "REPLY", "ERROR", "OOM", "COMMAND", "restore-asking", "AFTER", 1, "TIMES", 1)
@@ -198,6 +214,9 @@ class ByPython:
     def pause(self, port):
         self._call(self._node(port).pause)
 
+    def pause_briefly(self, port, duration_ms):
+        self._call(self._node(port).pause, duration_ms / 1000)
+
     def resume(self, port):
         self._call(self._node(port).resume)
 
@@ -233,6 +252,18 @@ class ByPython:
 
     def move_slots(self, slots, port):
         self._call(self.handle.move_slots, slots, self._node(port))
+
+    def move_slots_and_kill(self, slots, port, victim):
+        self.move_slots(slots, port)
+        self.kill(victim)
+
+    def half_migrate(self, slot, port):
+        """Move half of the keys, and return a function that finishes the migration."""
+        migration = self._call(self.handle.half_migrate, slot, self._node(port))
+        return lambda: self._call(migration.finish)
+
+    def delay_bus(self, port, latency_ms):
+        self._call(self._node(port).faults.wire, wires="bus", latency_ms=latency_ms)
 
     def refuse_second_import(self, port):
         self._node(port).faults.error("OOM", commands="restore-asking", after=1, times=1)
@@ -297,7 +328,10 @@ class ByAsyncio(ByPython):
             result = method(*arguments, **options)
             return await result if inspect.isawaitable(result) else result
 
-        return self._runner.run(call())
+        return self._run(call())
+
+    def _run(self, coroutine):
+        return self._runner.run(coroutine)
 
     def run_blocking(self, function, *arguments):
         return self._call(asyncio.to_thread, function, *arguments)
@@ -305,3 +339,32 @@ class ByAsyncio(ByPython):
     async def _ask_client(self, owner, words, options):
         async with owner.client(**options) as client:
             return await client.execute_command(*words)
+
+
+class ByAsyncioThread(ByAsyncio):
+    """Like `ByAsyncio`, but the event loop keeps running in a thread, so that calls can overlap."""
+
+    @classmethod
+    @contextlib.contextmanager
+    def started(cls, deployment):
+        with super().started(deployment) as driver:
+            loop = driver._loop = driver._runner.get_loop()
+            thread = threading.Thread(target=loop.run_forever)
+            thread.start()
+            try:
+                yield driver
+            finally:
+                loop.call_soon_threadsafe(loop.stop)
+                thread.join()
+
+    def _run(self, coroutine):
+        return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result()
+
+    def move_slots_and_kill(self, slots, port, victim):
+        """The victim gets no turn of the event loop in between."""
+
+        async def move_and_kill():
+            await self.handle.move_slots(slots, self._node(port))
+            self._node(victim).kill()
+
+        self._run(move_and_kill())

@@ -1,11 +1,13 @@
 """The settings that a sequence draws for its deployment."""
 
+import os
 from dataclasses import dataclass
 
 from hypothesis import strategies as st
 
 from tests.deployment.drivers import version_arguments
 
+SEQUENCES = int(os.environ.get("PYREDIS_TEST_SEQUENCES", "2"))
 CONFIG = {
     "maint-notifications": "yes",  # for `replace_node`
     "save": "3600 1",

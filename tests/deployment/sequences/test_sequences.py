@@ -1,7 +1,5 @@
 """Random sequences of operations on each shape. PYREDIS_TEST_SEQUENCES sets their number for each test."""
 
-import os
-
 import hypothesis
 import pytest
 from hypothesis.stateful import run_state_machine_as_test
@@ -12,12 +10,11 @@ from tests.deployment.sequences.drawn import DrawnClusterOperations, DrawnGroupO
 from tests.deployment.sequences.kept import KeptClusterOperations, KeptGroupOperations
 from tests.deployment.sequences.machines import ClusterOperations, GroupOperations
 from tests.deployment.sequences.probe import Probe
-from tests.deployment.sequences.settings import CONFIG, Settings
+from tests.deployment.sequences.settings import CONFIG, SEQUENCES, Settings
 from tests.support.detached import DetachedUp
 from tests.support.seed import SEED
 from tests.support.up import up_with_faults
 
-SEQUENCES = int(os.environ.get("PYREDIS_TEST_SEQUENCES", "2"))
 DIRECTIVES = [word for name, value in CONFIG.items() for word in (f"--{name}", value)]
 SHAPES = {
     "cluster": (Cluster, {"node_timeout_ms": 2000}, "--cluster-node-timeout 2000"),
