@@ -294,7 +294,7 @@ async def test_a_bug_of_ours_is_no_error_reply(bug: type[Exception], monkeypatch
     asyncio.get_running_loop().set_exception_handler(
         lambda loop, context: failures.append(context["exception"])
     )
-    monkeypatch.setattr("pyredis_cluster.deployment.shapes.clustered.move_in_groups", move)
+    monkeypatch.setattr("pyredis_cluster.deployment.cluster.move_steps.choose_group", move)
     async with (
         Cluster(config=ALLOWED) as cluster,
         peer(cluster.nodes[0].port) as client,
