@@ -29,7 +29,7 @@ from pyredis_cluster.interpreter import real_time
 from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.server.errors import StateError
 
-_SLOTS_PER_GROUP: Final = 64
+_SLOTS_PER_GROUP: Final = 128
 _KEYS_PER_BATCH: Final = 100
 _BREAK_S: Final = 0.003
 """Long enough for a client in another thread to follow a redirection."""

@@ -20,7 +20,7 @@ from tests.deployment.drivers import ByFault, RefusedError, ask, decode_reply
 from tests.deployment.sequences.writers import Counter, Transfer, Writer
 from tests.support.wire import RawClient
 
-SLOTS = range(150)
+SLOTS = range(300)
 """The slots that move. Each primary has others, and so stays a primary."""
 WRITERS = [Counter, Counter, Transfer]
 FAILURES = (RefusedError, CommandError, RuntimeError, LookupError, redis.RedisError)
@@ -235,11 +235,11 @@ class Sequence:
 
     def draw_slots(self):
         first = self.choose.choice(SLOTS)
-        return SLOTS[first : first + self.choose.choice([1, 10, 100])]
+        return SLOTS[first : first + self.choose.choice([1, 10, 200])]
 
     def draw_separate_slots(self):
         middle = self.choose.choice(SLOTS[1:])
-        count = self.choose.choice([1, 10, 100])
+        count = self.choose.choice([1, 10, 200])
         return SLOTS[:middle][-count:], SLOTS[middle:][:count]
 
     def draw_move(self, slots):
