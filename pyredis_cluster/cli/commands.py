@@ -22,6 +22,7 @@ from pyredis_cluster.cli.cluster_runner import (
 )
 from pyredis_cluster.cli.help_groups import grouped_option
 from pyredis_cluster.cli.run.tool_options import choose_tool, tool_options
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.request.arguments import read_arguments, spec_options
 from pyredis_cluster.cli.up.request.reading import (
     given_paths,
@@ -30,7 +31,6 @@ from pyredis_cluster.cli.up.request.reading import (
     summarize,
 )
 from pyredis_cluster.cli.up.request.splitting import DirectivesCommand
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.configuration.directives import with_version
 from pyredis_cluster.deployment.options.declaration import Heading
 from pyredis_cluster.printable import printable
@@ -213,18 +213,16 @@ def node(
 def restore(directory: str, copy: str | None) -> int:
     """List the safety copies of a data directory, or go back to the one named COPY.
 
-    A safety copy is made before nodes start with another version, or come back with other directives. To go
-    back, stop all nodes first. Their present data becomes another copy, so you can undo the restore. Your own
-    files in the directory stay as they are.
-
-    If a restore is interrupted, run it again. No node starts until it has finished.
+    A safety copy is made before nodes start with another version or other directives, and of any data that a
+    start would otherwise drop. To go back, stop all nodes first. Their present data becomes another copy, so
+    you can undo the restore. Your own files in the directory stay as they are.
     """
-    from pyredis_cluster.cli.restore.command import go_back, list_copies
+    from pyredis_cluster.cli.restore import go_back, print_copies
 
     if "" in (directory, copy):  # An unset variable in a script must not choose the current directory.
         raise click.UsageError("--dir and COPY must not be empty.")
     if copy is None:
-        list_copies(Path(directory))
+        print_copies(Path(directory))
     else:
         go_back(Path(directory), copy)
     return 0

@@ -21,7 +21,7 @@ from pyredis_cluster.cli.up.background.messages import (
 from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_running
 from pyredis_cluster.cli.up.background.state_directory import StateDirectory, is_valid_name
 from pyredis_cluster.cli.up.background.view import View, look_at, look_at_all
-from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.urls import split_url
 from pyredis_cluster.deployment.options.spec import FIRST_PORT
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET

@@ -209,6 +209,7 @@ async def _run_server(
     start_again: Callable[[float], None],
 ) -> int:
     """Start the server, notify the supervisor, and wait until it stops. Return its exit code."""
+    from pyredis_cluster.deployment.directory.guard import ServerGuard
     from pyredis_cluster.server.server import Server
 
     pid_file, supervisor, release_parent = process
@@ -221,6 +222,7 @@ async def _run_server(
     if pid_file is not None and not listens_first:
         pid_file.write()
     server = Server(config, loop, log=log)
+    server.directory_guard = ServerGuard()
     if pid_file is not None and listens_first:
         server.listeners.on_open.append(pid_file.write)
     # Exclude all objects that exist now from garbage collection: they live as long as the process.

@@ -1,4 +1,4 @@
-"""Copies files on the real disk, and keeps a failed start from changing them."""
+"""Keeps the failed start of one node from changing its files."""
 
 from __future__ import annotations
 
@@ -8,14 +8,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from pyredis_cluster.files import replace_file, replacing
-
-
-def copy_file(source: Path, target: Path) -> None:
-    """Create or replace `target` atomically, so that it survives a power failure. Raises OSError."""
-    with source.open("rb") as original, replacing(str(target), mode=0o600) as copy:
-        shutil.copymode(source, copy.name)
-        shutil.copyfileobj(original, copy)
+from pyredis_cluster.files import replace_file
 
 
 @contextlib.contextmanager

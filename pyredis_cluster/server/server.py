@@ -9,7 +9,7 @@ import signal
 from collections import ChainMap
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from pyredis_cluster.commands.registry import commands_for
 from pyredis_cluster.execution.clients.gate_bits import GATE_FROZEN
@@ -66,8 +66,17 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.sentinel.driver import SentinelDriver
     from pyredis_cluster.server.storage.handover import Handover
     from pyredis_cluster.server.storage.import_log import ImportLog
-    from pyredis_cluster.server.storage.restore_guard import ServerGuard
     from pyredis_cluster.system import Clock, Disk, Programs, Random
+
+
+class DirectoryGuard(Protocol):
+    """Keeps others from replacing the files in a server's `dir`."""
+
+    def enter(self, path: str) -> None:
+        """Guard a new value of `dir`. Raises StartError if its files cannot be used."""
+
+    def close(self) -> None:
+        """Release all directories."""
 
 
 class Server:
@@ -107,7 +116,7 @@ class Server:
             self.network = self._faulty_network = _faulty(self.network, random_source)
         self._own_disk: SystemDisk | None = None
         self._directories = ServerDirectories()
-        self._restore_guard: ServerGuard | None = None
+        self.directory_guard: DirectoryGuard | None = None
         if disk is None:
             disposable_directory = config.text("dir") if is_disposable else None
             disk = self._own_disk = SystemDisk(loop, self._directories.locate, disposable_directory)
@@ -282,9 +291,9 @@ class Server:
         if self.stopped.is_set():
             return
         self._directories.enter(self.config.text("dir"))
-        if self._restore_guard is not None:
+        if self.directory_guard is not None:
             with contextlib.suppress(StartError):  # The server reads no files from its new directory.
-                self._restore_guard.enter(self.config.text("dir"))
+                self.directory_guard.enter(self.config.text("dir"))
         if self.owns_process and self.config.text("logfile"):
             self.log.to_file(self.config.path("logfile"))
 
@@ -335,15 +344,10 @@ class Server:
         self.sentinel.start()
 
     def _guard_directory(self) -> None:
-        """Keep `restore` out of a `dir` on the real disk. Raises StartError if a restore is unfinished."""
-        if self._own_disk is None:
+        if self.directory_guard is None:
             return
-        # Imported here, because the servers of most tests keep their files in memory.
-        from pyredis_cluster.server.storage.restore_guard import ServerGuard
-
-        self._restore_guard = ServerGuard()
         try:
-            self._restore_guard.enter(self.config.text("dir"))
+            self.directory_guard.enter(self.config.text("dir"))
         except StartError as error:
             self.log.warning(str(error))
             raise
@@ -697,8 +701,8 @@ class Server:
         if self._own_disk is not None:
             self._own_disk.close()
         self._directories.close()
-        if self._restore_guard is not None:
-            self._restore_guard.close()
+        if self.directory_guard is not None:
+            self.directory_guard.close()
         if self._faulty_network is not None:
             self._faulty_network.release()
 

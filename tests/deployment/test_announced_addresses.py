@@ -11,8 +11,8 @@ import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
-from pyredis_cluster.cli.up.shape import Shape
 from pyredis_cluster.config.directives import directives_of
+from pyredis_cluster.deployment.options.shape import Shape
 from pyredis_cluster.deployment.surveying import describe_problems
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.version import RELEASES

@@ -31,7 +31,8 @@ WITH_FIELD_TTLS = [{"redis_version": "8.8"}, {"valkey_version": "9.0"}]
 FORMER = make_nodes_conf("a")
 PROMOTED = make_nodes_conf("b", epoch=2)
 REPLICA_OF = b"replicaof primary 6379\n"
-UP = json.dumps({"primaries": 1, "options": {"data_files": {"dbfilename": "live"}}}).encode()
+SHAPE = {"primaries": 1, "replicas": 1, "sentinels": 0, "port": 1}
+UP = json.dumps({**SHAPE, "options": {"data_files": {"dbfilename": "live"}}}).encode()
 STALE_AOF = AOF | {"appendonlydir/a.aof.1.incr.aof": b""}
 
 
@@ -100,7 +101,11 @@ CLEAR = {
     | {"2/nodes.conf": IMPORTING, "2/dump.rdb": STALE},
     "abandoned import": {"1/nodes.conf": FORMER, "1/dump.rdb": BOTH}
     | {"2/nodes.conf": IMPORTING, "2/dump.rdb": dump(key("{a}deleted"))},
-    "two primaries of up": {"cluster.json": b'{"primaries": 1}', "1/redis.conf": b"", "2/redis.conf": b""}
+    "two primaries of up": {
+        "cluster.json": json.dumps(SHAPE).encode(),
+        "1/redis.conf": b"",
+        "2/redis.conf": b"",
+    }
     | {"1/dump.rdb": BOTH, "2/dump.rdb": STALE},
 }
 UNCLEAR = {

@@ -100,7 +100,7 @@ def test_a_single_server_restarts_on_loopback_whatever_address_a_file_gave_it(tm
         deployment.up("--port", "auto")
         deployment.run("down")
         stored = json.loads(record.read_text())
-        stored["options"]["host"] = "192.0.2.1"
+        stored["host"] = "192.0.2.1"
         record.write_text(json.dumps(stored))
         deployment.up()
         assert ask_for_addresses(deployment.ports[0]) == loopback_addresses()

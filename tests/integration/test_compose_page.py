@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
-from pyredis_cluster.cli.up.shape import Shape
+from pyredis_cluster.deployment.options.shape import Shape
 from tests.support.wire import RawClient
 
 PAGE = (Path(__file__).parents[2] / "docs/tasks/coming-from-docker-compose.md").read_text("utf-8")

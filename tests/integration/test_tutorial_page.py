@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
-from pyredis_cluster.cli.up.shape import Shape
+from pyredis_cluster.deployment.options.shape import Shape
 from tests.support.program import started, wait_until
 from tests.support.servers import our_program
 

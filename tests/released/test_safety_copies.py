@@ -10,7 +10,7 @@ import pytest
 
 from pyredis_cluster import Server, StartError
 from pyredis_cluster.cli.commands import run_subcommand
-from pyredis_cluster.deployment.saved_data.copy_record import read_copy_record
+from pyredis_cluster.deployment.directory.copies import read_copy
 from tests.clients.driver.processes import place
 from tests.released.safety_copies import OF_UP, SERVER_CONFIG
 from tests.released.samples import HERE, MOST_NODES, ask, up
@@ -23,6 +23,7 @@ def list_and_restore(directory: Path, capsys: pytest.CaptureFixture[str]) -> Non
     assert run_subcommand(["restore", "--dir", str(directory)]) == 0
     _, row = capsys.readouterr().out.splitlines()
     assert " Redis 7.2 " in row
+    assert row.endswith("made by an earlier release")
     assert run_subcommand(["restore", "--dir", str(directory), row.split()[0]]) == 0
 
 
@@ -50,9 +51,10 @@ def test_copy_of_a_server_with_its_own_file_names_is_restored(
 
 def test_the_record_of_a_copy_is_read() -> None:
     (copy,) = (HERE / "01bc338a" / "copy-of-server" / "safety-copies").iterdir()
-    record = read_copy_record(copy)
+    record = read_copy(copy)
     assert record is not None
-    assert (record.versions, record.file_names[0]["dbfilename"]) == (["Redis 7.2"], "shop.rdb")
+    assert record.versions == ["Redis 7.2"]
+    assert "shop.rdb" in record.patterns
 
 
 def test_an_unfinished_restore_is_noticed_and_finished(tmp_path: Path) -> None:

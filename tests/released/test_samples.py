@@ -20,7 +20,7 @@ def copy_for(port: int, stored: Path, data: Path) -> list[str]:
         copy = data / with_ports(str(path.relative_to(stored)), old, port)
         copy.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(path, copy)
-        if path.suffix == ".conf" or path.name == "cluster.json":
+        if path.suffix == ".conf" or path.name in ("cluster.json", ".record"):
             copy.write_bytes(with_ports(path.read_text(), old, port).replace(DATA, data.as_posix()).encode())
     return [with_ports(reply, old, port) for reply in json.loads((stored / "replies.json").read_text())]
 
@@ -45,7 +45,7 @@ def test_opens_whole(release: str, name: str) -> None:
                     with connect(server_port) as client:
                         assert client.call("GET", "{b}text").startswith(b"-NOAUTH")
             if name == "moved-keys":
-                (dropped,) = (directory / "data" / str(port)).glob("dropped-keys-*.aof")
+                (dropped,) = directory.glob("data/safety-copies/*/returning-keys-*.aof")
                 assert b"{b}deleted" in dropped.read_bytes()
                 assert b"{b}changed" not in dropped.read_bytes()
 

@@ -16,7 +16,7 @@ import pytest
 
 from pyredis_cluster.cli.signals import SAME_INTERRUPT_S
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
-from pyredis_cluster.cli.up.shape import Shape
+from pyredis_cluster.deployment.options.shape import Shape
 from tests.support.servers import Program
 from tests.support.wire import ConnectionClosedError, RawClient
 

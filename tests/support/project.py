@@ -10,7 +10,7 @@ import subprocess
 from pyredis_cluster.cli.up.background.selection import list_detached_clusters
 from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
-from pyredis_cluster.cli.up.shape import Shape
+from pyredis_cluster.deployment.options.shape import Shape
 from tests.support.program import LIMIT_S
 from tests.support.servers import our_program
 

@@ -12,9 +12,9 @@ import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.cli.commands import program, run, up
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.request.arguments import read_arguments
 from pyredis_cluster.cli.up.request.reading import read_request
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.options.declaration import Scope, key_of, list_options
 from pyredis_cluster.deployment.options.up_spec import UP_OPTIONS, UpSpec
 from pyredis_cluster.testing.fixtures.ini import SPECS, read_fixture_options

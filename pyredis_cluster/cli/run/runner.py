@@ -17,8 +17,8 @@ from typing import Final, cast
 import click
 
 from pyredis_cluster.cli.run.suite import Suite, start_copies
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.nodes.local import LocalFleet
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.finders.callers import Locate
 from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.inject.injector import Injector

@@ -10,14 +10,15 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.run.command import Command, exit_like_command
-from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.hosting import PreparedNodes, host_nodes
 from pyredis_cluster.cli.up.nodes.local import LocalFleet
 from pyredis_cluster.cli.up.options import UpRequest
+from pyredis_cluster.cli.up.port_conflicts import describe_conflicts
+from pyredis_cluster.cli.up.preparation import create_node_directories
 from pyredis_cluster.cli.up.report import client_endpoints, complain, not_ready_message
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
 from pyredis_cluster.cli.up.request.notes import file_notes
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.events.timeline import kept_events
 from pyredis_cluster.deployment.shared_ports import SharedPorts
 from pyredis_cluster.deployment.unfired_faults import UnfiredFaults, limit_lines
@@ -75,7 +76,7 @@ async def start_copies(suite: Suite, count: int) -> AsyncIterator[list[Suite]]:
             cleanup.callback(reserved.close)
             shape = replace(original.options.shape, port=min(reserved.ports))
             options = replace(original.options, shape=shape)
-            plans = create_node_directories(options, original.directory)
+            plans = create_node_directories(options, original.directory, shape.ports)
             fleet = LocalFleet(asyncio.get_running_loop(), options, plans, SharedPorts())
             nodes = replace(original, fleet=fleet, options=options)
             await nodes.start()
@@ -131,7 +132,11 @@ def run_suite(
                     f"{not_ready_message(nodes.options, nodes.fleet.problems)}\nStart the nodes with"
                     " `pyredis-cluster up` and the same --dir, and fix these problems first."
                 )
-            for note in [*file_notes(nodes.options), *nodes.port_notes, *nodes.load_notes]:
+            for note in [
+                *file_notes(nodes.options),
+                *describe_conflicts(nodes.files.conflicts),
+                *nodes.load_notes,
+            ]:
                 complain(note)
             exit_code = await tool(Suite(command, nodes, templates))
         finally:

@@ -7,9 +7,10 @@ from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.up.directive_paths import included_files, replace_paths
-from pyredis_cluster.cli.up.shape import Monitoring, Shape
 from pyredis_cluster.config.bind import ALL_ADDRESSES, are_loopback, client_host
+from pyredis_cluster.deployment.configuration.directive_paths import included_files, replace_paths
+from pyredis_cluster.deployment.directory.layout import SENTINEL_CONF, SERVER_CONF
+from pyredis_cluster.deployment.options.shape import Monitoring, Shape
 from pyredis_cluster.deployment.options.up_spec import UpSpec
 from pyredis_cluster.server.net.sockets import loopback_addresses
 
@@ -18,8 +19,6 @@ if TYPE_CHECKING:
 
 READY_S = 60.0
 """How many seconds a start may make no progress before it fails. Callers add one second per node."""
-
-LOG_FILE = "server.log"
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,7 +117,7 @@ class NodePlan:
     @property
     def conf_file(self) -> str:
         """The path of the node's own configuration file. Outside a cluster, it also stores the role."""
-        return os.path.join(self.directory, "sentinel.conf" if self.is_sentinel else "redis.conf")
+        return os.path.join(self.directory, SENTINEL_CONF if self.is_sentinel else SERVER_CONF)
 
 
 def relocate_options(options: UpOptions, locate: Locate) -> UpOptions:

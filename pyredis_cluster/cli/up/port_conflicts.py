@@ -4,27 +4,31 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyredis_cluster.cli.up.directory.last_start import read_last_start
-from pyredis_cluster.cli.up.options import NodePlan, UpOptions
-from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.cli.up.errors import UpError
+from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.deployment.port_check import Conflict, find_conflicts
 
 
-def check_ports(options: UpOptions, plans: Sequence[NodePlan]) -> list[Conflict]:
+def check_ports(options: UpOptions, node_ports: Sequence[int], *, is_restart: bool) -> list[Conflict]:
     """Return the conflicts that the nodes can live with. Raises UpError if there are others."""
     shape = options.shape
-    ports = {plan.port for plan in plans}
+    ports = set(node_ports)
     if shape.is_cluster:
         ports |= {port + shape.bus_offset for port in ports}
     if shape.endpoint:
         ports.add(shape.port)
     conflicts = find_conflicts(options.addresses, sorted(ports))
     if refused := [conflict for conflict in conflicts if conflict.prevents_start]:
-        raise UpError(_explain(refused, options))
+        raise UpError(_explain(refused, options, is_restart))
     return conflicts
 
 
-def _explain(conflicts: Sequence[Conflict], options: UpOptions) -> str:
+def describe_conflicts(conflicts: Sequence[Conflict]) -> list[str]:
+    """Return a note on each conflict that the nodes can live with."""
+    return [f"{conflict} `--port auto` avoids such ports." for conflict in conflicts]
+
+
+def _explain(conflicts: Sequence[Conflict], options: UpOptions, is_restart: bool) -> str:
     """Say which programs have the ports, and which option chooses other ports."""
     # Imported here, because only a failed start needs them.
     from pyredis_cluster.cli.taken_ports import describe_taken
@@ -38,12 +42,12 @@ def _explain(conflicts: Sequence[Conflict], options: UpOptions) -> str:
             texts.append(describe_taken([conflict.port], shape.bus_ports, conflict.host, shape.bus_offset))
             if conflict.bind_error is None:
                 texts.append(str(conflict))
-    return "\n".join([*texts, f"Nothing was started. {_advise(set(ports), options)}"])
+    return "\n".join([*texts, f"Nothing was started. {_advise(set(ports), options, is_restart)}"])
 
 
-def _advise(ports: set[int], options: UpOptions) -> str:
+def _advise(ports: set[int], options: UpOptions, is_restart: bool) -> str:
     shape = options.shape
-    if read_last_start(options.directory) is not None:
+    if is_restart:
         return (
             f"The nodes in {options.directory} must use the same ports as before. Free those ports, or use"
             " another --dir."

@@ -15,11 +15,11 @@ from pyredis_cluster.cli.up.background.messages import down_command
 from pyredis_cluster.cli.up.background.records import DetachedCluster, Location
 from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
 from pyredis_cluster.cli.up.background.view import NodeView, View
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.hosting import PreparedNodes
 from pyredis_cluster.cli.up.nodes.node_actions import act_on_node, keep_data_of_replicas
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.report import SENTINEL, NodeReport
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.configuration.changes import NodeChanges
 
 _READY_LIMIT_S: Final = 60.0

@@ -12,6 +12,7 @@ from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.config.directives import reporting_config_errors
+from pyredis_cluster.cli.up.config.layers import find_profile
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cluster.bitmap import ranges
 from pyredis_cluster.deployment.configuration.login import (
@@ -283,7 +284,7 @@ def _node_table_lines(options: UpOptions, reports: Sequence[NodeReport], *, show
     if options.shape.endpoint:
         target = "a running node" if options.shape.is_cluster else "the primary"
         lines += ["", f"  The endpoint {host}:{options.shape.port} forwards connections to {target}."]
-    if (profile := options.shape.profile()) is not None:
+    if (profile := find_profile(options.shape.hosted)) is not None:
         lines.append(
             f"  The nodes reject the commands that {profile.title} disables, according to its documentation."
         )

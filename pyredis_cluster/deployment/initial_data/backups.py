@@ -8,6 +8,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
+from pyredis_cluster.deployment.directory.layout import find_import_log
+from pyredis_cluster.deployment.directory.saved_server import SavedServer
 from pyredis_cluster.deployment.initial_data.files import (
     begins_with_command,
     load_error,
@@ -23,9 +25,7 @@ from pyredis_cluster.deployment.initial_data.folder_search import (
 )
 from pyredis_cluster.deployment.initial_data.roles import Role, choose_servers
 from pyredis_cluster.deployment.initial_data.saved_servers import may_aof_be_a_copy
-from pyredis_cluster.deployment.saved_data.server import SavedServer
 from pyredis_cluster.persistence.aof.manifest import ManifestError, parse_manifest
-from pyredis_cluster.server.storage.import_log import get_log_time_ns
 
 _COPY_TIME_NS: Final = 1_000_000_000
 """Modification times that differ by less may only show the order in which the files were copied."""
@@ -161,8 +161,9 @@ def _make_dump_backup(server: SavedServer, skip_reasons: dict[Path, str]) -> Bac
     """Return the backup with the server's dump, and the files of its import log that are newer."""
     dump_ns = read_snapshot_time_ns(server.dump) if server.dump and server.import_log else 0
     imports = []
-    for path in server.import_log:
-        if get_log_time_ns(path.name) > dump_ns:
+    for name, begun_ns in find_import_log(path.name for path in server.import_log).items():
+        path = server.folder / name
+        if begun_ns > dump_ns:
             imports.append(str(path))
         else:
             skip_reasons[path] = "as the dump is newer"

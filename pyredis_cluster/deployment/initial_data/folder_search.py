@@ -9,26 +9,20 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from pyredis_cluster.deployment.directory import layout
+from pyredis_cluster.deployment.directory.conf_files import ConfFiles, Monitor, read_conf_files
+from pyredis_cluster.deployment.directory.mark import describe_unfinished_change
+from pyredis_cluster.deployment.directory.record import find_last_start
+from pyredis_cluster.deployment.directory.saved_nodes import choose_file_names
+from pyredis_cluster.deployment.directory.saved_server import SavedServer
 from pyredis_cluster.deployment.initial_data.files import ambiguity_error, load_error
 from pyredis_cluster.deployment.initial_data.saved_servers import DataFiles
-from pyredis_cluster.deployment.saved_data.conf_files import (
-    DEFAULT_NAMES,
-    ConfFiles,
-    Monitor,
-    read_conf_files,
-    read_up_record,
-)
-from pyredis_cluster.deployment.saved_data.server import SavedServer
-from pyredis_cluster.server.storage.import_log import IMPORT_LOG_NAME
-from pyredis_cluster.server.storage.restore_guard import COPIES_FOLDER, describe_unfinished_restore
 
 MANIFEST_NAME: Final = re.compile(r".+\.manifest(\.gz)?")
 AOF_PART_NAME: Final = re.compile(r"(?P<aof>.+)\.\d+\.(base\.(rdb|aof)|(?P<incr>incr)\.aof)(\.gz)?")
 """Matches a file of a multi-part AOF, such as `appendonly.aof.1.base.rdb` or `appendonly.aof.2.incr.aof`."""
 AOF_NAME: Final = re.compile(r".+\.aof(\.gz)?")
 DUMP_NAME: Final = re.compile(r".+\.(rdb|rdb\.gz)|[^.]+\.gz")
-_MOVED_KEYS_NAME: Final = re.compile(r"(imported-keys-\d+|moved-keys|dropped-keys-\d+)\.aof")
-"""The files in which a node of `up` keeps keys of moved slots. They are not the node's AOF."""
 _DATA_SUFFIXES: Final = (".rdb", ".aof", ".gz", ".redis")
 _CONF_FOLDERS: Final = ("conf", "config", "etc")
 _MAX_DEPTH: Final = 2
@@ -65,10 +59,10 @@ def search_folder(folder: Path, depth: int = _MAX_DEPTH, outer_confs: Sequence[P
 
     `outer_confs` are configuration files elsewhere that apply to it. Raises OSError and InitialDataError.
     """
-    if message := describe_unfinished_restore(folder):
+    if message := describe_unfinished_change(folder):
         raise load_error(str(folder), message)
     files, subfolders = _list_folder(folder)
-    if read_up_record(folder) is not None:
+    if find_last_start(folder) is not None:
         return _search_directory_of_up(files, subfolders)
     conf_paths = [*outer_confs, *_find_conf_files(folder)]
     aof_folders = [subfolder for subfolder in subfolders if _is_aof_folder(subfolder, files)]
@@ -117,14 +111,14 @@ def _read_folder(
 ) -> FolderContent:
     """Find the servers whose `dir` was this folder."""
     absolute = Path(os.path.abspath(folder))
-    up_record = read_up_record(absolute.parent) if absolute.name.isdecimal() else None
+    up_record = find_last_start(absolute.parent) if absolute.name.isdecimal() else None
     if up_record is None:
         confs = read_conf_files(conf_paths)
     else:
-        used_names = ("redis.conf", "sentinel.conf", up_record.file_names["cluster-config-file"])
+        used_names = (layout.SERVER_CONF, layout.SENTINEL_CONF, up_record.file_names["cluster-config-file"])
         confs = read_conf_files(file for file in files if file.name in used_names)
         own_directives = confs.servers[0] if confs.servers else {}
-        confs.servers = [{**up_record.file_names, **own_directives}]
+        confs.servers = [{**own_directives, **choose_file_names(up_record, own_directives)}]
     data = _find_data_files(folder, files, aof_folders, confs)
     if up_record is None:
         servers = data.find_servers()
@@ -134,7 +128,7 @@ def _read_folder(
         servers = [data.select_by_name(confs.servers[0])]
         servers[0].up_record = up_record
     if len(servers) == 1:
-        servers[0].import_log = [file for file in files if IMPORT_LOG_NAME.fullmatch(file.name)]
+        servers[0].import_log = [file for file in files if layout.IMPORT_LOG.fullmatch(file.name)]
 
     servers = [server for server in servers if server.data_files or server.nodes_conf or server.directives]
     found = FolderContent(servers, confs.monitors)
@@ -168,7 +162,7 @@ def _find_aofs(files: Sequence[Path], *, ignores_lone_base: bool) -> list[Path]:
         if part := AOF_PART_NAME.fullmatch(file.name):
             if part["incr"] or not ignores_lone_base:
                 aofs.add(file.with_name(f"{part['aof']}.manifest"))
-        elif AOF_NAME.fullmatch(file.name) and not _MOVED_KEYS_NAME.fullmatch(file.name):
+        elif AOF_NAME.fullmatch(file.name) and not layout.KEY_FILES.fullmatch(file.name):
             aofs.add(file)
     return sorted(aofs)
 
@@ -179,7 +173,7 @@ def _is_dump(file: Path) -> bool:
 
 def _is_aof_folder(subfolder: Path, outer_files: Sequence[Path]) -> bool:
     """Return whether `subfolder` is the `appenddirname` of a server, rather than the folder of a shard."""
-    if subfolder.name.startswith(DEFAULT_NAMES["appenddirname"]):
+    if subfolder.name.startswith(layout.DEFAULT_NAMES["appenddirname"]):
         return True
     files, _ = _list_folder(subfolder)
     if not any(MANIFEST_NAME.fullmatch(file.name) for file in files):
@@ -208,7 +202,7 @@ def _find_conf_files(folder: Path) -> list[Path]:
 
 def _list_folder(folder: Path) -> tuple[list[Path], list[Path]]:
     """Return the files and the subfolders, except hidden and temporary ones, and safety copies."""
-    ignored = (".", "temp-", "lost+found", COPIES_FOLDER)
+    ignored = (".", "temp-", "lost+found", layout.STORE)
     entries = sorted(entry for entry in folder.iterdir() if not entry.name.startswith(ignored))
     files = [entry for entry in entries if not entry.is_dir()]
     subfolders = [entry for entry in entries if entry.is_dir()]

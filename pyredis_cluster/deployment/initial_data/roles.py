@@ -7,16 +7,17 @@ from dataclasses import dataclass
 from itertools import combinations
 from pathlib import Path
 
-from pyredis_cluster.deployment.initial_data.files import ambiguity_error
-from pyredis_cluster.deployment.saved_data.cluster_roles import SavedCluster, find_copying_nodes
-from pyredis_cluster.deployment.saved_data.conf_files import Monitor, NodeLine, NodesConf
-from pyredis_cluster.deployment.saved_data.progress import find_newer_snapshot
-from pyredis_cluster.deployment.saved_data.replication_roles import (
+from pyredis_cluster.deployment.directory.conf_files import Monitor, NodeLine, NodesConf
+from pyredis_cluster.deployment.directory.progress import find_newer_snapshot
+from pyredis_cluster.deployment.directory.saved_server import SavedServer, Shards
+from pyredis_cluster.deployment.directory.shards import (
+    SavedCluster,
+    find_copying_nodes,
     find_newest_monitors,
     find_primaries,
     find_shards_of_up,
 )
-from pyredis_cluster.deployment.saved_data.server import SavedServer, Shards
+from pyredis_cluster.deployment.initial_data.files import ambiguity_error
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +54,9 @@ def choose_servers(
     record = others[0].up_record
     if record is None or len({server.folder.parent for server in others}) > 1:
         return _choose_outside_cluster(root, others, find_primaries(root, others, monitors))
-    shards = find_shards_of_up(others, find_newest_monitors(monitors).get(record.master_name), record)
+    shards = find_shards_of_up(
+        others, find_newest_monitors(monitors).get(record.monitoring.master_name), record
+    )
     _use_newest_dumps(shards, skip_reasons)
     # The servers of `up` are one shard. If the files name several primaries, the first one counts.
     return _choose_outside_cluster(root, others, list(shards)[:1])

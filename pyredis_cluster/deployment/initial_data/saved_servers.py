@@ -13,9 +13,10 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Final
 
+from pyredis_cluster.deployment.directory.conf_files import ConfFiles, Directives
+from pyredis_cluster.deployment.directory.layout import DEFAULT_NAMES
+from pyredis_cluster.deployment.directory.saved_server import SavedServer
 from pyredis_cluster.deployment.initial_data.files import ambiguity_error
-from pyredis_cluster.deployment.saved_data.conf_files import DEFAULT_NAMES, ConfFiles, Directives
-from pyredis_cluster.deployment.saved_data.server import SavedServer
 
 _USUAL_WORDS: Final = re.compile(r"appendonly(dir)?|dump|nodes?|redis|valkey|\.(rdb|aof|manifest|conf|gz)\b")
 

@@ -56,8 +56,6 @@ class ClusterDeployment(Deployment[MemberT]):
         self.stale_keys: set[Location] = set()
         self._unfinished_migrations: list[AtomicMigration[MemberT]] = []
         """The atomic migrations that `half_migrate` has begun. Finished ones have no `pending_slots`."""
-        self.is_partly_created = False
-        """Whether new nodes.conf files were written, but not all nodes have started with them."""
 
     async def _launch(self, nodes_conf: Sequence[str] = ()) -> None:
         """Start all nodes, and wait until they serve clients and list all replicas.
@@ -68,7 +66,7 @@ class ClusterDeployment(Deployment[MemberT]):
         self.stale_keys.clear()
         self._unfinished_migrations.clear()
         await self._call_each(self.nodes, _prepare)
-        is_new = self.is_partly_created = all(await self._call_each(self.nodes, founding.is_new))
+        is_new = all(await self._call_each(self.nodes, founding.is_new))
         if is_new:
             if not self._initial_nodes_conf:
                 new_nodes = await self._call_each(self.nodes, founding.describe_new_node)
@@ -79,7 +77,6 @@ class ClusterDeployment(Deployment[MemberT]):
                 await node.call(founding.write_nodes_conf, text)
         await self._call_each(self.nodes, founding.start_without_failure_detection, is_new)
         await self._call_each(self.nodes, founding.enable_failure_detection)
-        self.is_partly_created = False
         await self._wait_during_start(are_serving, self.nodes)
         await until(self._announce_replicas, self.node_host.start_limit_s, "CLUSTER SLOTS shows all replicas")
 

@@ -11,10 +11,8 @@ snapshot ends a file. A file is replayed only if it is newer than the dump, whic
 from __future__ import annotations
 
 import contextlib
-import os
-import re
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.protocol.errors import CommandError
@@ -25,42 +23,35 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.system import File
 
-IMPORT_LOG_NAME: Final = re.compile(r"imported-keys-(\d+)\.aof")
 _SYNC_INTERVAL_MS: Final = 1000
 
 
-def get_log_time_ns(path: str) -> int:
-    """Return the Unix time at which a file of the log was begun."""
-    match = IMPORT_LOG_NAME.fullmatch(os.path.basename(path))
-    assert match is not None
-    return int(match[1])
-
-
 class ImportLog:
-    """The log of one server, in its `dir`."""
+    """The log of one server, in its `dir`. `format_name` gives the name of a file that is begun at a time."""
 
-    def __init__(self, server: Server) -> None:
+    def __init__(self, server: Server, format_name: Callable[[int], str]) -> None:
         self._server = server
-        self.names: list[str] = []
-        """The files on disk, oldest first."""
+        self._format_name = format_name
+        self._files: dict[str, int] = {}
+        """The files on disk, each with the Unix time in ns at which it was begun."""
         self._last_ns = 0
         self._file: File | None = None
         self._is_synced = True
         server.cron.every(_SYNC_INTERVAL_MS, self._sync)
         server.append_only.on_synced.append(self._remove_if_in_aof)
 
-    def find_files(self) -> int:
-        """Fill `names`, and return the Unix time of the loaded data in ns. Older files must not be replayed.
+    def resume(self, files: Mapping[str, int]) -> int:
+        """Take over the existing `files`, and return the time of the loaded data. Older ones are outdated.
 
         Call it once, when the server has loaded its data. Raises OSError.
         """
         disk, config = self._server.disk, self._server.config
-        self.names = sorted(filter(IMPORT_LOG_NAME.fullmatch, disk.names(config.text("dir"))))
+        self._files = dict(files)
         dump_ns = 0
         with contextlib.suppress(FileNotFoundError):
             path = config.locate(config.path("dbfilename"))
             dump_ns = read_dump_time_ns(path, disk.read_head(path, HEAD_BYTES))
-        self._last_ns = max([dump_ns, *map(get_log_time_ns, self.names)])
+        self._last_ns = max([dump_ns, *files.values()])
         return self._last_ns if self._server.append_only.has_all_data else dump_ns
 
     def add(self, database: int, key: bytes, expires_ms: int, payload: bytes) -> None:
@@ -88,9 +79,10 @@ class ImportLog:
 
     def _open(self) -> File:
         server = self._server
-        name = f"imported-keys-{self._next_time_ns():020}.aof"
+        begun_ns = self._next_time_ns()
+        name = self._format_name(begun_ns)
         self._file = server.disk.create(server.config.in_directory(name))
-        self.names.append(name)
+        self._files[name] = begun_ns
         return self._file
 
     def _next_time_ns(self) -> int:
@@ -105,13 +97,13 @@ class ImportLog:
 
     def remove_until(self, time_ns: int) -> None:
         """Remove the files that were begun until this time, because their keys are safe elsewhere."""
-        for name in [name for name in self.names if get_log_time_ns(name) <= time_ns]:
+        for name in [name for name, begun_ns in self._files.items() if begun_ns <= time_ns]:
             with contextlib.suppress(OSError):  # The next snapshot tries again.
                 self._server.disk.remove(self._server.config.in_directory(name))
-                self.names.remove(name)
+                del self._files[name]
 
     def _remove_if_in_aof(self) -> None:
-        if self.names and self._server.append_only.has_all_data:
+        if self._files and self._server.append_only.has_all_data:
             self.remove_until(self.begin_snapshot())
 
     def _sync(self, now_ms: int) -> None:

@@ -83,13 +83,13 @@ class _TestProcessHost(NodeHost[_NodeT]):
         node = nodes[0]  # Only a single server can have `dir`.
         if not node.has_user_files():
             return None
+        from pyredis_cluster.deployment.directory.layout import match_server
+        from pyredis_cluster.deployment.directory.saved_server import get_file_names
         from pyredis_cluster.deployment.safety_copy import UserFolder
-        from pyredis_cluster.deployment.saved_data.files import get_file_names
-        from pyredis_cluster.deployment.saved_data.node_copy import NodeFolder
 
         config = node.build_start_config()
-        path = Path(config.text("dir"))
-        return UserFolder(path, {node: NodeFolder(path, (get_file_names(config),))})
+        path, names = Path(config.text("dir")), get_file_names(config)
+        return UserFolder(path, match_server(path, names), names, {node: ""})
 
     def release_added_nodes(self) -> None:
         self._surroundings.added_ports.close()

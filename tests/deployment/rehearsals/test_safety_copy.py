@@ -194,11 +194,12 @@ def test_copy_of_up_has_all_nodes_and_keeps_secrets_private(start_up, hosting):
 
 
 @pytest.mark.level(3)
+@pytest.mark.skipif(sys.platform == "win32", reason="needs a link")
 @HOSTINGS
 def test_up_refuses_a_change_if_a_node_cannot_be_copied(start_up, hosting):
     nodes = start_up("--standalone", "--replicas", "1", "--enable-fault-command", "yes", *hosting)
     primary, replica = nodes.ports
-    (nodes.directory / str(replica) / "appendonly.aof").mkdir()
+    (nodes.directory / str(replica) / "appendonly.aof").symlink_to("appendonly.aof")
     assert "appendonly.aof" in nodes.run("node", "restart", primary, "--redis-version", "7.4", code=1)
     with pytest.raises(RefusedError, match="no safety copy"):
         ask(primary, "FAULT", "NODE", primary, "RESTART", "CONFIG", "hz", 20)

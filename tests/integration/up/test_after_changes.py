@@ -16,7 +16,7 @@ from redis.retry import Retry
 
 from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
-from pyredis_cluster.cli.up.shape import Shape
+from pyredis_cluster.deployment.options.shape import Shape
 from pyredis_cluster.protocol.slots import key_slot
 from tests.support.program import LIMIT_S, run, started, wait_until
 from tests.support.servers import our_program
@@ -501,9 +501,9 @@ def test_an_import_log_does_not_overwrite_what_another_server_has_saved(laptop, 
     plain.wait()
     laptop.up()
     assert laptop.ask(1, "MGET", "{b}kept", "{b}changed") == [None, "2"]
-    (copy,) = laptop.folder(1).glob("dropped-keys-*")
+    (copy,) = laptop.directory.glob("kept/safety-copies/*/*.aof")
     assert b"{b}kept" in copy.read_bytes()
-    assert copy.name in laptop.process.text()
+    assert copy.parent.name in laptop.process.text()
 
 
 @pytest.mark.parametrize("kills_only_source", [False, True])
@@ -538,7 +538,7 @@ def test_a_key_that_the_new_owner_lacks_is_reported_with_a_copy(laptop):
     assert laptop.ask(1, "MGET", "{b}kept", "{b}changed") == ["1", None]
     assert "has dropped 1 key from slots that now belong to another node" in laptop.process.text()
     laptop.stop()
-    (copy,) = laptop.folder(0).glob("dropped-keys-*")
+    (copy,) = laptop.directory.glob("kept/safety-copies/[0-9]*")
     laptop.up("--dir", "other", "--standalone", "--load", copy)
     assert laptop.ask(0, "MGET", "{b}kept", "{b}changed") == [None, "1"]
 

@@ -13,7 +13,7 @@ import pytest
 from redis.asyncio.cluster import ClusterNode, RedisCluster
 
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
-from pyredis_cluster.cli.up.shape import Shape
+from pyredis_cluster.deployment.options.shape import Shape
 from tests.support.program import started
 from tests.support.servers import our_program
 

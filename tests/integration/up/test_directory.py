@@ -7,6 +7,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 import sys
 from pathlib import Path
 
@@ -66,14 +67,12 @@ def test_options_are_remembered_and_passwords_apply(tmp_path: Path, port: int) -
     with up(tmp_path, "--maxmemory", "8mb") as process, RawClient(port) as client:
         assert client.call("PING").startswith(b"-NOAUTH")
         code, output = run(OURS, "up", "--dir", "kept", directory=tmp_path)
-        assert code == 1
-        assert output.endswith(
-            "Nothing was started. The nodes in kept must use the same ports as before."
-            " Free those ports, or use another --dir.\n"
-        )
+        assert (code, output) == (1, "`up` is running in kept. Stop it first, with Ctrl-C.\n")
         assert client.call("AUTH", "s:1") == b"+OK\r\n"
         assert b"\r\n8388608\r\n" in client.call("CONFIG", "GET", "maxmemory")
         end(process)
+    with socket.create_server(("127.0.0.1", port)):
+        assert "must use the same ports as before" in run(OURS, "up", "--dir", "kept", directory=tmp_path)[1]
     code, output = run(OURS, "up", "--dir", "kept", "--dbfilename", "other.rdb", directory=tmp_path)
     assert code == 1
     assert output.startswith("The data in --dir was saved with `dbfilename dump.rdb`. The nodes would not")

@@ -89,7 +89,7 @@ def test_a_stored_directive_that_the_version_lacks_is_dropped(tmp_path):
         pass
     path = tmp_path / "kept/cluster.json"
     stored = json.loads(path.read_text())
-    stored["options"]["directives"] += '\nlocale-collate "" '
+    stored["directives"] += '\nlocale-collate "" '
     path.write_text(json.dumps(stored))
     with up(tmp_path, "--dir", "kept") as process:
         assert "saved by the last start, because it is no longer valid: --locale-collate" in process.text()

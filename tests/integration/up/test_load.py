@@ -89,7 +89,7 @@ def test_interrupted_load_is_undone_at_the_next_start(tmp_path, name):
     with started(OURS, *KEPT, "--load", "large", "--appendonly", "yes", directory=tmp_path) as process:
         wait_until(lambda: any(each.stat().st_size for each in tmp_path.glob("kept/*/*/append*incr.aof")), 60)
         process.signal(signal.SIGSTOP)
-        assert "Another process is loading" in run(OURS, *KEPT, directory=tmp_path)[1]
+        assert "`up` is running in kept" in run(OURS, *KEPT, directory=tmp_path)[1]
         process.signal(getattr(signal, name))
         process.signal(signal.SIGCONT)
         process.wait()

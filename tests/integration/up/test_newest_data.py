@@ -31,7 +31,7 @@ def list_keys(port):
 
 def list_copied_keys(nodes, notes):
     """Load the only copy, which the notes must name."""
-    (copy,) = (nodes.directory / "replaced").iterdir()
+    (copy,) = nodes.directory.glob("safety-copies/[0-9]*")
     assert str(copy) in notes
     with Server(load=copy) as server:
         return list_keys(server.port)

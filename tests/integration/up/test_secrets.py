@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pyredis_cluster.cli.up.directory.creation import create_directory
+from pyredis_cluster.deployment.directory.opening import create_directory
 from tests.deployment.drivers import ask
 from tests.support.detached import DetachedUp
 
@@ -70,7 +70,7 @@ def test_only_a_new_or_empty_directory_is_ignored(tmp_path, monkeypatch, directo
     (tmp_path / "empty").mkdir()
     (tmp_path / "project").mkdir()
     monkeypatch.chdir(tmp_path / "project")
-    with create_directory(directory):
+    with create_directory(Path(directory)):
         Path(directory, "cluster.json").touch()
     assert Path(directory, ".gitignore").exists() == is_ignored
 
@@ -78,7 +78,7 @@ def test_only_a_new_or_empty_directory_is_ignored(tmp_path, monkeypatch, directo
 @pytest.mark.level(1)
 def test_a_start_that_writes_nothing_leaves_nothing(tmp_path):
     (tmp_path / "empty").mkdir()
-    with create_directory(str(tmp_path / "empty")), create_directory(str(tmp_path / "new")):
+    with create_directory(tmp_path / "empty"), create_directory(tmp_path / "new"):
         pass
     assert (os.listdir(tmp_path), os.listdir(tmp_path / "empty")) == (["empty"], [])
 

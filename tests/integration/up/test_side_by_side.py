@@ -12,7 +12,7 @@ import redis
 from pyredis_cluster.cli.commands import run_subcommand
 from pyredis_cluster.cli.up.background.selection import list_detached_clusters
 from pyredis_cluster.cli.up.request.free_ports import reserve_free_ports
-from pyredis_cluster.cli.up.shape import Shape
+from pyredis_cluster.deployment.options.shape import Shape
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from tests.integration.up.test_detached import call as call
 from tests.integration.up.test_detached import listens

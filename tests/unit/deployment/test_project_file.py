@@ -10,11 +10,11 @@ import pytest
 
 from pyredis_cluster.cli.commands import program, run, run_subcommand, up
 from pyredis_cluster.cli.up.config.layers import shared_config
-from pyredis_cluster.cli.up.directory.last_start import save_last_start
+from pyredis_cluster.cli.up.errors import UpError
+from pyredis_cluster.cli.up.preparation import keep_start
 from pyredis_cluster.cli.up.request.arguments import read_arguments
 from pyredis_cluster.cli.up.request.reading import read_request
 from pyredis_cluster.cli.up.request.settling import settle_options
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.project_file import OWN_FILE, Project, load_project
 from pyredis_cluster.testing.fixtures.ini import read_fixture_options
 
@@ -56,7 +56,7 @@ def read_fixture(fixture, ini=None, **marker):
 def start(line=""):
     """Return the nodes' configuration, and store the options as a successful start does."""
     with read_request(parse(line)) as request, settle_options(request) as final:
-        save_last_start(final.options.directory, final.options_to_save)
+        keep_start(final)
         return shared_config(final.options)
 
 

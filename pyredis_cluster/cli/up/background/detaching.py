@@ -25,10 +25,10 @@ from pyredis_cluster.cli.up.background.output import ProcessOutput
 from pyredis_cluster.cli.up.background.records import DetachedCluster, is_same_path
 from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
 from pyredis_cluster.cli.up.background.view import look_at
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.nodes.launch import start_background_process
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import complain, hide_passwords_from_logs, is_stderr_a_terminal
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.files import retry_on_windows
 
 _DESCRIPTOR_PATH: Final = re.compile(r"/(?:dev|proc/self)/fd/(\d+)")

@@ -10,9 +10,9 @@ from pathlib import Path
 from pyredis_cluster.cli.up.background.messages import explain_os_errors, not_running_message
 from pyredis_cluster.cli.up.background.selection import ClusterSelector
 from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
-from pyredis_cluster.cli.up.options import LOG_FILE
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.report import complain
-from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.deployment.directory.layout import LOG
 from pyredis_cluster.files import retry_on_windows
 from pyredis_cluster.printable import printable
 
@@ -56,7 +56,7 @@ def _find_logs(state_dir: StateDirectory | None, given_directory: str) -> dict[s
     directory = location.directory if location is not None else given_directory
     paths = {}
     if directory:
-        paths = {f"{path.parent.name} ": path for path in sorted(Path(directory).glob(f"*/{LOG_FILE}"))}
+        paths = {f"{path.parent.name} ": path for path in sorted(Path(directory).glob(f"*/{LOG}"))}
     if state_dir is not None and state_dir.log.exists():
         paths[""] = state_dir.log
     return paths

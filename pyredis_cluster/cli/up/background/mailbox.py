@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Final
 
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.private_file import write_privately
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.files import retry_on_windows
 
 _POLL_S: Final = 0.01

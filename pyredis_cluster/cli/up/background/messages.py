@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Iterator
+from pathlib import Path
 
 from pyredis_cluster.cli.up.background.records import DetachedCluster
 from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_detached_clusters
-from pyredis_cluster.cli.up.background.state_directory import HOME_VARIABLE, StateDirectory
-from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.cli.up.background.state_directory import (
+    HOME_VARIABLE,
+    StateDirectory,
+    list_foreground_directories,
+    list_state_directories,
+)
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.server.shell_words import join_for_shell
 
 
@@ -53,6 +60,15 @@ def down_command(name: str, directory: str = "") -> str:
     if directory:
         return join_for_shell(["pyredis-cluster", "down", "--dir", directory])
     return f"pyredis-cluster down {name}".rstrip()
+
+
+def refuse_running_deployment(directory: Path) -> None:
+    """Raise UpError if an `up` of this user runs in `directory`."""
+    with contextlib.suppress(OSError, RuntimeError):  # The user has no home directory.
+        for state_dir in [*list_state_directories(), *list_foreground_directories()]:
+            if state_dir.has_directory(os.path.abspath(directory)) and state_dir.is_occupied():
+                how = f"`{down_command('', str(directory))}`" if state_dir.is_detached else "Ctrl-C"
+                raise UpError(f"`up` is running in {directory}. Stop it first, with {how}.")
 
 
 def other_version_message(state_dir: StateDirectory, cluster: DetachedCluster) -> str:

@@ -13,7 +13,7 @@ from pyredis_cluster.cli.up.background.messages import (
 from pyredis_cluster.cli.up.background.selection import ClusterSelector
 from pyredis_cluster.cli.up.background.state_directory import StateDirectory
 from pyredis_cluster.cli.up.background.view import NodeView, View, look_at, look_at_all
-from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.protocol.addresses import split_address
 
 

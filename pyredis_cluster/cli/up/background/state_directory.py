@@ -31,8 +31,8 @@ import click
 
 from pyredis_cluster.cli.up.background.mailbox import Mailbox
 from pyredis_cluster.cli.up.background.records import DetachedCluster, Location, is_same_path
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.private_file import write_privately
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.configuration.files import current_directory
 from pyredis_cluster.deployment.project_file import find_project_folder, load_project
 from pyredis_cluster.files import retry_on_windows

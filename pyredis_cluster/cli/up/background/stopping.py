@@ -10,8 +10,8 @@ from pyredis_cluster.cli.up.background.output import ProcessOutput
 from pyredis_cluster.cli.up.background.records import DetachedCluster
 from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_running
 from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.report import complain
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.printable import printable
 

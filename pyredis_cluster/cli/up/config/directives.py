@@ -5,15 +5,13 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.options import UpOptions
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.directives import FILE_ONLY, find
 from pyredis_cluster.deployment.configuration.errors import ConfigurationError
 from pyredis_cluster.deployment.configuration.login import LoginError
 from pyredis_cluster.protocol.words import split_words
 
-DATA_FILES = ("dbfilename", "appendfilename", "appenddirname", "cluster-config-file")
-"""Directives that name a node's data files. If these names change, a node does not find its old data."""
 _MAY_HAVE_SECRETS = ("user", "loadmodule", "rename-command")
 """Besides users, modules can have passwords, and the new name of a command serves as one."""
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.config.directives import reporting_config_errors
-from pyredis_cluster.cli.up.directive_paths import included_files
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.config.bind import ALL_ADDRESSES, is_loopback_alias
 from pyredis_cluster.config.config import Config
+from pyredis_cluster.deployment.configuration.directive_paths import included_files
 from pyredis_cluster.deployment.configuration.directives import TEMPORARY_SAVE
 from pyredis_cluster.deployment.configuration.files import FileStore
 from pyredis_cluster.deployment.configuration.node_configuration import FileReport, NodeConfiguration
@@ -16,6 +18,9 @@ from pyredis_cluster.deployment.configuration.node_logins import add_replica_log
 from pyredis_cluster.deployment.configuration.shared_file import format_for_sentinels
 from pyredis_cluster.deployment.options.spec import DirectiveValue
 from pyredis_cluster.server.tls.certificates import certificates_in
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.profiles.profile import Profile
 
 
 def configure_all(options: UpOptions) -> NodeConfiguration:
@@ -26,7 +31,7 @@ def configure_all(options: UpOptions) -> NodeConfiguration:
         directives["bind"] = " ".join(options.addresses)
     return NodeConfiguration(
         defaults=_list_defaults(options),
-        profile=replace(shape, hosted=shape.hosted or options.check_for or None).profile(),
+        profile=find_profile(shape.hosted or options.check_for),
         is_hosted=bool(shape.hosted),
         shared_file=options.config_file or "",
         ignored={"databases"} if shape.is_cluster else set(),
@@ -63,6 +68,18 @@ def configure_node(options: UpOptions, node: NodePlan) -> NodeConfiguration:
     )
     with reporting_config_errors():
         return add_replica_login(configuration, has_replicas=bool(shape.replicas))
+
+
+def find_profile(name: str | None) -> Profile | None:
+    """Load the profile of a managed service, or return None without a name. Raises UpError."""
+    if not name:
+        return None
+    from pyredis_cluster.deployment.profiles.loading import load_profile
+
+    try:
+        return load_profile(name)
+    except ValueError as error:
+        raise UpError(f"--hosted: {error}") from None
 
 
 def shared_config(options: UpOptions) -> Config:

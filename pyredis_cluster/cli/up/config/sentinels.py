@@ -14,9 +14,9 @@ from pathlib import Path
 
 from pyredis_cluster.cli.up.config.directives import reporting_config_errors
 from pyredis_cluster.cli.up.config.layers import configure_node, shared_config
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.cli.up.private_file import write_privately
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.byte_order_mark import as_utf8
 from pyredis_cluster.config.layers import split_line
 from pyredis_cluster.deployment.announced_names import choose_watched_address, is_name_of
@@ -27,11 +27,10 @@ from pyredis_cluster.deployment.configuration.login import (
     read_accounts,
 )
 from pyredis_cluster.deployment.configuration.own_file import mark_as_rewritten
+from pyredis_cluster.deployment.directory.saved_nodes import read_roles
+from pyredis_cluster.deployment.directory.shards import find_primary_port
 from pyredis_cluster.deployment.options.size import choose_quorum
 from pyredis_cluster.deployment.options.spec import DOWN_AFTER_MS
-from pyredis_cluster.deployment.saved_data.conf_files import Monitor, read_conf_files
-from pyredis_cluster.deployment.saved_data.replication_roles import find_newest_monitors, find_primary_port
-from pyredis_cluster.deployment.saved_data.server import SavedServer
 from pyredis_cluster.files import exists
 from pyredis_cluster.protocol.addresses import is_ip_address
 from pyredis_cluster.protocol.words import quote_word
@@ -52,7 +51,12 @@ def write_group_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     """
     servers = [node for node in plans if not node.is_sentinel]
     sentinels = [node for node in plans if node.is_sentinel]
-    saved_servers, monitor = read_roles(options, plans)
+    saved_servers, monitor = read_roles(
+        Path(plans[0].directory).parent,
+        [node.port for node in servers],
+        [node.port for node in sentinels],
+        options.monitoring.master_name,
+    )
     primary_port = int(find_primary_port(saved_servers, monitor))
     # Correct the role in each file: if a failover happened just before the nodes stopped, the file of
     # the old primary may still lack its `replicaof` line.
@@ -164,18 +168,6 @@ def rename_master(plans: Sequence[NodePlan], old: str, new: str) -> None:
         if node.is_sentinel and exists(node.conf_file):
             text = "".join(f"{line}\n" for line in _read_lines(node.conf_file))
             write_privately(node.conf_file, old_name_pattern.sub(lambda match: match[1] + new, text))
-
-
-def read_roles(options: UpOptions, plans: Sequence[NodePlan]) -> tuple[list[SavedServer], Monitor | None]:
-    """Return the servers with their own directives, and the sentinels' primary. Raises OSError."""
-    servers = []
-    monitors = []
-    for node in plans:
-        confs = read_conf_files([Path(node.conf_file)] if exists(node.conf_file) else [])
-        monitors += confs.monitors
-        if not node.is_sentinel:
-            servers.append(SavedServer(Path(node.directory), directives=next(iter(confs.servers), {})))
-    return servers, find_newest_monitors(monitors).get(options.monitoring.master_name)
 
 
 def _read_values(path: str, name: tuple[str, ...]) -> list[str]:

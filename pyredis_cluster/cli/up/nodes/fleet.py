@@ -19,19 +19,21 @@ from weakref import WeakKeyDictionary
 
 from pyredis_cluster.cli.up.config.layers import configure_node, node_config, shared_config
 from pyredis_cluster.cli.up.config.sentinels import write_group_files, write_roles
-from pyredis_cluster.cli.up.directory.changed_version import record_version
-from pyredis_cluster.cli.up.directory.newest_data import keep_newest_data
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartStatus, StartWatch
 from pyredis_cluster.cli.up.nodes.progress import StartProgress, StopProgress
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
-from pyredis_cluster.cli.up.options import NodePlan, UpOptions, relocate_options, relocate_paths
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions, relocate_paths
 from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import NodeReport, complain, saving_message
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides, require_readable_files
+from pyredis_cluster.deployment.configuration.directives import VERSION_DIRECTIVES
 from pyredis_cluster.deployment.configuration.errors import ConfigurationError
 from pyredis_cluster.deployment.control.operations import FaultOperations, failures_as_replies
 from pyredis_cluster.deployment.control.requests import may_end_server
+from pyredis_cluster.deployment.directory.newest_data import keep_newest_data
+from pyredis_cluster.deployment.directory.record import LastStart, save_last_start
+from pyredis_cluster.deployment.directory.saved_nodes import match_directory
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import is_replica
 from pyredis_cluster.deployment.node_host import NodeHost
@@ -85,6 +87,8 @@ class Fleet(NodeHost[Any]):
         self.random = random.Random()
         self.is_kept = options.directory is not None
         self.start_limit_s = math.inf  # `supervise` decides when to give up.
+        self.start_options = LastStart(options.shape)
+        """The options that a --dir remembers of this start."""
         self.is_restart = False
         """Whether the nodes restart from an earlier --dir. If so, they keep running even if not ready."""
         self.print_stop_progress: Callable[[str], None] = complain
@@ -140,6 +144,11 @@ class Fleet(NodeHost[Any]):
     def locate(self, path: str) -> str:
         """Return the present path of a file in the nodes' directory or the project, which may have moved."""
         return locate_in([self._directory, self.project], path)
+
+    @property
+    def directory(self) -> Path:
+        """The present path of the directory that has the nodes' folders."""
+        return Path(self.locate(self._plans[0].directory)).parent
 
     def kill(self) -> None:
         """Kill the nodes without saving, if they run in other processes."""
@@ -239,17 +248,23 @@ class Fleet(NodeHost[Any]):
             write_group_files(self.options, self._plans)
 
     def describe_user_folder(self, nodes: Sequence[Any]) -> UserFolder | None:
-        from pyredis_cluster.cli.up.directory.user_folder import describe_directory
+        from pyredis_cluster.deployment.safety_copy import UserFolder
 
         if not self.is_kept:
             return None
-        directory = Path(self.locate(self._plans[0].directory)).parent
-        folder_names = {node: str(self.node_plans[node].port) for node in nodes}
-        return describe_directory(directory, folder_names, has_tls=self.options.tls)
+        places = {node: str(self.node_plans[node].port) for node in nodes}
+        start = self.start_options
+        return UserFolder(self.directory, match_directory(self.directory, start), start.file_names, places)
 
     def record_changes(self, node: Any, changes: NodeChanges) -> None:
-        if self.is_kept:
-            record_version(self.locate(self.node_plans[node].directory), changes)
+        if not self.is_kept:
+            return
+        for name in VERSION_DIRECTIVES.intersection(changes.directives):
+            title = f"{name.removesuffix('-version').capitalize()} {changes.directives[name]}"
+            versions = {**self.start_options.changed_versions, str(self.node_plans[node].port): title}
+            self.start_options = replace(self.start_options, changed_versions=versions)
+            with contextlib.suppress(OSError):  # Only advice is lost.
+                save_last_start(self.directory, self.start_options)
 
     def record_primary(self, primary: Any) -> None:
         if not self.is_kept:
@@ -266,12 +281,15 @@ class Fleet(NodeHost[Any]):
         if not self.is_kept:
             return []
         # Ask the system, because the user may have started a server by hand in a node's directory.
-        ports = {plan.port for plan in self._plans} - self.shared_ports.idle_ports
-        options = relocate_options(self.options, self.locate)
+        ports = [plan.port for plan in self._plans]
+        running_ports = taken(self.options.host, set(ports) - self.shared_ports.idle_ports)
         try:
-            return keep_newest_data(options, self._locate_plans(), taken(options.host, ports))
+            choice = keep_newest_data(self.directory, self.start_options, ports, running_ports)
+            if choice.promoted_port:
+                write_roles(self.options, self._locate_plans(), choice.promoted_port)
         except OSError as error:
             raise UpError(f"No node was started, because saved data could be lost: {error}") from None
+        return choice.notes
 
     def _locate_plans(self) -> list[NodePlan]:
         return [replace(plan, directory=self.locate(plan.directory)) for plan in self._plans]
@@ -332,9 +350,10 @@ class Fleet(NodeHost[Any]):
             for node in self.deployment.nodes:
                 await node.call(UpNode.save_initial_data)
         if self.is_kept and self.options.shape.is_cluster:
-            from pyredis_cluster.cli.up.nodes.moved_keys import review_moved_keys
+            from pyredis_cluster.cli.up.nodes.moved_keys import return_keys, review_moved_keys
 
-            self.dropped_notes = await review_moved_keys(self.deployment.running)
+            await return_keys(self.deployment.running, self.directory)
+            self.dropped_notes = await review_moved_keys(self.deployment.running, self.directory)
         if self.is_kept and (running := self.deployment.running):
             self.dropped_notes += await running[0].call(UpNode.list_rollback_notes)
         self.timeline.begin()
@@ -529,10 +548,5 @@ class Fleet(NodeHost[Any]):
         self._directory.close()
         self.project.close()
         self.release_added_nodes()
-        if isinstance(deployment, ClusterDeployment) and deployment.is_partly_created:
-            # The new cluster was never complete. Empty each nodes.conf: the next start may use other ports.
-            for plan in self._plans:
-                with contextlib.suppress(OSError):
-                    os.truncate(node_config(self.options, plan).path("cluster-config-file"), 0)
         has_node_failed = any(exit_codes) and not self.is_stopped
         return 1 if self._is_data_lost or has_node_failed else 0

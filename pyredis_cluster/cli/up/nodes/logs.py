@@ -9,7 +9,7 @@ import time
 from collections import deque
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.diagnosis.repeats import SEPARATE_LINES, Repeats, is_worth_printing, with_count
 from pyredis_cluster.printable import printable
 from pyredis_cluster.server.log import WARNING, Log, SystemLogger

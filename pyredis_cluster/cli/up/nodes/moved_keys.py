@@ -5,21 +5,25 @@ new owner of a slot may therefore lack the migrated keys, while the old owner st
 
 So both nodes replay their `ImportLog`, and "set aside" outdated copies: they move them to a file. These are
 the keys that have left the node, and those of a log that is older than the node's data. Once all nodes run, a
-copy is kept only if no primary has that key, and the user is told about it.
+key that no primary has goes into a safety copy, from which `restore` can bring it back.
 """
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked
+from pyredis_cluster.deployment.directory import layout
+from pyredis_cluster.deployment.directory.copies import keep_dropped_keys
+from pyredis_cluster.deployment.directory.writing import delete_file
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.persistence.aof.stream import AofFormatError
+from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.cluster.effects import delete_keys
 from pyredis_cluster.server.errors import StartError, StateError
-from pyredis_cluster.server.storage.import_log import ImportLog, get_log_time_ns
+from pyredis_cluster.server.storage.import_log import ImportLog
 from pyredis_cluster.server.storage.key_files import DumpedKey, decode_keys, dump_slots, encode_keys
 
 if TYPE_CHECKING:
@@ -27,15 +31,13 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.node import LocalNode, Member
     from pyredis_cluster.server.server import Server
 
-SET_ASIDE_FILE: Final = "moved-keys.aof"
-
 
 def protect_moved_keys(server: Server) -> None:
     """Make a cluster node log the keys that migrate to or from it, and replay that log at its start.
 
     The start also sets aside the keys in slots that the node no longer owns. Call this before the start.
     """
-    import_log = server.import_log = ImportLog(server)
+    import_log = server.import_log = ImportLog(server, layout.format_import_log_name)
     server.state.log_moved_key = import_log.add
 
     def recover() -> None:
@@ -52,11 +54,12 @@ def protect_moved_keys(server: Server) -> None:
 
 def _replay(server: Server, import_log: ImportLog) -> None:
     """Apply the files of the log that are newer than the loaded data, and set the other files' keys aside."""
-    loaded_ns = import_log.find_files()
+    files = layout.find_import_log(server.disk.names(server.config.text("dir")))
+    loaded_ns = import_log.resume(files)
     outdated: list[DumpedKey] = []
     newer: list[DumpedKey] = []
-    for name in import_log.names:
-        if get_log_time_ns(name) <= loaded_ns:
+    for name, begun_ns in files.items():
+        if begun_ns <= loaded_ns:
             outdated += _read_keys(server, name)
         elif not server.starts_as_replica:
             newer += _read_keys(server, name)
@@ -69,7 +72,7 @@ def _replay(server: Server, import_log: ImportLog) -> None:
 
 
 def _set_foreign_keys_aside(server: Server) -> None:
-    """Move the keys whose slots now belong to other nodes out of the keyspace, into moved-keys.aof."""
+    """Delete the keys whose slots now belong to other nodes, and set them aside."""
     assert server.cluster is not None
     cluster, keyspace = server.cluster.core.state, server.state.keyspace
     foreign_slots = tuple(
@@ -83,10 +86,9 @@ def _set_foreign_keys_aside(server: Server) -> None:
 
 
 def _set_aside(server: Server, keys: Sequence[DumpedKey]) -> None:
-    """Add keys to the server's moved-keys.aof."""
     if keys:
-        content = encode_keys([*_read_keys(server, SET_ASIDE_FILE), *keys])
-        server.disk.replace_content(server.config.in_directory(SET_ASIDE_FILE), content)
+        content = encode_keys([*_read_keys(server, layout.MOVED_KEYS), *keys])
+        server.disk.replace_content(server.config.in_directory(layout.MOVED_KEYS), content)
 
 
 def _read_keys(server: Server, name: str) -> list[DumpedKey]:
@@ -100,31 +102,36 @@ def _read_keys(server: Server, name: str) -> list[DumpedKey]:
         raise StateError(f"{path}: {error}") from None
 
 
-async def review_moved_keys(nodes: Sequence[Member]) -> list[str]:
-    """Check the keys that nodes set aside at startup because their slots had moved to another node.
+async def review_moved_keys(nodes: Sequence[Member], directory: Path) -> list[str]:
+    """Make a safety copy of the keys that were set aside and that no primary has. Return notes for the user.
 
-    Keys that some primary has are discarded. The others are saved in a file, and a note for the user is
-    returned for each such file. Raises OSError.
+    Raises OSError and StateError.
     """
     notes = []
     for node in nodes:
-        missing = await node.call(_list_set_aside)
-        if not missing:
+        keys = await node.call(_read_set_aside)
+        if not keys:
             continue
+        missing = {(each.database, each.key) for each in keys}
         for other in nodes:
             missing = await other.call(_find_missing, missing)
-        if path := await node.call(_archive_missing_keys, missing):
+        if missing:
+            content = encode_keys(each for each in keys if (each.database, each.key) in missing)
             notes.append(
-                f"Node {node.host}:{node.port} has dropped {counted(len(missing), 'key')} from"
-                " slots that now belong to another node. The new owner does not have this data. To"
-                f" recover the data, use `up --load` with the copy in {path}."
+                f"Node {node.host}:{node.port} has dropped {counted(len(missing), 'key')} from slots that now"
+                " belong to another node. The new owner does not have this data. To recover it, use `restore`"
+                f" or `up --load` with the copy in {keep_dropped_keys(directory, str(node.port), content)}."
             )
+        await node.call(_forget_set_aside)
     return notes
 
 
-def _list_set_aside(node: LocalNode) -> set[Location]:
-    """Return (database, key) for each key in the node's moved-keys.aof."""
-    return {(dumped.database, dumped.key) for dumped in _read_keys(node.server, SET_ASIDE_FILE)}
+def _read_set_aside(node: LocalNode) -> list[DumpedKey]:
+    return _read_keys(node.server, layout.MOVED_KEYS)
+
+
+def _forget_set_aside(node: LocalNode) -> None:
+    node.server.disk.remove(node.server.config.in_directory(layout.MOVED_KEYS))
 
 
 def _find_missing(node: LocalNode, locations: set[Location]) -> set[Location]:
@@ -138,20 +145,27 @@ def _find_missing(node: LocalNode, locations: set[Location]) -> set[Location]:
     return {(number, key) for number, key in locations if key not in databases[number].values}
 
 
-def _archive_missing_keys(node: LocalNode, missing: set[Location]) -> str:
-    """Save the `missing` keys in a `dropped-keys-*.aof` file, and delete the node's file of set-aside keys.
+async def return_keys(nodes: Sequence[Member], directory: Path) -> None:
+    """Give the keys that `restore` has brought back to the owners of their slots.
 
-    Returns the path of the new file, or an empty string if no key is missing.
+    If some owner does not run, the file stays for the next start. Raises OSError and StateError.
     """
+    for name in layout.list_files(directory, [layout.RETURNING_KEYS]):
+        counts = [await node.call(_write_own_keys, str(directory / name)) for node in nodes]
+        if sum(counts) >= len(decode_keys((directory / name).read_bytes())):
+            delete_file(directory / name)
+
+
+def _write_own_keys(node: LocalNode, path: str) -> int:
+    """Write and save those keys of a file that are in the node's slots, and return their number."""
     server = node.server
-    path = ""
-    if missing:
-        path = server.config.in_directory(f"dropped-keys-{time.time_ns() // 1_000_000}.aof")
-        keys = [
-            dumped
-            for dumped in _read_keys(server, SET_ASIDE_FILE)
-            if (dumped.database, dumped.key) in missing
-        ]
-        server.disk.replace_content(path, encode_keys(keys))
-    server.disk.remove(server.config.in_directory(SET_ASIDE_FILE))
-    return path
+    assert server.cluster is not None
+    cluster = server.cluster.core.state
+    keys = [each for each in _read_keys(server, path) if cluster.slots[key_slot(each.key)] is cluster.myself]
+    if keys:
+        apply_unchecked(server, [request for each in keys for request in each.requests()])
+        if server.append_only.write_buffered() or (
+            server.config.save_points and not server.persistence.save()
+        ):
+            raise StateError(f"Node {node.host}:{node.port} cannot save the keys of {path}.")
+    return len(keys)

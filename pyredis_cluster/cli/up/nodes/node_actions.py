@@ -6,12 +6,11 @@ import math
 from collections.abc import Sequence
 from typing import Any, Final
 
-from pyredis_cluster.cli.up.directory.newest_data import use_snapshot_of_replica
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
-from pyredis_cluster.cli.up.options import relocate_paths
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeChanges
+from pyredis_cluster.deployment.directory.newest_data import use_snapshot_of_replica
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.node_state import NodeState, collect_states, read_state
 from pyredis_cluster.server.errors import MissingError, StartError, StateError, UnsupportedError
@@ -73,9 +72,7 @@ async def keep_data_of_replicas(fleet: Fleet, node: Any) -> list[str]:
     try:
         if not await replica.call(UpNode.save_for_primary):
             return []
-        options, plan = relocate_paths(fleet.options, fleet.node_plans[node], fleet.locate)
-        _, replica_plan = relocate_paths(fleet.options, fleet.node_plans[replica], fleet.locate)
-        return use_snapshot_of_replica(options, plan, replica_plan)
+        return use_snapshot_of_replica(fleet.directory, fleet.start_options, node.port, replica.port)
     except (StateError, OSError) as error:
         raise UpError(
             f"{node.host}:{node.port} was not started, because its replica {newest.address} would lose its"

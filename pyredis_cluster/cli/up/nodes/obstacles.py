@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.options import READY_S
-from pyredis_cluster.cli.up.shape import UpError
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.nodes.progress import DataProgress, StartProgress

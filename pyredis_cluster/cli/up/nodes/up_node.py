@@ -10,8 +10,6 @@ from typing import Literal, NamedTuple
 
 from pyredis_cluster.cli.up.config.directives import reporting_config_errors
 from pyredis_cluster.cli.up.config.layers import configure_node
-from pyredis_cluster.cli.up.directory.changed_version import advise_version, read_version_option
-from pyredis_cluster.cli.up.directory.history import HistoryRecorder
 from pyredis_cluster.cli.up.nodes.logs import LogBuffer, RecentWarnings, start_log
 from pyredis_cluster.cli.up.nodes.obstacles import StartStatus, find_obstacle
 from pyredis_cluster.cli.up.nodes.progress import current_work
@@ -22,6 +20,7 @@ from pyredis_cluster.config.config import Config
 from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides
 from pyredis_cluster.deployment.configuration.node_configuration import NodeConfiguration
 from pyredis_cluster.deployment.configuration.own_file import OwnFile
+from pyredis_cluster.deployment.directory.history import HistoryRecorder
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.file_backup import emptying_unless_error, restoring_on_error
 from pyredis_cluster.deployment.node import LocalNode
@@ -132,11 +131,7 @@ class UpNode(LocalNode):
         os.makedirs(self._plan.directory, exist_ok=True)
 
     def _explain_start(self) -> str:
-        lines = [f"Node {self.host}:{self.port} cannot be started.", *self._warnings.take()]
-        # The option selects the version that a changed start has given the node last.
-        if option := read_version_option(self.locate(self._plan.directory)):
-            lines.append(advise_version(option))
-        return "\n  ".join(lines)
+        return "\n  ".join([f"Node {self.host}:{self.port} cannot be started.", *self._warnings.take()])
 
     def hold_output(self) -> None:
         """Buffer the node's log lines and report no events, until `release_output` is called."""

@@ -18,15 +18,18 @@ from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.cli.up.nodes.temporary_server import TemporaryServer
 from pyredis_cluster.config.config import ApplyError
-from pyredis_cluster.deployment.saved_data.files import AOF_MARK_TEXT, has_aof, is_aof_newest
+from pyredis_cluster.deployment.directory.guard import ServerGuard
+from pyredis_cluster.deployment.directory.layout import AOF_MARK
+from pyredis_cluster.deployment.directory.saved_server import has_aof, is_aof_newest
 from pyredis_cluster.files import exists
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server
-from pyredis_cluster.server.storage.aof_mark import AOF_MARK
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.options import UpOptions
     from pyredis_cluster.config.config import Config
+
+_MARK_TEXT = b"The append-only file ends at the time of this file. Snapshots from later are newer.\n"
 
 
 class UpServer(Server):
@@ -40,6 +43,7 @@ class UpServer(Server):
         if not config.is_sentinel:
             config.put("appendonly", is_aof_newest(config))
         super().__init__(config, loop, **server_options)
+        self.directory_guard = ServerGuard(is_part_of_change=True)
         self._has_mark_file = exists(self._mark_path)
         config.on_change("appendonly", self._write_mark_if_aof_is_off)
         self.append_only.on_synced.append(self._delete_mark_if_aof_is_complete)
@@ -114,7 +118,7 @@ class UpServer(Server):
             return
         try:
             if has_aof(self.config):
-                self.disk.replace_content(self._mark_path, AOF_MARK_TEXT.encode())
+                self.disk.replace_content(self._mark_path, _MARK_TEXT)
                 self._has_mark_file = True
         except OSError as error:
             # Without the mark, the next start would prefer the AOF to all later snapshots.

@@ -12,8 +12,8 @@ from click.core import ParameterSource
 
 from pyredis_cluster.cli.help_groups import grouped_option
 from pyredis_cluster.cli.up.config.directives import directive_name
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.request.directives import check_values, read_lines
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.configuration.directives import format_directives, list_values, with_options
 from pyredis_cluster.deployment.configuration.files import current_directory
 from pyredis_cluster.deployment.options.declaration import Heading, Scope, key_of, list_replaced, respell

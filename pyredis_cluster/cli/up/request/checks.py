@@ -5,12 +5,13 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.up.directory.last_start import LastStart
+from pyredis_cluster.cli.up.config.layers import find_profile
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.options import UpOptions
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.directives import names_of
 from pyredis_cluster.config.layers import select_lines
 from pyredis_cluster.deployment.configuration.errors import is_in_file
+from pyredis_cluster.deployment.directory.record import LastStart
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.protocol.words import split_words
 
@@ -30,7 +31,7 @@ def require_one_database(options: UpOptions) -> None:
 
 def require_workable_config(options: UpOptions, config: Config) -> None:
     """Raise UpError if the shared `config` would keep the nodes from ever becoming ready."""
-    if (profile := options.shape.profile()) is not None:
+    if (profile := find_profile(options.shape.hosted)) is not None:
         try:
             profile.require_fixed_settings(config)
         except ValueError as error:

@@ -6,13 +6,13 @@ import os
 from collections.abc import Sequence
 
 from pyredis_cluster.cli.up.config.directives import directive_name, is_reset
-from pyredis_cluster.cli.up.directive_paths import included_files, replace_paths
-from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.config.command_line import parse_command_line
 from pyredis_cluster.config.directives import FILE_ONLY, find, names_of
 from pyredis_cluster.config.errors import ConfigFileError
 from pyredis_cluster.config.loader import load_text
 from pyredis_cluster.config.odd_characters import odd_option
+from pyredis_cluster.deployment.configuration.directive_paths import included_files, replace_paths
 from pyredis_cluster.deployment.configuration.errors import explain_config_error
 from pyredis_cluster.deployment.configuration.shared_file import PER_NODE
 from pyredis_cluster.deployment.project_file import advise_on_name, is_directive

@@ -5,7 +5,8 @@ from __future__ import annotations
 import contextlib
 import random
 
-from pyredis_cluster.cli.up.shape import Shape, UpError
+from pyredis_cluster.cli.up.errors import UpError
+from pyredis_cluster.deployment.options.shape import Shape
 from pyredis_cluster.deployment.ports import PORTS, PortReservation
 
 _FIRST_PORT = 7000

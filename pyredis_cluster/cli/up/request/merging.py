@@ -6,19 +6,16 @@ import os
 from collections.abc import Collection
 from dataclasses import asdict, replace
 
-from pyredis_cluster.cli.up.config.directives import (
-    DATA_FILES,
-    RefusedLineError,
-    directive_name,
-    is_reset,
-)
+from pyredis_cluster.cli.up.config.directives import RefusedLineError, directive_name, is_reset
 from pyredis_cluster.cli.up.config.layers import shared_config
-from pyredis_cluster.cli.up.directive_paths import included_files
-from pyredis_cluster.cli.up.directory.last_start import LastStart
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.options import UpOptions
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.config import Config
+from pyredis_cluster.deployment.configuration.directive_paths import included_files
 from pyredis_cluster.deployment.configuration.directives import VERSION_DIRECTIVES
+from pyredis_cluster.deployment.directory.layout import DEFAULT_NAMES
+from pyredis_cluster.deployment.directory.record import LastStart
+from pyredis_cluster.deployment.directory.saved_server import get_file_names
 from pyredis_cluster.deployment.options.declaration import list_replaced
 from pyredis_cluster.deployment.options.up_spec import UP_OPTIONS
 from pyredis_cluster.version import title_of
@@ -92,7 +89,7 @@ def drop_refused_directives(last: LastStart, options: UpOptions, given: bytes) -
         except RefusedLineError as error:
             lines = options.directives.split(b"\n")
             remaining = [line for line in lines if line.strip() != error.text]
-            if error.text not in stored or remaining == lines or directive_name(error.text) in DATA_FILES:
+            if error.text not in stored or remaining == lines or directive_name(error.text) in DEFAULT_NAMES:
                 raise
             options = replace(options, directives=b"\n".join(remaining))
             notes.append(f"Dropped an option saved by the last start, because it is no longer valid: {error}")
@@ -123,7 +120,7 @@ def options_to_remember(
         options.announce_port,
         os.path.abspath(options.config_file) if options.config_file else None,
         options.directives,
-        {name: config.text(name) for name in DATA_FILES},
+        get_file_names(config),
         options.tls,
         options.monitoring,
         title_of(config.version),

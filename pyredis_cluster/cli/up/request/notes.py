@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from pyredis_cluster.cli.up.config.layers import inspect_files
-from pyredis_cluster.cli.up.directory.last_start import LastStart
 from pyredis_cluster.cli.up.options import UpOptions
 from pyredis_cluster.cli.up.request.merging import kept_directives
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.deployment.configuration.login import needs_no_password
+from pyredis_cluster.deployment.directory.record import LastStart
 from pyredis_cluster.server.tls.certificates import certificates_in
 
 

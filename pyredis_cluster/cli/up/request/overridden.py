@@ -7,12 +7,13 @@ value is ignored with a note.
 from __future__ import annotations
 
 from pyredis_cluster.cli.up.config.directives import directive_name
-from pyredis_cluster.cli.up.shape import Shape, UpError
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.directives import IGNORED, find
 from pyredis_cluster.config.layers import select_lines
 from pyredis_cluster.config.loader import load_text
 from pyredis_cluster.deployment.configuration.shared_file import PER_NODE
+from pyredis_cluster.deployment.options.shape import Shape
 
 _USE_ANNOUNCE = "each node announces its own port. For forwarded ports, use --announce HOST:PORT"
 _ONLY_TCP = "the nodes listen only on TCP ports"

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import fields, replace
+from pathlib import Path
 
 import click
 
-from pyredis_cluster.cli.up.directive_paths import paths_in
-from pyredis_cluster.cli.up.directory.last_start import read_last_start, require_same_shape
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.request.arguments import Arguments, as_flags
 from pyredis_cluster.cli.up.request.directives import make_paths_absolute
@@ -19,10 +19,13 @@ from pyredis_cluster.cli.up.request.overridden import (
     ignored_option_notes,
     require_fitting_shape,
 )
-from pyredis_cluster.cli.up.shape import Monitoring, Shape, UpError, option_name
 from pyredis_cluster.config.image_tags import emulated_for
+from pyredis_cluster.deployment.configuration.directive_paths import paths_in
+from pyredis_cluster.deployment.directory.record import LastStart, read_last_start
+from pyredis_cluster.deployment.options.shape import Monitoring, Shape
 from pyredis_cluster.deployment.options.spec import FIRST_PORT
 from pyredis_cluster.deployment.options.up_spec import UpSpec
+from pyredis_cluster.files import describe_os_error
 from pyredis_cluster.printable import printable
 from pyredis_cluster.protocol.addresses import split_address
 from pyredis_cluster.protocol.ports import HIGHEST_PORT
@@ -38,7 +41,11 @@ def read_request(
     enabled, and the ports are by default free ones, chosen at random.
     """
     spec, given, project = arguments.spec, arguments.given, arguments.project
-    if project.path and (last_start := read_last_start(spec.directory)):
+    try:
+        last_start = None if spec.directory is None else read_last_start(Path(spec.directory))
+    except OSError as error:
+        raise click.ClickException(describe_os_error(error)) from None
+    if project.path and last_start:
         # An option that the file has lost is back at its default. Only the ports stay.
         given = given | {name for name in last_start.from_project if not name.endswith("port")}
     # --check-for starts a single server by default, not a cluster.
@@ -47,12 +54,12 @@ def read_request(
     shape = _read_shape(spec, default_port=0 if for_tests else FIRST_PORT)
     with contextlib.ExitStack() as reservations:
         try:
-            shape = _assign_ports(shape, given, spec.directory, reservations, at_random=for_tests)
+            shape = _assign_ports(shape, given, last_start, reservations, at_random=for_tests)
         except UpError as error:
             advice = f" That directory is the dir of {project.path}. To leave it alone, pass --temporary."
             raise click.ClickException(f"{error}{advice if 'directory' in project.options else ''}") from None
         _check_sentinel_options(given, shape)
-        _check_directives_fit(arguments.directives, spec, shape)
+        _check_directives_fit(arguments.directives, shape, tls=(last_start or spec).tls)
         options = UpOptions(
             shape,
             spec.bind,
@@ -130,11 +137,10 @@ def _read_shape(spec: UpSpec, default_port: int) -> Shape:
     )
 
 
-def _check_directives_fit(directives: bytes, spec: UpSpec, shape: Shape) -> None:
+def _check_directives_fit(directives: bytes, shape: Shape, *, tls: bool) -> None:
     """Raise click.UsageError if a directive contradicts the final `shape`."""
-    last_start = read_last_start(spec.directory)
     try:
-        require_fitting_shape(directives, shape, tls=spec.tls if last_start is None else last_start.tls)
+        require_fitting_shape(directives, shape, tls=tls)
     except UpError as error:
         raise click.UsageError(str(error)) from None
 
@@ -143,7 +149,7 @@ def _check_sentinel_options(given: set[str], shape: Shape) -> None:
     """Raise click.UsageError if the `given` sentinel options do not fit the final `shape`."""
     if not shape.sentinels:
         for name in sorted(given & {"master_name", "sentinel_port", "sentinel_password", "quorum"}):
-            raise click.UsageError(f"{option_name(name)} needs --sentinels.")
+            raise click.UsageError(f"{_format_option(name)} needs --sentinels.")
         if "down_after_ms" in given and not (shape.standalone and shape.endpoint):
             raise click.UsageError("--down-after-ms needs --sentinels, or --standalone with --endpoint.")
     if not shape.sentinel_port:
@@ -177,20 +183,19 @@ def _parse_announce(announce: str | None) -> tuple[str, int]:
 def _assign_ports(
     wanted: Shape,
     given: set[str],
-    directory: str | None,
+    last_start: LastStart | None,
     reservations: contextlib.ExitStack,
     *,
     at_random: bool,
 ) -> Shape:
     """Return the final node counts and ports.
 
-    If `directory` was used before, these are the values of its last start. UpError is raised if an option in
+    If --dir was used before, these are the values of its `last_start`. UpError is raised if an option in
     `given`, the options that the user has set, differs from them.
 
     Otherwise they are the `wanted` values. With `--port auto`, free ports are chosen, and stay reserved until
     `reservations` is closed. Raises UpError and click.UsageError if the ports cannot be used.
     """
-    last_start = read_last_start(directory)
     if last_start is not None:
         compared = {each.name for each in fields(Shape) if each.name != "port" or wanted.port}
         return require_same_shape(wanted, last_start.shape, given & compared)
@@ -211,6 +216,23 @@ def _assign_ports(
         return replace(wanted, port=min(reservation.ports))
     _check_ports(wanted)
     return wanted
+
+
+def require_same_shape(shape: Shape, before: Shape, given: Collection[str]) -> Shape:
+    """Return the shape from `before`. Raises UpError if an option in `given` has another value in `shape`."""
+    for name in sorted(given):
+        if getattr(shape, name) != (value := getattr(before, name)):
+            option = _format_option(name)
+            with_or_without = f"with {option} {value}" if value or name == "replicas" else f"without {option}"
+            raise UpError(
+                f"The directory holds nodes that were started {with_or_without}: keep that, or give another"
+                " --dir."
+            )
+    return before
+
+
+def _format_option(field_name: str) -> str:
+    return "--" + field_name.replace("_", "-")
 
 
 def _check_ports(shape: Shape) -> None:

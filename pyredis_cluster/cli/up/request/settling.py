@@ -9,19 +9,11 @@ import contextlib
 import os
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from pathlib import Path
 
 from pyredis_cluster.cli.up.config.directives import reporting_config_errors
 from pyredis_cluster.cli.up.config.layers import configure_all, shared_config
-from pyredis_cluster.cli.up.directory.creation import create_directory
-from pyredis_cluster.cli.up.directory.initial_data import (
-    has_no_data,
-    undo_load_on_failure,
-    undo_unfinished_load,
-    unused_dump_notes,
-)
-from pyredis_cluster.cli.up.directory.last_start import LastStart, read_last_start
-from pyredis_cluster.cli.up.directory.scratch import scratch_directory
-from pyredis_cluster.cli.up.directory.sentinel_backup import restore_sentinels
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.request.checks import (
@@ -37,10 +29,12 @@ from pyredis_cluster.cli.up.request.merging import (
     merge_last_start,
     options_to_remember,
 )
-from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.cli.up.scratch import scratch_directory
 from pyredis_cluster.config.config import Config
-from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.server.storage.restore_guard import use_directory
+from pyredis_cluster.deployment.directory.layout import CERTIFICATES
+from pyredis_cluster.deployment.directory.mark import read_mark
+from pyredis_cluster.deployment.directory.opening import create_directory, open_directory
+from pyredis_cluster.deployment.directory.record import LastStart, read_last_start
 from pyredis_cluster.server.tls.certificates import MissingLibraryError, certificates_in, create_certificates
 
 
@@ -55,7 +49,7 @@ class FinalOptions:
     """The configuration that all nodes share."""
     last_start: LastStart | None
     """The options of the last start in --dir, or None if there was none."""
-    options_to_save: LastStart
+    start: LastStart
     """The options to store in --dir after a successful start."""
     data_notes: list[str]
     """Notes on the data files that are not loaded, and on the version that was chosen for --load."""
@@ -65,58 +59,63 @@ class FinalOptions:
 def settle_options(request: UpRequest) -> Iterator[FinalOptions]:
     """Merge the command line with the last start in --dir and the --config file, and yield the result.
 
-    First, undo the changes that an interrupted start has left in --dir. The directory of the nodes exists
-    during the block; a temporary one is deleted afterwards. Raises UpError and OSError.
+    The directory of the nodes exists during the block, and is locked. A temporary one is deleted afterwards.
+    Raises UpError and OSError.
     """
-    if (given_directory := request.options.directory) is not None:
-        with _excluding_restore(given_directory):
-            undo_unfinished_load(given_directory)
-            restore_sentinels(given_directory)
-    options, data_notes = _drop_load_if_data_exists(request.options)
-    last = read_last_start(options.directory)
+    if request.options.directory is None:
+        with scratch_directory() as scratch:
+            yield _settle(request, scratch, None, [])
+        return
+    directory = Path(request.options.directory)
+    with create_directory(directory), open_directory(directory) as notes:
+        if (mark := read_mark(directory)) is not None:
+            raise UpError(mark.describe(directory))
+        last = read_last_start(directory)
+        if last is not None and last.shape != request.options.shape:
+            raise UpError(f"The nodes in {directory} have just changed. Run the command again.")
+        yield _settle(request, os.path.abspath(directory), last, notes)
+
+
+def _settle(request: UpRequest, directory: str, last: LastStart | None, notes: list[str]) -> FinalOptions:
+    options, data_notes = _drop_load_if_data_exists(request.options, is_restart=last is not None)
     if last is not None and request.from_project is not None:
         last = forget_project(last)
     if last is None:
         options = drop_resets(options)
     else:
         merged = merge_last_start(last, options, request.given)
-        options, notes = drop_refused_directives(last, merged, request.options.directives)
-        for note in notes:
+        options, warnings = drop_refused_directives(last, merged, request.options.directives)
+        for note in warnings:
             complain(note)
     if options.load:
         options, version_notes = _fit_version_to_load(options)
         data_notes += version_notes
     require_one_database(options)
-    with (
-        create_directory(options.directory),
-        undo_load_on_failure(options),
-        _open_directory(options.directory) as directory,
-    ):
-        if options.tls:
-            options = _add_certificates(options, directory)
-        config = shared_config(options)
-        require_workable_config(options, config)
-        require_place_for_aof(options, config)
-        if last is not None:
-            require_same_data(last, options, config)
-        yield FinalOptions(
-            options,
-            directory,
-            config,
-            last,
-            options_to_remember(options, options.host, config, request.from_project or ()),
-            data_notes,
-        )
+    if options.tls:
+        options = _add_certificates(options, directory)
+    config = shared_config(options)
+    require_workable_config(options, config)
+    require_place_for_aof(options, config)
+    if last is not None:
+        require_same_data(last, options, config)
+    start = options_to_remember(options, options.host, config, request.from_project or ())
+    return FinalOptions(options, directory, config, last, start, notes + data_notes)
 
 
-def _drop_load_if_data_exists(options: UpOptions) -> tuple[UpOptions, list[str]]:
-    """Remove --load from the options if --dir already has data.
-
-    Return the new options, and notes for the user about data files that will not be loaded.
-    """
+def _drop_load_if_data_exists(options: UpOptions, *, is_restart: bool) -> tuple[UpOptions, list[str]]:
+    """Return the options without --load if --dir already has data, and notes on files that are not loaded."""
+    if options.directory is None or (is_restart and not options.load):
+        return options, []
+    root = Path(options.directory)
     if not options.load:
-        return options, unused_dump_notes(options)
-    if has_no_data(options):
+        return options, [
+            f"{path} is not loaded, because each node reads only its own subfolder. To load it, use --load"
+            " FILE with a new --dir."
+            for path in sorted([*root.glob("*.rdb"), *root.glob("*.aof"), *root.glob("appendonlydir")])
+        ]
+    # A failed start may have left logs and configuration files.
+    files = (path for port in options.shape.ports for path in (root / str(port)).rglob("*"))
+    if not is_restart and all(file.is_dir() or file.suffix in (".log", ".conf") for file in files):
         return options, []
     note = f"Not loaded, as {options.directory} has the data of an earlier start: {', '.join(options.load)}."
     return replace(options, load=()), [note]
@@ -139,37 +138,12 @@ def _fit_version_to_load(options: UpOptions) -> tuple[UpOptions, list[str]]:
     return replace(options, directives=b"\n".join(lines)), [fitting.describe()]
 
 
-@contextlib.contextmanager
-def _open_directory(given_directory: str | None) -> Iterator[str]:
-    """Yield the absolute path of --dir, or else a temporary directory."""
-    if given_directory is not None:
-        with _excluding_restore(given_directory):
-            yield os.path.abspath(given_directory)
-        return
-    with scratch_directory() as directory:
-        yield directory
-
-
-@contextlib.contextmanager
-def _excluding_restore(directory: str) -> Iterator[None]:
-    """Keep `restore` out of --dir during the block. Raises UpError if a restore has not finished there."""
-    try:
-        lock = use_directory(directory)
-    except StartError as error:
-        raise UpError(str(error)) from None
-    try:
-        yield
-    finally:
-        if lock is not None:
-            lock.close()
-
-
 def _add_certificates(options: UpOptions, directory: str) -> UpOptions:
     """Create certificates in `directory` if they are missing, and return options that use them.
 
     Raises UpError.
     """
-    tls_directory = os.path.join(directory, "tls")
+    tls_directory = os.path.join(directory, CERTIFICATES)
     if not all(os.path.exists(path) for path in certificates_in(tls_directory)):
         os.makedirs(tls_directory, exist_ok=True)
         names = [address.removeprefix("-") for address in options.addresses]

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import os
 
 import pytest
 
 from pyredis_cluster.cli.up.nodes.up_server import UpServer
-from pyredis_cluster.deployment.saved_data.files import is_aof_newest, mark_old_aof
+from pyredis_cluster.deployment.directory.saved_server import is_aof_newest
 from tests.support.inloop import make_config, peer, serving, until
 from tests.support.ports import free_port, release_port
 
@@ -118,26 +117,6 @@ async def test_the_aof_stays_on_if_a_shutdown_during_the_first_aof_rewrite_is_ab
         assert node.server.config.flag("appendonly")
         await until(lambda: node.server.can_keep_all_data)
         await node.end(in_order=True)
-
-
-async def test_a_newer_snapshot_is_loaded_instead_of_the_aof_if_the_appendonly_is_off_file_is_missing(
-    tmp_path, port
-):
-    """Earlier versions of `up` did not mark an AOF as outdated. Without a mark, the newest file is loaded."""
-    node = Node(tmp_path, port)
-    await node.start("yes")
-    await node.call("SET", "k", "aof")
-    await node.end(in_order=False)
-    await node.start("no")
-    await node.call("SET", "k", "snapshot")
-    await node.end(in_order=True)
-    (tmp_path / "appendonly-is-off").unlink()
-    os.utime(tmp_path / "dump.rdb", ns=(2**62, 2**62))
-    config = make_config(port, **node.directives, appendonly="yes")
-    mark_old_aof(config)
-    await node.start("yes")
-    assert await node.call("GET", "k") == b"$8\r\nsnapshot\r\n"
-    await node.end(in_order=True)
 
 
 async def test_the_aof_is_chosen_over_an_older_snapshot_even_if_the_aof_manifest_is_missing(tmp_path, port):

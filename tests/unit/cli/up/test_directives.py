@@ -9,16 +9,16 @@ import pytest
 from pyredis_cluster.cli.commands import program, run, run_subcommand, up
 from pyredis_cluster.cli.up.config.directives import has_secrets
 from pyredis_cluster.cli.up.config.layers import inspect_files, node_config
-from pyredis_cluster.cli.up.directory.last_start import save_last_start
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.options import NodePlan
 from pyredis_cluster.cli.up.request.arguments import read_arguments
 from pyredis_cluster.cli.up.request.reading import given_paths, print_option_notes, read_request
 from pyredis_cluster.cli.up.request.settling import settle_options
-from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.command_line import parse_command_line
 from pyredis_cluster.config.directives import names_in_files
 from pyredis_cluster.deployment.configuration.loading import load_config
 from pyredis_cluster.deployment.configuration.shared_file import PER_NODE
+from pyredis_cluster.deployment.directory.record import save_last_start
 from pyredis_cluster.version import NAMES, VALKEY_NAMES
 
 
@@ -37,7 +37,7 @@ def parse(line, command=up):
 def settle(line):
     """Return the final options of `up --dir data`, and store them as a successful start does."""
     with read_request(parse(f"--dir data {line}")) as request, settle_options(request) as final:
-        save_last_start("data", final.options_to_save)
+        save_last_start(Path("data"), final.start)
         return final.options
 
 

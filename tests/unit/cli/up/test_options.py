@@ -11,23 +11,25 @@ from click.testing import CliRunner
 from pyredis_cluster.cli.commands import up
 from pyredis_cluster.cli.up.config.layers import node_config, sentinel_lines
 from pyredis_cluster.cli.up.config.sentinels import write_group_files
-from pyredis_cluster.cli.up.directory.last_start import (
-    LastStart,
-    read_last_start,
-    require_same_shape,
-    save_last_start,
-)
-from pyredis_cluster.cli.up.directory.node_directories import create_node_directories
+from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
+from pyredis_cluster.cli.up.preparation import create_node_directories
 from pyredis_cluster.cli.up.request.checks import require_one_database
 from pyredis_cluster.cli.up.request.directives import check_values, read_lines
 from pyredis_cluster.cli.up.request.merging import merge_last_start
-from pyredis_cluster.cli.up.shape import Shape, UpError
+from pyredis_cluster.cli.up.request.reading import require_same_shape
 from pyredis_cluster.config.directive import Directive
 from pyredis_cluster.config.directives import DIRECTIVES
 from pyredis_cluster.config.kinds import Choice, Number, YesNo
 from pyredis_cluster.deployment.configuration.login import CLIENTS, choose_login, read_accounts
 from pyredis_cluster.deployment.configuration.shared_file import PER_NODE
+from pyredis_cluster.deployment.directory.layout import DirectoryError
+from pyredis_cluster.deployment.directory.record import (
+    LastStart,
+    read_last_start,
+    save_last_start,
+)
+from pyredis_cluster.deployment.options.shape import Shape
 from pyredis_cluster.server.net.sockets import loopback_addresses
 
 CLUSTER = Shape(primaries=3, replicas=1, sentinels=0, port=7000)
@@ -38,12 +40,12 @@ def options(tmp_path: Path, **fields: object) -> UpOptions:
 
 
 def first(wanted: UpOptions, tmp_path: Path) -> NodePlan:
-    return create_node_directories(wanted, str(tmp_path))[0]
+    return create_node_directories(wanted, str(tmp_path), wanted.shape.ports)[0]
 
 
 def test_each_node_gets_its_own_port_and_directory(tmp_path: Path) -> None:
     wanted = options(tmp_path)
-    plans = create_node_directories(wanted, str(tmp_path))
+    plans = create_node_directories(wanted, str(tmp_path), wanted.shape.ports)
     assert [node.port for node in plans] == [7000, 7001, 7002, 7003, 7004, 7005]
     config = node_config(wanted, plans[5])
     assert (config.integer("port"), config.text("dir")) == (7005, str(tmp_path / "7005"))
@@ -58,7 +60,7 @@ def test_nodes_and_sentinels_announce_a_specific_bind_address_but_not_a_wildcard
     bind: tuple[str, ...], announced: str, tmp_path: Path
 ) -> None:
     wanted = options(tmp_path, bind=bind, shape=Shape(primaries=1, replicas=1, sentinels=1, port=7000))
-    plans = create_node_directories(wanted, str(tmp_path))
+    plans = create_node_directories(wanted, str(tmp_path), wanted.shape.ports)
     write_group_files(wanted, plans)
     assert node_config(wanted, plans[0]).text("replica-announce-ip") == announced
     lines = Path(plans[-1].conf_file).read_text().splitlines()
@@ -157,22 +159,22 @@ def test_command_line_directives_override_the_defaults_of_up(tmp_path: Path) -> 
 
 
 def test_the_options_of_the_last_start_are_saved_and_a_conflicting_port_is_refused(tmp_path: Path) -> None:
-    assert read_last_start(str(tmp_path)) is None
+    assert read_last_start(tmp_path) is None
     other = Shape(5, 0, 0, 7100)
     start = LastStart(
         other, "127.0.0.1", ("127.0.0.1",), "box", 17000, "/all.conf", b'requirepass "\xe9"', {"a": "b"}
     )
-    save_last_start(str(tmp_path), start)
-    assert read_last_start(str(tmp_path)) == start
+    save_last_start(tmp_path, start)
+    assert read_last_start(tmp_path) == start
     assert require_same_shape(CLUSTER, other, set()) == other
     assert require_same_shape(Shape(5, 1, 0, 7000), other, {"primaries"}) == other
     with pytest.raises(UpError, match="started with --port 7100"):
         require_same_shape(CLUSTER, other, {"port"})
     (tmp_path / "cluster.json").write_text('{"primaries": 5, "replicas": 0, "sentinels": 0, "port": 7100}')
-    assert read_last_start(str(tmp_path)) == LastStart(other)
+    assert read_last_start(tmp_path) == LastStart(other)
     (tmp_path / "cluster.json").write_text("[]")
-    with pytest.raises(UpError, match="was not written by `up`"):
-        read_last_start(str(tmp_path))
+    with pytest.raises(DirectoryError, match="was not written by `up`"):
+        read_last_start(tmp_path)
 
 
 def test_given_options_are_merged_with_those_of_the_last_start(tmp_path: Path) -> None:
@@ -264,9 +266,9 @@ def test_up_fails_if_no_acl_user_has_the_permissions_that_replicas_or_sentinels_
     conf.write_text("user default off\n" + REPLICA)
     wanted = options(tmp_path, config_file=str(conf), shape=Shape(1, 1, 1, 7000))
     with pytest.raises(UpError, match=r"The sentinels need a user who may run PING, INFO, MULTI"):
-        write_group_files(wanted, create_node_directories(wanted, str(tmp_path)))
+        write_group_files(wanted, create_node_directories(wanted, str(tmp_path), wanted.shape.ports))
     conf.write_text("user default off\n" + REPLICA + ADMIN)
-    write_group_files(wanted, plans := create_node_directories(wanted, str(tmp_path)))
+    write_group_files(wanted, plans := create_node_directories(wanted, str(tmp_path), wanted.shape.ports))
     lines = Path(plans[-1].conf_file).read_text().splitlines()
     assert lines[-2:] == ['sentinel auth-user mymaster "admin"', 'sentinel auth-pass mymaster "s"']
 
@@ -276,7 +278,7 @@ def test_acl_users_in_the_config_file_get_the_permissions_of_the_emulated_versio
     # Before 7.0, new users may use all channels.
     conf.write_text("redis-version 6.2\nuser default off\nuser admin on >s ~* +@all\n")
     wanted = options(tmp_path, config_file=str(conf), shape=Shape(1, 0, 1, 7000))
-    write_group_files(wanted, create_node_directories(wanted, str(tmp_path)))
+    write_group_files(wanted, create_node_directories(wanted, str(tmp_path), wanted.shape.ports))
     conf.write_text("redis-version 7.4\nuser default off\nuser admin on >s +hexpire ~* &* +@all\n")
     wanted = options(tmp_path, config_file=str(conf))
     config = node_config(wanted, first(wanted, tmp_path))

@@ -3,7 +3,7 @@
 import tempfile
 from pathlib import Path
 
-from pyredis_cluster.cli.up.directory.scratch import scratch_directory
+from pyredis_cluster.cli.up.scratch import scratch_directory
 
 
 def test_creating_a_scratch_directory_deletes_abandoned_ones_and_keeps_those_in_use(tmp_path, monkeypatch):

@@ -1,1 +1,0 @@
-"""`pyredis-cluster restore`: lists the safety copies of a directory, and goes back to one."""

@@ -1,0 +1,111 @@
+"""Brings a directory of formats 1 to 12 to today's format.
+
+Each step can be repeated after a kill, and none deletes data before the store has it. The record comes last.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+from dataclasses import replace
+from pathlib import Path
+
+from pyredis_cluster.deployment.directory.copies import CopyRecord, keep_dropped_keys, keep_files
+from pyredis_cluster.deployment.directory.layout import AOF_MARK, MARK, RECORD
+from pyredis_cluster.deployment.directory.mark import Mark
+from pyredis_cluster.deployment.directory.old_formats import (
+    OLD_RESTORE_MARK,
+    is_current,
+    read_old_restore_target,
+)
+from pyredis_cluster.deployment.directory.record import find_last_start, save_last_start
+from pyredis_cluster.deployment.directory.writing import delete_file, write_file, write_json
+from pyredis_cluster.files import TEMPORARY_PREFIX, rename
+
+
+def migrate(directory: Path) -> None:
+    """Migrate a directory if it needs that. The caller holds its lock. Raises OSError."""
+    start = find_last_start(directory)
+    if start is not None and is_current(directory / RECORD, json.loads((directory / RECORD).read_bytes())):
+        return
+    if target := read_old_restore_target(directory):
+        write_json(directory / MARK, Mark(target)._asdict())
+        delete_file(directory / OLD_RESTORE_MARK)
+    _undo_load(directory)
+    if (mark := directory / "first-start-is-unfinished").exists():
+        if not (directory / RECORD).exists():  # Only some nodes may know the new cluster.
+            for nodes_conf in directory.glob("[0-9]*/nodes.conf"):
+                delete_file(nodes_conf)
+        delete_file(mark)
+    if start is not None:
+        _undo_sentinel_options(directory)
+        gather_old_copies(directory)
+        if not start.host:
+            for port in start.shape.server_ports:
+                _mark_old_aof(directory / str(port))
+        save_last_start(directory, replace(start, changed_versions=_take_changed_versions(directory)))
+
+
+def _undo_load(directory: Path) -> None:
+    """Delete the files that an interrupted --load has created in the nodes' folders."""
+    mark = directory / "load-is-unfinished"
+    if mark.exists():
+        stored = json.loads(mark.read_bytes())
+        for port in map(int, stored["ports"]):
+            for path in list((directory / str(port)).rglob("*")):
+                if path.is_file() and str(path.relative_to(directory)) not in stored["kept"]:
+                    delete_file(path)
+        delete_file(directory / "load.lock")
+        delete_file(mark)
+
+
+def _undo_sentinel_options(directory: Path) -> None:
+    """Put back the sentinels' files from before an interrupted start with other options."""
+    mark = directory / "sentinels-before-start.json"
+    if mark.exists():
+        texts = json.loads(mark.read_bytes())
+        contents = {name: text.encode("utf-8", "surrogateescape") for name, text in texts.items()}
+        if contents.pop(RECORD) == (directory / RECORD).read_bytes():  # Otherwise the start has succeeded.
+            for name, content in contents.items():
+                if (directory / name).exists():
+                    write_file(directory / name, content)
+        delete_file(mark)
+
+
+def gather_old_copies(directory: Path) -> None:
+    """Move the data that was set aside elsewhere to the store. The caller holds the lock. Raises OSError."""
+    for folder in sorted(directory.glob("replaced/[0-9]*-[0-9]*")):
+        port = folder.name.partition("-")[0]
+        files = {file.name: file for file in folder.iterdir() if not file.name.startswith((".", "temp-"))}
+        if files and all(map(Path.is_file, files.values())):
+            keep_files(
+                directory, CopyRecord(f"the data of node {port}, from {folder.name}", port=port), files
+            )
+            # Half a folder must not become another copy.
+            rename(str(folder), str(deleted := directory / f"{TEMPORARY_PREFIX}{folder.name}"))
+            shutil.rmtree(deleted)
+            if not os.listdir(folder.parent):
+                folder.parent.rmdir()
+    for file in sorted(directory.glob("[0-9]*/dropped-keys-[0-9]*.aof")):
+        keep_dropped_keys(directory, file.parent.name, file.read_bytes())
+        delete_file(file)
+
+
+def _take_changed_versions(directory: Path) -> dict[str, str]:
+    """Return the versions from the nodes' files of formats 11 and 12, and delete those."""
+    versions = {}
+    for file in sorted(directory.glob("[0-9]*/changed-version")):
+        product, _, number = file.read_text("latin-1").strip("-\n").partition("-version ")
+        versions[file.parent.name] = f"{product.capitalize()} {number}"
+        delete_file(file)
+    return versions
+
+
+def _mark_old_aof(folder: Path) -> None:
+    """Format 1 did not note when the AOF was turned off. With a newer snapshot, it was off in the end."""
+    aof_ns = max((file.stat().st_mtime_ns for file in folder.glob("*/*.aof*")), default=0)
+    dump_ns = max((file.stat().st_mtime_ns for file in folder.glob("*.rdb")), default=0)
+    if 0 < aof_ns < dump_ns:
+        (folder / AOF_MARK).touch()
+        os.utime(folder / AOF_MARK, ns=(aof_ns, aof_ns))

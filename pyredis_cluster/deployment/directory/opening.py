@@ -1,0 +1,61 @@
+"""Opens a data directory for `up`, `run` or `restore`."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from pyredis_cluster.deployment.directory.change import recover
+from pyredis_cluster.deployment.directory.copies import CopyRecord, list_copies
+from pyredis_cluster.deployment.directory.lock import InUseError, locking
+from pyredis_cluster.deployment.directory.migrate import gather_old_copies, migrate
+from pyredis_cluster.deployment.directory.record import find_last_start
+
+_IGNORE_FILE: Final = ".gitignore"
+_IGNORE_ALL: Final = b"# Created by pyredis-cluster: this directory has data and passwords.\n*\n"
+
+
+@contextlib.contextmanager
+def open_directory(directory: Path) -> Iterator[list[str]]:
+    """Lock a directory, undo an interrupted change, and migrate it. Yield notes for the user.
+
+    A mark that cannot be undone stays. Raises OSError.
+    """
+    with locking(directory):
+        find_last_start(directory)  # This refuses a later format before anything is changed.
+        notes = recover(directory)
+        migrate(directory)
+        yield notes
+
+
+def find_all_copies(directory: Path) -> tuple[dict[Path, CopyRecord], list[OSError]]:
+    """Like `list_copies`, for a directory that is not open. Raises OSError."""
+    if find_last_start(directory) is not None:
+        with contextlib.suppress(InUseError), locking(directory):
+            gather_old_copies(directory)
+    return list_copies(directory)
+
+
+@contextlib.contextmanager
+def create_directory(directory: Path) -> Iterator[None]:
+    """Create `directory` if it is missing, and have git ignore it if it is empty. Raises OSError.
+
+    Undo both if the block leaves no other file there. The working directory is never ignored, since even an
+    empty one may be a new project.
+    """
+    is_new = not directory.is_dir()
+    directory.mkdir(parents=True, exist_ok=True)
+    is_ignored = not os.listdir(directory) and not directory.samefile(os.curdir)
+    try:
+        if is_ignored:
+            (directory / _IGNORE_FILE).write_bytes(_IGNORE_ALL)
+        yield
+    finally:
+        with contextlib.suppress(OSError):  # The directory has files, or was moved or deleted.
+            if is_ignored and os.listdir(directory) == [_IGNORE_FILE]:
+                (directory / _IGNORE_FILE).unlink()
+            if is_new:
+                directory.rmdir()
