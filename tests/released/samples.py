@@ -30,6 +30,7 @@ DATA = "$DATA"
 _LAST_PORT = "$LAST_PORT"
 """Stands in options for the highest port that a sample may use."""
 _SEED = "seed.redis"
+_FILES_WITH_PORTS = ("cluster.json", ".record", "load-is-unfinished", "sentinels-before-start.json")
 
 # Each line is a request for the first node, or with `1>` or `2>` for another one. $ID0 and $ID1 are node ids.
 # $PORT is the first node's port. The replies to lines with `?` are stored, after all other lines have run.
@@ -308,6 +309,21 @@ def with_ports(text: str, old: int, new: int) -> str:
     """Replace the ports of nodes that begin at `old`, and their bus ports, by those that begin at `new`."""
     ports = {f"{old + n + bus}": f"{new + n + bus}" for n in range(MOST_NODES) for bus in (0, 10000)}
     return re.sub(r"\b\d{5}\b", lambda found: ports.get(found[0], found[0]), text)
+
+
+def copy_for(port: int, stored: Path, data: Path) -> list[str]:
+    """Copy a sample, with its nodes on the ports from `port` on. Returns the replies of the release."""
+    if (stored / "cluster.json").exists():
+        old = json.loads((stored / "cluster.json").read_text())["port"]
+    else:  # The first start was killed.
+        old = min(int(folder.name) for folder in stored.glob("[0-9]*"))
+    for path in filter(Path.is_file, stored.rglob("*")):
+        copy = data / with_ports(str(path.relative_to(stored)), old, port)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(path, copy)
+        if path.suffix == ".conf" or path.name in _FILES_WITH_PORTS:
+            copy.write_bytes(with_ports(path.read_text(), old, port).replace(DATA, data.as_posix()).encode())
+    return [with_ports(reply, old, port) for reply in json.loads((stored / "replies.json").read_text())]
 
 
 def _store(sample: Sample, checkout: str, target: Path) -> None:

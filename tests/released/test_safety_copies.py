@@ -13,8 +13,7 @@ from pyredis_cluster.cli.commands import run_subcommand
 from pyredis_cluster.deployment.directory.copies import read_copy
 from tests.clients.driver.processes import place
 from tests.released.safety_copies import OF_UP, SERVER_CONFIG
-from tests.released.samples import HERE, MOST_NODES, ask, up
-from tests.released.test_samples import copy_for
+from tests.released.samples import HERE, MOST_NODES, ask, copy_for, up
 
 EACH_RELEASE = pytest.mark.parametrize("release", ["28a709d1", "01bc338a"])
 

@@ -2,27 +2,11 @@
 
 from __future__ import annotations
 
-import json
-import shutil
-from pathlib import Path
-
 import pytest
 
 from tests.clients.driver.processes import place
-from tests.released.samples import DATA, HERE, MOST_NODES, PASSWORD, RELEASES, ask, up, with_ports
+from tests.released.samples import HERE, MOST_NODES, PASSWORD, RELEASES, ask, copy_for, up
 from tests.support.program import connect
-
-
-def copy_for(port: int, stored: Path, data: Path) -> list[str]:
-    """Copy a sample, with its nodes on the ports from `port` on. Returns the replies of the release."""
-    old = json.loads((stored / "cluster.json").read_text())["port"]
-    for path in filter(Path.is_file, stored.rglob("*")):
-        copy = data / with_ports(str(path.relative_to(stored)), old, port)
-        copy.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(path, copy)
-        if path.suffix == ".conf" or path.name in ("cluster.json", ".record"):
-            copy.write_bytes(with_ports(path.read_text(), old, port).replace(DATA, data.as_posix()).encode())
-    return [with_ports(reply, old, port) for reply in json.loads((stored / "replies.json").read_text())]
 
 
 @pytest.mark.parametrize(("release", "name"), [(each, name) for each in RELEASES for name in RELEASES[each]])
