@@ -1,4 +1,4 @@
-"""Usage: python -m tests.durability [--sample N] [--jobs N] [SHAPE[/PERSISTENCE]...]
+"""Usage: python -m tests.durability [--sample N] [--jobs N] [SHAPE[/PERSISTENCE] | start[/KIND]]...
 
 Prints the number of injection points of each setup, and each point after which a saved write is lost,
 `--load` of the directory differs from its restart, or `cluster fix` fails. Needs Linux.
@@ -19,6 +19,7 @@ from pyredis_cluster.deployment.ports import PortReservation
 from tests.durability.file_operations import Fault
 from tests.durability.forked_up import import_program
 from tests.durability.scenario import SHAPES, Scenario, Setup
+from tests.durability.starts import START, STARTS
 from tests.support.ports import port_range
 from tests.support.seed import SEED
 
@@ -28,6 +29,7 @@ _SETUPS = [
     *(Setup(shape, persistence) for shape in SHAPES for persistence in ("rdb", "aof")),
     Setup("standalone", "aof-off"),
     Setup("standalone", "aof-on-again"),
+    *(Setup(START, kind) for kind in STARTS),
 ]
 
 
@@ -45,7 +47,14 @@ def _reserve_ports():
 @cache
 def _prepare(setup, root):
     """Prepare a directory, once in each process: it remembers its ports."""
-    return Scenario(setup, _reserve_ports().ports[0], Path(tempfile.mkdtemp(dir=root)).resolve())
+    port, folder = _reserve_ports().ports[0], Path(tempfile.mkdtemp(dir=root)).resolve()
+    if setup.shape == START:
+        return STARTS[setup.persistence](port, folder)
+    return Scenario(setup, port, folder)
+
+
+def _list_faults(setup):
+    return [Fault.FULL, Fault.KILL] if setup.shape == START else list(Fault)
 
 
 def _try_point(setup, fault, number, root):
@@ -58,7 +67,7 @@ def _check(setups, sample, pool, root):
     counting = {
         (setup, fault): pool.submit(_try_point, setup, fault, _NEVER, root)
         for setup in setups
-        for fault in Fault
+        for fault in _list_faults(setup)
     }
     trials = {(*key, _NEVER): trial for key, trial in counting.items()}
     for (setup, fault), trial in counting.items():
@@ -77,7 +86,7 @@ def _check(setups, sample, pool, root):
             where = f"{fault} at operation {number} ({description})" if description else "no fault"
             print(f"FAILED {setup}, {where}: {problem}", flush=True)
     for setup in setups:
-        counts = ", ".join(f"{hits[setup, fault]} {fault}" for fault in Fault)
+        counts = ", ".join(f"{hits[setup, fault]} {fault}" for fault in _list_faults(setup))
         print(f"{setup}: {counts}; {problems[setup]} failed")
     return problems.total()
 

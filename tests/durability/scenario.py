@@ -37,8 +37,8 @@ _TAGS = ("a", _MOVED_TAG, "c", "d")
 """In a cluster of two shards, the first has `b` and `c`."""
 _STEPS = ("start-1", "saved", "unsaved", "moved", "last")
 """Each step adds a key, changes one and deletes one. The first start writes the keys to delete."""
-_LIMIT_S = 90
-_LIMIT_AFTER_FAULT_S = 5
+LIMIT_S = 90
+LIMIT_AFTER_FAULT_S = 5
 
 
 class Setup(NamedTuple):
@@ -53,14 +53,14 @@ class RefusedError(Exception):
     """A node has replied with an error, or has not done its work in time."""
 
 
-_FAILURES = (RefusedError, ConnectionClosedError, OSError)
+FAILURES = (RefusedError, ConnectionClosedError, OSError)
 
 
 def ask(port, *words):
-    """Return the value of a reply, after redirections. Raises one of `_FAILURES`."""
+    """Return the value of a reply, after redirections. Raises one of `FAILURES`."""
     is_asking = False
     for _ in range(5):
-        with RawClient(port, timeout_s=_LIMIT_S) as client:
+        with RawClient(port, timeout_s=LIMIT_S) as client:
             if is_asking:
                 client.ask("ASKING")
             reply = client.ask(*words)
@@ -84,10 +84,10 @@ class Scenario:
         self._prepared = Expectations()
         for number, appendonly in enumerate(earlier):
             with self._up(appendonly) as up:
-                primaries = up.wait_for_primaries(_LIMIT_S)
+                primaries = up.wait_for_primaries(LIMIT_S)
                 assert primaries, up.text()
                 writes = _write(primaries, f"start-{number}", self._prepared)
-                assert up.stop(_LIMIT_S), up.text()
+                assert up.stop(LIMIT_S), up.text()
                 self._prepared.mark_saved(writes)
         self._data.rename(folder / "prepared")
 
@@ -109,10 +109,10 @@ class Scenario:
 
     def _live(self, up, operations, expected):
         """Go through the steps until one fails, then stop. Notes all writes in `expected`."""
-        poll(lambda: up.wait_for_primaries(0) or up.exit_code is not None or operations.description, _LIMIT_S)
-        primaries = up.wait_for_primaries(_LIMIT_AFTER_FAULT_S)
+        poll(lambda: up.wait_for_primaries(0) or up.exit_code is not None or operations.description, LIMIT_S)
+        primaries = up.wait_for_primaries(LIMIT_AFTER_FAULT_S)
         last = {}
-        with contextlib.suppress(*_FAILURES):
+        with contextlib.suppress(*FAILURES):
             if primaries:
                 self._save(primaries, _write(primaries, "saved", expected), expected)
                 if len(primaries) > 1:
@@ -120,7 +120,7 @@ class Scenario:
                     self._reshard(*primaries, operations, expected)
                 self._save_in_background(primaries[0]["port"])
                 last = _write(primaries, "last", expected)
-        if not up.stop(_LIMIT_S):
+        if not up.stop(LIMIT_S):
             return False
         expected.mark_saved(last)
         return bool(last)
@@ -135,7 +135,7 @@ class Scenario:
 
     def _save_in_background(self, port):
         ask(port, "BGREWRITEAOF" if self._appendonly == "yes" else "BGSAVE")
-        poll(lambda: b"_in_progress:1" not in ask(port, "INFO", "persistence"), _LIMIT_S)
+        poll(lambda: b"_in_progress:1" not in ask(port, "INFO", "persistence"), LIMIT_S)
 
     def _reshard(self, source, target, operations, expected):
         slot = key_slot(_MOVED_TAG.encode())
@@ -145,8 +145,8 @@ class Scenario:
             def has_moved():
                 return ask(source["port"], "CLUSTER", "COUNTKEYSINSLOT", slot) == b"0"
 
-            poll(lambda: has_moved() or operations.description, _LIMIT_S)
-            if not poll(has_moved, _LIMIT_AFTER_FAULT_S):
+            poll(lambda: has_moved() or operations.description, LIMIT_S)
+            if not poll(has_moved, LIMIT_AFTER_FAULT_S):
                 raise RefusedError("the slot has not moved")
             self._change_moved_keys(source, target, expected)
             return
@@ -173,12 +173,12 @@ class Scenario:
         if self._setup.shape == "atomic":
             arguments += _VALKEY
         with ForkedUp(arguments, self._folder / "output") as up:
-            if not up.wait_for_primaries(_LIMIT_S):
+            if not up.wait_for_primaries(LIMIT_S):
                 return f"--load fails: {up.text()}"
             loaded = _read(self._port, expected.keys)
-            up.stop(_LIMIT_S)  # This removes its temporary directory.
+            up.stop(LIMIT_S)  # This removes its temporary directory.
         with self._up(self._appendonly) as up:
-            primaries = up.wait_for_primaries(_LIMIT_S)
+            primaries = up.wait_for_primaries(LIMIT_S)
             if not primaries:
                 return f"the next start fails: {up.text()}"
             try:
@@ -188,7 +188,7 @@ class Scenario:
                     or _compare(served, loaded, "--load")
                     or self._check_repair(primaries, served)
                 )
-            except _FAILURES as error:
+            except FAILURES as error:
                 return f"the next start does not serve all keys: {error}"
 
     def _check_repair(self, primaries, served):
@@ -197,7 +197,7 @@ class Scenario:
         if len(ports) == 1 or not any(b"[" in ask(port, "CLUSTER", "NODES") for port in ports):
             return ""
         with ForkedProgram(["cluster", "fix", f"127.0.0.1:{ports[0]}"], self._folder / "fix") as fix:
-            if fix.wait(_LIMIT_S) != 0:
+            if fix.wait(LIMIT_S) != 0:
                 return f"`cluster fix` fails: {fix.text()}"
         return _compare(served, _read(ports[0], list(served)), "`cluster fix`")
 
@@ -210,7 +210,7 @@ def _compare(served, found, action):
 
 
 def _read(port, keys):
-    with RawClient(port, timeout_s=_LIMIT_S) as client:
+    with RawClient(port, timeout_s=LIMIT_S) as client:
         replies = {key: client.ask("GET", key) for key in keys}
     return {
         key: ask(port, "GET", key) if reply.kind == "-" else reply.value for key, reply in replies.items()
@@ -218,7 +218,7 @@ def _read(port, keys):
 
 
 def _migrate(source, target, keys):
-    ask(source["port"], "MIGRATE", "127.0.0.1", target["port"], "", 0, 1000 * _LIMIT_S, "KEYS", *keys)
+    ask(source["port"], "MIGRATE", "127.0.0.1", target["port"], "", 0, 1000 * LIMIT_S, "KEYS", *keys)
 
 
 def _make_writes(tag, step):
@@ -240,7 +240,7 @@ def _write(primaries, step, expected, tags=_TAGS):
     expected.allow(writes)
     requests = _make_requests(writes)
     for node in primaries:
-        with RawClient(node["port"], timeout_s=_LIMIT_S) as client:
+        with RawClient(node["port"], timeout_s=LIMIT_S) as client:
             replies = client.pipeline(requests)
         requests = [request for request, reply in zip(requests, replies, strict=True) if reply[:1] == b"-"]
     if requests:
@@ -252,8 +252,8 @@ def _wait_for_aof(port, expected):
     """Wait until a primary has synced its AOF. WAITAOF only counts the writes of its own connection."""
     writes = {f"{{{tag}}}synced": b"yes" for tag in _TAGS}
     expected.allow(writes)
-    with RawClient(port, timeout_s=_LIMIT_S) as client:
+    with RawClient(port, timeout_s=LIMIT_S) as client:
         replies = client.pipeline(_make_requests(writes))
-        counts = client.ask("WAITAOF", 1, 0, 1000 * _LIMIT_AFTER_FAULT_S).items
+        counts = client.ask("WAITAOF", 1, 0, 1000 * LIMIT_AFTER_FAULT_S).items
     if b"+OK\r\n" not in replies or not counts or counts[0].value != b"1":
         raise RefusedError("the AOF was not synced")
