@@ -116,6 +116,17 @@ def test_a_repeated_up_gives_a_killed_primary_the_data_of_its_replica(project, s
         assert ask(port, "GET", "b") == value
 
 
+def test_a_repeated_up_finds_the_data_of_a_replica_that_has_moved(project):
+    port = project.port
+    up = f"up -d --standalone --replicas 1 --port {port} --enable-fault-command yes"
+    project.run(up)
+    ask(port, "FAULT", "NODE", port + 1, "RESTART", "PORT", 0)
+    write_to_replica(port, "new")
+    project.run(f"node kill {port}")
+    project.run(up)
+    assert ask(port, "GET", "b") == b"new"
+
+
 @pytest.mark.parametrize("option", ["--config", "--include"])
 @each_shape
 def test_an_aof_in_the_users_file_needs_a_directory_or_an_explicit_choice(project, shape, option):

@@ -72,7 +72,10 @@ async def keep_data_of_replicas(fleet: Fleet, node: Any) -> list[str]:
     try:
         if not await replica.call(UpNode.save_for_primary):
             return []
-        return use_snapshot_of_replica(fleet.directory, fleet.start_options, node.port, replica.port)
+        plans = fleet.node_plans  # A node that has moved keeps the folder of its first port.
+        return use_snapshot_of_replica(
+            fleet.directory, fleet.start_options, plans[node].port, plans[replica].port
+        )
     except (StateError, OSError) as error:
         raise UpError(
             f"{node.host}:{node.port} was not started, because its replica {newest.address} would lose its"
