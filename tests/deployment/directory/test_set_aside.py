@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from pyredis_cluster.server.storage.key_files import DumpedKey, encode_keys
 from tests.deployment.directory.folders import find_kept_copy, list_copies, restore
 from tests.deployment.drivers import ask
 from tests.support.program import wait_until
@@ -96,3 +97,20 @@ def test_dropped_keys_come_back_to_the_owner_of_their_slot(nodes, folder, option
     nodes.up()
     assert "{b}dropped" in list_keys(target)
     assert not list(folder.glob("*.aof"))
+
+
+def test_returned_key_is_not_written_again_while_the_owner_of_another_is_missing(nodes, folder):
+    nodes.up("--primaries", "2", "--replicas", "0", "--cluster-require-full-coverage", "no")
+    first, second = nodes.ports
+    ask(first, "SET", "b", "dropped")
+    payload = ask(first, "DUMP", "b")
+    nodes.run("down")
+    keys = [DumpedKey(0, key, 0, payload) for key in (b"a", b"b")]
+    (folder / "returning-keys-0.aof").write_bytes(encode_keys(keys))
+    (folder / str(second)).rename(folder / "away")
+    nodes.run("up", "-d", "--dir", "data", code=3)
+    ask(first, "SET", "b", "later")
+    nodes.run("down")
+    (folder / "away").rename(folder / str(second))
+    nodes.up()
+    assert (ask(first, "GET", "b"), ask(second, "GET", "a")) == (b"later", b"dropped")

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked
 from pyredis_cluster.deployment.directory import layout
 from pyredis_cluster.deployment.directory.copies import keep_dropped_keys
-from pyredis_cluster.deployment.directory.writing import delete_file
+from pyredis_cluster.deployment.directory.writing import delete_file, write_file
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.persistence.aof.stream import AofFormatError
 from pyredis_cluster.protocol.slots import key_slot
@@ -148,24 +148,26 @@ def _find_missing(node: LocalNode, locations: set[Location]) -> set[Location]:
 async def return_keys(nodes: Sequence[Member], directory: Path) -> None:
     """Give the keys that `restore` has brought back to the owners of their slots.
 
-    If some owner does not run, the file stays for the next start. Raises OSError and StateError.
+    The keys of an owner that does not run stay in the file. Raises OSError and StateError.
     """
     for name in layout.list_files(directory, [layout.RETURNING_KEYS]):
-        counts = [await node.call(_write_own_keys, str(directory / name)) for node in nodes]
-        if sum(counts) >= len(decode_keys((directory / name).read_bytes())):
-            delete_file(directory / name)
+        for node in nodes:
+            await node.call(_take_own_keys, directory / name)
 
 
-def _write_own_keys(node: LocalNode, path: str) -> int:
-    """Write and save those keys of a file that are in the node's slots, and return their number."""
+def _take_own_keys(node: LocalNode, path: Path) -> None:
+    """Write and save the keys of the node's slots, and remove them from the file, so they return once."""
     server = node.server
     assert server.cluster is not None
     cluster = server.cluster.core.state
-    keys = [each for each in _read_keys(server, path) if cluster.slots[key_slot(each.key)] is cluster.myself]
-    if keys:
-        apply_unchecked(server, [request for each in keys for request in each.requests()])
-        if server.append_only.write_buffered() or (
-            server.config.save_points and not server.persistence.save()
-        ):
-            raise StateError(f"Node {node.host}:{node.port} cannot save the keys of {path}.")
-    return len(keys)
+    keys = _read_keys(server, str(path))
+    own = [each for each in keys if cluster.slots[key_slot(each.key)] is cluster.myself]
+    if not own:
+        return
+    apply_unchecked(server, [request for each in own for request in each.requests()])
+    if server.append_only.write_buffered() or (server.config.save_points and not server.persistence.save()):
+        raise StateError(f"Node {node.host}:{node.port} cannot save the keys of {path}.")
+    if others := [each for each in keys if cluster.slots[key_slot(each.key)] is not cluster.myself]:
+        write_file(path, encode_keys(others))
+    else:
+        delete_file(path)
