@@ -110,16 +110,15 @@ def finish_copy(path: Path, record: CopyRecord, stand_ins: Mapping[str, str]) ->
     `stand_ins` are compared instead of those files in which some differences do not matter. Raises OSError.
     """
     store = path.parent
-    files = {file.relative_to(path).as_posix(): file for file in sorted(path.rglob("*")) if file.is_file()}
-    contents = {name: _digest_file(file) for name, file in files.items() if name not in stand_ins}
+    sizes = _measure_files(path)
+    contents = {name: _digest_file(path / name) for name in sizes if name not in stand_ins}
     record = replace(record, patterns=sorted(set(record.patterns)), versions=sorted(set(record.versions)))
     identity = [record.patterns, record.versions, record.port, contents, sorted(set(stand_ins.values()))]
     digest = hashlib.sha256(json.dumps(identity, sort_keys=True).encode()).hexdigest()
     for earlier, its_record in list_copies(store.parent)[0].items():
-        if its_record.digest == digest and not list_damaged_files(earlier, its_record):
+        if its_record.digest == digest and _is_unchanged(earlier, its_record, contents):
             return earlier
 
-    sizes = {name: file.stat().st_size for name, file in files.items()}
     record = replace(record, made_s=time.time(), sizes=sizes, digest=digest)
     writing.write_json(path / _COPY_RECORD, {"format": FORMAT, **asdict(record)})
     if not (store / ".gitignore").exists():  # The directory may be a project, and files have passwords.
@@ -147,6 +146,18 @@ def keep_dropped_keys(directory: Path, port: str, content: bytes) -> Path:
     with unfinished_copy(directory) as target:
         writing.write_file(target / name, content)
         return finish_copy(target, CopyRecord(f"keys that node {port} has dropped", [name]), {})
+
+
+def _is_unchanged(copy: Path, record: CopyRecord, contents: Mapping[str, str]) -> bool:
+    """Whether a copy still has its sizes, and the digests in `contents`. The user may have edited it."""
+    if _measure_files(copy) != record.sizes:
+        return False
+    return all(_digest_file(copy / name) == digest for name, digest in contents.items())
+
+
+def _measure_files(copy: Path) -> dict[str, int]:
+    files = [file for file in sorted(copy.rglob("*")) if file.is_file() and file.name != _COPY_RECORD]
+    return {file.relative_to(copy).as_posix(): file.stat().st_size for file in files}
 
 
 def _digest_file(path: Path) -> str:
