@@ -33,11 +33,7 @@ def migrate(directory: Path) -> None:
         write_json(directory / MARK, Mark(target)._asdict())
         delete_file(directory / OLD_RESTORE_MARK)
     _undo_load(directory)
-    if (mark := directory / "first-start-is-unfinished").exists():
-        if not (directory / RECORD).exists():  # Only some nodes may know the new cluster.
-            for nodes_conf in directory.glob("[0-9]*/nodes.conf"):
-                delete_file(nodes_conf)
-        delete_file(mark)
+    _undo_first_start(directory)
     if start is not None:
         _undo_sentinel_options(directory)
         gather_old_copies(directory)
@@ -57,6 +53,18 @@ def _undo_load(directory: Path) -> None:
                 if path.is_file() and str(path.relative_to(directory)) not in stored["kept"]:
                     delete_file(path)
         delete_file(directory / "load.lock")
+        delete_file(mark)
+
+
+def _undo_first_start(directory: Path) -> None:
+    """Delete the nodes.conf files of an interrupted first start, if only some nodes know the new cluster."""
+    mark = directory / "first-start-is-unfinished"
+    if mark.exists():
+        files = [folder / "nodes.conf" for folder in directory.glob("*/") if folder.name.isdecimal()]
+        is_whole = all(file.exists() and file.stat().st_size for file in files)
+        if not is_whole and not (directory / RECORD).exists():
+            for file in filter(Path.exists, files):
+                delete_file(file)
         delete_file(mark)
 
 
@@ -87,7 +95,7 @@ def gather_old_copies(directory: Path) -> None:
             shutil.rmtree(deleted)
             if not os.listdir(folder.parent):
                 folder.parent.rmdir()
-    for file in sorted(directory.glob("[0-9]*/dropped-keys-[0-9]*.aof")):
+    for file in _find_in_nodes(directory, "dropped-keys-[0-9]*.aof"):
         keep_dropped_keys(directory, file.parent.name, file.read_bytes())
         delete_file(file)
 
@@ -95,11 +103,16 @@ def gather_old_copies(directory: Path) -> None:
 def _take_changed_versions(directory: Path) -> dict[str, str]:
     """Return the versions from the nodes' files of formats 11 and 12, and delete those."""
     versions = {}
-    for file in sorted(directory.glob("[0-9]*/changed-version")):
+    for file in _find_in_nodes(directory, "changed-version"):
         product, _, number = file.read_text("latin-1").strip("-\n").partition("-version ")
         versions[file.parent.name] = f"{product.capitalize()} {number}"
         delete_file(file)
     return versions
+
+
+def _find_in_nodes(directory: Path, pattern: str) -> list[Path]:
+    """Return the matching files in the nodes' folders, but not in a backup such as `7000.bak`."""
+    return sorted(file for file in directory.glob(f"[0-9]*/{pattern}") if file.parent.name.isdecimal())
 
 
 def _mark_old_aof(folder: Path) -> None:
