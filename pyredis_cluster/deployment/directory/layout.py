@@ -65,10 +65,14 @@ def find_import_log(names: Iterable[str]) -> dict[str, int]:
     return {match[0]: int(match[1]) for match in map(IMPORT_LOG.fullmatch, sorted(names)) if match}
 
 
+def match_aof_parts(aof_name: str) -> list[str]:
+    """Return the patterns of the files of an AOF, relative to its folder."""
+    return [glob.escape(aof_name) + ending for ending in _AOF_ENDINGS]
+
+
 def match_aof(names: FileNames, suffix: str = "") -> list[str]:
-    """Return the patterns of the files in the folder of an AOF."""
-    prefix = f"{names['appenddirname']}{suffix}/{glob.escape(names['appendfilename'])}"
-    return [prefix + ending for ending in _AOF_ENDINGS]
+    """Like `match_aof_parts`, relative to the folder of a server."""
+    return within(names["appenddirname"] + suffix, match_aof_parts(names["appendfilename"]))
 
 
 def match_data(names: FileNames) -> list[str]:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.deployment.directory import layout
 from pyredis_cluster.deployment.directory.conf_files import Directives, NodesConf
 from pyredis_cluster.deployment.directory.layout import AOF_MARK, DEFAULT_NAMES, FileNames
 from pyredis_cluster.deployment.directory.record import LastStart
@@ -63,9 +63,9 @@ class SavedServer:
         name = self.aof.name.removesuffix(".gz")
         if not name.endswith(".manifest"):
             return [self.aof]
-        prefix = name.removesuffix("manifest")
-        # An AOF of Redis 6 keeps its name when it becomes the base file.
-        return sorted(path for path in self.aof.parent.iterdir() if f"{path.name}.".startswith(prefix))
+        patterns = layout.match_aof_parts(name.removesuffix(".manifest"))
+        patterns += [f"{pattern}.gz" for pattern in patterns]
+        return [self.aof.parent / part for part in layout.list_files(self.aof.parent, patterns)]
 
 
 Shards = dict[SavedServer, list[SavedServer]]
@@ -89,15 +89,12 @@ def find_named_files(folder: Path, names: FileNames) -> SavedServer:
 
 
 def _find_aof(folder: Path, names: FileNames) -> Path | None:
-    aof_name = names["appendfilename"]
-    aof_folder = folder / names["appenddirname"]
-    with contextlib.suppress(FileNotFoundError, NotADirectoryError):
-        # An unfinished first rewrite has left at most a base file, which is no AOF yet. Incremental files
-        # without a manifest count: they cannot be loaded, and the start reports that.
-        for name in os.listdir(aof_folder):
-            if name.startswith(f"{aof_name}.") and name.endswith((".manifest", ".incr.aof")):
-                return aof_folder / f"{aof_name}.manifest"
-    single_file = folder / aof_name
+    # An unfinished first rewrite has left at most a base file, which is no AOF yet. Incremental files
+    # without a manifest count: they cannot be loaded, and the start reports that.
+    for part in layout.list_files(folder, layout.match_aof(names)):
+        if part.endswith((".manifest", ".incr.aof")):
+            return folder / names["appenddirname"] / f"{names['appendfilename']}.manifest"
+    single_file = folder / names["appendfilename"]
     return single_file if exists(str(single_file)) else None
 
 
