@@ -29,12 +29,15 @@ class Mark(NamedTuple):
 
     def describe(self, directory: Path) -> str:
         """Return the message for anyone who meets the mark."""
-        command = join_for_shell(["pyredis-cluster", "up", "--dir", str(directory)])
         if self.target:
-            command = format_restore_command(directory, self.target)
+            advice = f"run `{format_restore_command(directory, self.target)}`"
+        elif os.path.exists(directory / self.backup):
+            advice = f"run `{join_for_shell(['pyredis-cluster', 'up', '--dir', str(directory)])}`"
+        else:
+            advice = f"check the files and delete {directory / MARK}, as the backup to undo it is gone"
         return (
             f"A {self.kind} of {directory} has not finished, so it may have both old and new files."
-            f" Wait for it, or if it was interrupted, run `{command}`."
+            f" Wait for it, or if it was interrupted, {advice}."
         )
 
 
