@@ -44,10 +44,10 @@ def choose_servers(
     cluster = SavedCluster(servers)
     others = [server for server in servers if server not in cluster.nodes]
     if any(server.data_files for server in cluster.nodes):
-        orphaned = _find_shards_without_nodes_conf(servers)
-        _use_newest_dumps(cluster.find_shards() | orphaned, skip_reasons)
-        for primary, replicas in orphaned.items():
-            if primary.data_files:
+        shards = _find_cluster_shards_of_up(servers)
+        _use_newest_dumps(shards, skip_reasons)
+        for primary, replicas in shards.items():
+            if primary.nodes_conf is None and primary.data_files:
                 _replace_replicas(cluster, primary, replicas)
                 others.remove(primary)
         return _choose_in_cluster(root, cluster) | {server: Role() for server in others if server.data_files}
@@ -62,14 +62,14 @@ def choose_servers(
     return _choose_outside_cluster(root, others, list(shards)[:1])
 
 
-def _find_shards_without_nodes_conf(servers: Sequence[SavedServer]) -> Shards:
-    """Return the shards of `up` whose primary has lost its nodes.conf."""
+def _find_cluster_shards_of_up(servers: Sequence[SavedServer]) -> Shards:
+    """Return the shards that a restart would find. A primary may have lost its nodes.conf."""
     nodes_of_up = [server for server in servers if server.up_record is not None]
     shards: Shards = {}
     # A port identifies a node only within one directory.
     for directory in dict.fromkeys(node.folder.parent for node in nodes_of_up):
         shards |= find_copying_nodes([node for node in nodes_of_up if node.folder.parent == directory])
-    return {primary: replicas for primary, replicas in shards.items() if primary.nodes_conf is None}
+    return shards
 
 
 def _replace_replicas(cluster: SavedCluster, primary: SavedServer, replicas: Sequence[SavedServer]) -> None:
@@ -81,7 +81,7 @@ def _replace_replicas(cluster: SavedCluster, primary: SavedServer, replicas: Seq
 
 def _use_newest_dumps(shards: Shards, skip_reasons: dict[Path, str]) -> None:
     for primary, replicas in shards.items():
-        if primary.up_record is not None and (newer := find_newer_snapshot(primary, replicas)):
+        if newer := find_newer_snapshot(primary, replicas):
             for path in filter(None, (primary.aof, primary.dump)):
                 skip_reasons[path] = "as a replica has saved newer data"
             primary.aof = None
