@@ -105,16 +105,11 @@ def kept_directives(last: LastStart | None, options: UpOptions) -> list[str]:
     )
 
 
-def options_to_remember(
-    options: UpOptions, host: str, config: Config, from_project: Collection[str] = ()
-) -> LastStart:
-    """Return the options to store in --dir for the next start.
-
-    `host` is the address that the nodes use for each other, and `config` is their shared configuration.
-    """
+def options_to_remember(options: UpOptions, config: Config, from_project: Collection[str]) -> LastStart:
+    """Return the options to store in --dir for the next start. `config` is shared by all nodes."""
     return LastStart(
         options.shape,
-        host,
+        options.host,
         options.bind,
         options.announce,
         options.announce_port,

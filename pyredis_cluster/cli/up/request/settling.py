@@ -98,7 +98,7 @@ def _settle(request: UpRequest, directory: str, last: LastStart | None, notes: l
     require_place_for_aof(options, config)
     if last is not None:
         require_same_data(last, options, config)
-    start = options_to_remember(options, options.host, config, request.from_project or ())
+    start = options_to_remember(options, config, request.from_project or ())
     return FinalOptions(options, directory, config, last, start, notes + data_notes)
 
 
