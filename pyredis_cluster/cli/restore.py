@@ -8,12 +8,13 @@ import time
 from collections.abc import Collection
 from pathlib import Path
 
-from pyredis_cluster.cli.up.background.messages import refuse_running_deployment
+from pyredis_cluster.cli.up.background.messages import describe_running_deployment
 from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.report import align_columns, complain
 from pyredis_cluster.commands.info.memory import human
 from pyredis_cluster.deployment.directory.copies import CopyRecord, list_copies, list_damaged_files
 from pyredis_cluster.deployment.directory.layout import STORE
+from pyredis_cluster.deployment.directory.lock import InUseError
 from pyredis_cluster.deployment.directory.mark import describe_unfinished_change, format_restore_command
 from pyredis_cluster.deployment.directory.opening import find_all_copies, open_directory
 from pyredis_cluster.deployment.directory.restoring import restore_copy
@@ -61,7 +62,8 @@ def _read_version(path: Path) -> str:
 def go_back(directory: Path, wanted: str) -> None:
     """Go back to the copy with this name or path, and print how to undo that. Raises UpError."""
     _require_directory(directory)
-    refuse_running_deployment(directory)
+    if message := describe_running_deployment(directory, only_other_versions=True):
+        raise UpError(message)  # Releases before 0.12 do not lock the directory.
     try:
         with open_directory(directory) as notes:
             for note in notes:
@@ -69,6 +71,8 @@ def go_back(directory: Path, wanted: str) -> None:
             copies, errors = list_copies(directory)
             copy = _choose_copy(directory, wanted, copies, errors)
             backup = restore_copy(directory, copy, copies[copy])
+    except InUseError as error:
+        raise UpError(describe_running_deployment(directory) or str(error)) from None
     except OSError as error:
         state = "No data was changed."
         with contextlib.suppress(OSError):

@@ -8,6 +8,8 @@ from pathlib import Path
 from tests.durability.file_operations import FileOperations
 from tests.durability.forked_up import ForkedProgram, ForkedUp, poll
 from tests.durability.scenario import FAILURES, LIMIT_AFTER_FAULT_S, LIMIT_S, ask
+from tests.released.leftovers import RELEASE
+from tests.released.samples import HERE, copy_for
 
 START = "start"
 _CLUSTER = ("--primaries", "2", "--replicas", "0")
@@ -170,9 +172,24 @@ class Version(Start):
                 assert b"redis_version:7.2" in ask(self.port, "INFO", "server"), "the version is not restored"
 
 
+class Migration(Start):
+    """The first start in a directory of release 0.12, which has set the data of a replica aside."""
+
+    def prepare(self):
+        copy_for(self.port, HERE / RELEASE / "replaced-aof", self.data)
+
+    def check(self, was_ready):
+        with self.up():
+            assert ask(self.port, "GET", "{b}kept") == b"1", "the saved key is lost"
+        self.go_back(f"the data of node {self.port + 1}, from")
+        with self.up():
+            assert ask(self.port, "GET", "{b}aside") == b"2", "the key that was set aside is lost"
+
+
 STARTS = {
     "first": FirstStart,
     "load": Load,
     "master-name": MasterName,
     "version": Version,
+    "migration": Migration,
 }

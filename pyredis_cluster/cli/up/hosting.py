@@ -137,7 +137,7 @@ def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None
     """Prepare the files of the requested nodes, create an event loop, and run `use(nodes)` in it.
 
     `use` must start and stop the nodes, and return an exit code. Return that code. After an UpError or
-    OSError, print the error and return 1. Raises UpError if another `up` has the directory.
+    OSError, print the error and return 1.
     """
     # The imports for --processes come first: if one fails, there is nothing to clean up yet.
     launch = _import_process_launcher() if request.options.spec.processes else _launch_locally
@@ -161,10 +161,9 @@ def host_nodes(request: UpRequest, use: Callable[[PreparedNodes], Coroutine[None
     except UpError as error:
         complain(str(error))
     except InUseError as error:
-        from pyredis_cluster.cli.up.background.messages import refuse_running_deployment
+        from pyredis_cluster.cli.up.background.messages import describe_running_deployment
 
-        refuse_running_deployment(Path(request.options.directory or ""))
-        complain(str(error))
+        complain(describe_running_deployment(Path(request.options.directory or "")) or str(error))
     except OSError as error:
         complain(describe_os_error(error))
     return 1

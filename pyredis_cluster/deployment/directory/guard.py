@@ -69,11 +69,13 @@ def _refuse_real_servers(folders: Collection[Path]) -> None:
     import psutil  # Imported here, because most starts have nothing to recover.
 
     for process in psutil.process_iter():
-        with contextlib.suppress(psutil.Error, FileNotFoundError, PermissionError, ProcessLookupError):
+        try:
             if not _REAL_SERVER.match(name := process.name()):
                 continue
             # Only the link in /proc leads to the folder of a server in a container.
             its_folder = f"/proc/{process.pid}/cwd" if sys.platform == "linux" else process.cwd()
-            for folder in folders:
-                if folder.samefile(its_folder):
-                    raise InUseError(f"{name} (pid {process.pid}) is running in {folder}. Stop it first.")
+            used = [folder for folder in folders if folder.samefile(its_folder)]
+        except (psutil.Error, OSError):  # The process has ended, or we may not inspect it.
+            continue
+        if used:
+            raise InUseError(f"{name} (pid {process.pid}) is running in {used[0]}. Stop it first.")

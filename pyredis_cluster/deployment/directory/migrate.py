@@ -40,7 +40,11 @@ def migrate(directory: Path) -> None:
         if not start.host:
             for port in start.shape.server_ports:
                 _mark_old_aof(directory / str(port))
-        save_last_start(directory, replace(start, changed_versions=_take_changed_versions(directory)))
+        version_files = _find_in_nodes(directory, "changed-version")
+        versions = {file.parent.name: _read_version(file) for file in version_files}
+        save_last_start(directory, replace(start, changed_versions=versions))
+        for file in version_files:  # If one stays after a kill, nothing reads it.
+            delete_file(file)
 
 
 def _undo_load(directory: Path) -> None:
@@ -100,14 +104,10 @@ def gather_old_copies(directory: Path) -> None:
         delete_file(file)
 
 
-def _take_changed_versions(directory: Path) -> dict[str, str]:
-    """Return the versions from the nodes' files of formats 11 and 12, and delete those."""
-    versions = {}
-    for file in _find_in_nodes(directory, "changed-version"):
-        product, _, number = file.read_text("latin-1").strip("-\n").partition("-version ")
-        versions[file.parent.name] = f"{product.capitalize()} {number}"
-        delete_file(file)
-    return versions
+def _read_version(file: Path) -> str:
+    """Return `Redis 8.6` for a file with `--redis-version 8.6`."""
+    product, _, number = file.read_text("latin-1").strip("-\n").partition("-version ")
+    return f"{product.capitalize()} {number}"
 
 
 def _find_in_nodes(directory: Path, pattern: str) -> list[Path]:

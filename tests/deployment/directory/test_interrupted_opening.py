@@ -3,6 +3,7 @@
 The files are compared with those of a normal run. `tests/released/` checks that `up` serves these.
 """
 
+import re
 import shutil
 
 import pytest
@@ -53,11 +54,12 @@ def copy_sample(name, folder):
 def open_and_read(folder):
     """Open a directory. Return its files, and those of each of its copies.
 
-    A temporary file may stay in the folder of a node.
+    A temporary file, or one that the record has replaced, may stay in the folder of a node.
     """
     with before_each_operation(lambda operation: None):
         open_and_close(folder)
-    files = {name: content for name, content in read_files(folder).items() if "/temp-pyredis-" not in name}
+    unused = re.compile("/temp-pyredis-|/changed-version")
+    files = {name: content for name, content in read_files(folder).items() if not unused.search(name)}
     return files, sorted(sorted(read_files(copy).items()) for copy in list_copies(folder))
 
 
@@ -69,7 +71,7 @@ def restore_only_copy(sample, folder):
     return lambda each: restore(each, copy.name, code=None)
 
 
-@pytest.mark.parametrize("sample", LEFTOVERS)
+@pytest.mark.parametrize("sample", [*LEFTOVERS, "rolled-back"])
 def test_interrupted_migration_is_finished(sample, interrupt, folder):
     copy_sample(sample, folder)
     folders = interrupt(open_and_close, folder)

@@ -104,6 +104,8 @@ def test_a_killed_primary_loses_its_data_with_a_warning(project):
 def test_a_repeated_up_gives_a_killed_primary_the_data_of_its_replica(project, shape, directory, way):
     port = project.port
     up = f"up -d {shape} --port {port} {directory} {way}"
+    if "--sentinels" in shape:  # On a slow machine, a failover could come before the next command.
+        up += " --down-after-ms 60000"
     project.run(up)
     ask(port, "SET", "b", "old")
     ask(port, "SAVE")

@@ -62,13 +62,16 @@ def down_command(name: str, directory: str = "") -> str:
     return f"pyredis-cluster down {name}".rstrip()
 
 
-def refuse_running_deployment(directory: Path) -> None:
-    """Raise UpError if an `up` of this user runs in `directory`."""
+def describe_running_deployment(directory: Path, *, only_other_versions: bool = False) -> str:
+    """Return a message if an `up` of this user runs in `directory`, or else an empty string."""
     with contextlib.suppress(OSError, RuntimeError):  # The user has no home directory.
         for state_dir in [*list_state_directories(), *list_foreground_directories()]:
+            if only_other_versions and (state_dir.is_of_this_version() or state_dir.find() is None):
+                continue
             if state_dir.has_directory(os.path.abspath(directory)) and state_dir.is_occupied():
                 how = f"`{down_command('', str(directory))}`" if state_dir.is_detached else "Ctrl-C"
-                raise UpError(f"`up` is running in {directory}. Stop it first, with {how}.")
+                return f"`up` is running in {directory}. Stop it first, with {how}."
+    return ""
 
 
 def other_version_message(state_dir: StateDirectory, cluster: DetachedCluster) -> str:
