@@ -39,7 +39,7 @@ def print_copies(directory: Path) -> None:
             print(printable(line.strip()), flush=True)
         advice = advice or f"To go back to a copy, run `{format_restore_command(directory, 'COPY')}`."
     if errors:
-        raise UpError("\n".join(f"A copy cannot be read: {describe_os_error(error)}" for error in errors))
+        raise UpError("\n".join(f"A copy cannot be listed: {describe_os_error(error)}" for error in errors))
     complain(printable(advice or _describe_no_copies(directory)))
 
 

@@ -16,6 +16,7 @@ from pyredis_cluster.cli.up.request.settling import FinalOptions
 from pyredis_cluster.deployment.directory import layout
 from pyredis_cluster.deployment.directory.change import changing, finish_change
 from pyredis_cluster.deployment.directory.copies import CopyRecord, describe_copy, keep_files
+from pyredis_cluster.deployment.directory.guard import excluding_servers
 from pyredis_cluster.deployment.directory.mark import format_restore_command
 from pyredis_cluster.deployment.directory.newest_data import keep_newest_data
 from pyredis_cluster.deployment.directory.record import LastStart, save_last_start
@@ -45,11 +46,9 @@ def prepare_files(final: FinalOptions) -> Iterator[PreparedFiles]:
     options, directory, last, start = final.options, Path(final.directory), final.last_start, final.start
     ports, left_out = choose_ports(directory, start) if last else (list(start.shape.ports), [])
     conflicts = check_ports(options, ports, is_restart=last is not None)
-    copy = _copy_directory(directory, last, start) if last and last.version != start.version else None
+    with excluding_servers(directory, [f"{port}/*" for port in ports]):
+        copy = _copy_directory(directory, last, start) if last and last.version != start.version else None
     notes = []
-    if last and copy:
-        old_version = last.version or "an unknown one"
-        notes.append(f"The version changes from {old_version} to {start.version}. {describe_copy(copy)}")
     with contextlib.ExitStack() as stack:
         if options.directory is not None and (patterns := _match_changing_files(final, ports)):
             stack.enter_context(changing(directory, [layout.RECORD, *patterns]))
@@ -58,11 +57,14 @@ def prepare_files(final: FinalOptions) -> Iterator[PreparedFiles]:
             if last is not None:
                 notes += _update_files(final, last, plans)
             left_out_notes = [_describe_left_out(options, port) for port in left_out]
-            yield PreparedFiles(plans, conflicts, left_out_notes, notes, copy)
+            yield PreparedFiles(
+                plans, conflicts, left_out_notes, [*_describe_change(final, copy), *notes], copy
+            )
         except UpError as error:
             if copy is not None:  # The user may need an earlier one.
                 notes.append(
-                    f"To list all copies with their versions, run `{format_restore_command(directory)}`."
+                    f"The files from before this start are in {copy}. To list all copies with their versions,"
+                    f" run `{format_restore_command(directory)}`."
                 )
             if last is not None:
                 notes += _advise_versions(last, start, str(error))
@@ -74,6 +76,12 @@ def keep_start(final: FinalOptions) -> None:
     if final.options.directory is not None:
         save_last_start(Path(final.directory), final.start)
         finish_change(Path(final.directory))
+
+
+def _describe_change(final: FinalOptions, copy: Path | None) -> Iterator[str]:
+    if final.last_start is not None and copy is not None:
+        old_version = final.last_start.version or "an unknown one"
+        yield f"The version changes from {old_version} to {final.start.version}. {describe_copy(copy)}"
 
 
 def _advise_versions(last: LastStart, start: LastStart, failure: str) -> Iterator[str]:

@@ -27,7 +27,7 @@ _COPY_RECORD: Final = ".record"
 
 @dataclass(frozen=True, slots=True)
 class CopyRecord:
-    """What the files of a copy do not tell. `finish_copy` fills in the last three fields."""
+    """What the files of a copy do not tell. `finish_copy` fills in the last two fields."""
 
     reason: str
     patterns: Sequence[str] = ()
@@ -37,6 +37,7 @@ class CopyRecord:
     port: str = ""
     """If set, the copy has only the snapshot or the AOF of that node, without subfolders."""
     made_s: float = 0
+    """The Unix time at which the data was set aside; by default now."""
     sizes: Mapping[str, int | None] = field(default_factory=dict)
     """The relative paths of the copied files, each with its size, if that is known."""
     digest: str = ""
@@ -119,11 +120,12 @@ def finish_copy(path: Path, record: CopyRecord, stand_ins: Mapping[str, str]) ->
         if its_record.digest == digest and _is_unchanged(earlier, its_record, contents):
             return earlier
 
-    record = replace(record, made_s=time.time(), sizes=sizes, digest=digest)
+    record = replace(record, made_s=record.made_s or time.time(), sizes=sizes, digest=digest)
     writing.write_json(path / _COPY_RECORD, {"format": FORMAT, **asdict(record)})
     if not (store / ".gitignore").exists():  # The directory may be a project, and files have passwords.
         writing.write_file(store / ".gitignore", b"*\n")
-    copy = store / f"{time.strftime('%Y%m%d-%H%M%S')}-{path.name.removeprefix(TEMPORARY_PREFIX)}"
+    made = time.strftime("%Y%m%d-%H%M%S", time.localtime(record.made_s))
+    copy = store / f"{made}-{path.name.removeprefix(TEMPORARY_PREFIX)}"
     rename(str(path), str(copy))
     writing.sync_folder(store)
     writing.sync_folder(store.parent)
@@ -140,12 +142,14 @@ def keep_files(directory: Path, record: CopyRecord, sources: Mapping[str, Path] 
         return finish_copy(target, record, {})
 
 
-def keep_dropped_keys(directory: Path, port: str, content: bytes) -> Path:
+def keep_dropped_keys(directory: Path, port: str, content: bytes, made_s: float = 0) -> Path:
     """Make a copy with the commands that write some keys of a node again, and return it. Raises OSError."""
     name = RETURNING_KEYS.replace("*", hashlib.sha256(content).hexdigest()[:8])
     with unfinished_copy(directory) as target:
         writing.write_file(target / name, content)
-        return finish_copy(target, CopyRecord(f"keys that node {port} has dropped", [name]), {})
+        return finish_copy(
+            target, CopyRecord(f"keys that node {port} has dropped", [name], made_s=made_s), {}
+        )
 
 
 def _is_unchanged(copy: Path, record: CopyRecord, contents: Mapping[str, str]) -> bool:

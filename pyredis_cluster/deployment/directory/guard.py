@@ -66,7 +66,7 @@ def excluding_servers(directory: Path, patterns: Collection[str]) -> Iterator[No
 
 def _refuse_real_servers(folders: Collection[Path]) -> None:
     """A real server takes no lock, but its `dir` is its working directory."""
-    import psutil  # Imported here, because most starts have nothing to recover.
+    import psutil  # Imported here, because only a directory that was used before needs it.
 
     for process in psutil.process_iter():
         try:

@@ -91,16 +91,15 @@ def gather_old_copies(directory: Path) -> None:
         port = folder.name.partition("-")[0]
         files = {file.name: file for file in folder.iterdir() if not file.name.startswith((".", "temp-"))}
         if files and all(map(Path.is_file, files.values())):
-            keep_files(
-                directory, CopyRecord(f"the data of node {port}, from {folder.name}", port=port), files
-            )
+            reason = f"the data of node {port}, from {folder.name}"
+            keep_files(directory, CopyRecord(reason, port=port, made_s=folder.stat().st_mtime), files)
             # Half a folder must not become another copy.
             rename(str(folder), str(deleted := directory / f"{TEMPORARY_PREFIX}{folder.name}"))
             shutil.rmtree(deleted)
             if not os.listdir(folder.parent):
                 folder.parent.rmdir()
     for file in _find_in_nodes(directory, "dropped-keys-[0-9]*.aof"):
-        keep_dropped_keys(directory, file.parent.name, file.read_bytes())
+        keep_dropped_keys(directory, file.parent.name, file.read_bytes(), file.stat().st_mtime)
         delete_file(file)
 
 

@@ -33,10 +33,15 @@ def open_directory(directory: Path) -> Iterator[list[str]]:
 
 def find_all_copies(directory: Path) -> tuple[dict[Path, CopyRecord], list[OSError]]:
     """Like `list_copies`, for a directory that is not open. Raises OSError."""
+    errors = []
     if find_last_start(directory) is not None:
-        with contextlib.suppress(InUseError), locking(directory):
-            gather_old_copies(directory)
-    return list_copies(directory)
+        try:
+            with contextlib.suppress(InUseError), locking(directory):
+                gather_old_copies(directory)
+        except OSError as error:
+            errors.append(error)
+    copies, other_errors = list_copies(directory)
+    return copies, errors + other_errors
 
 
 @contextlib.contextmanager

@@ -13,7 +13,7 @@ from pyredis_cluster.deployment.directory.newest_data import read_shards
 from pyredis_cluster.deployment.directory.record import LastStart, find_last_start
 from pyredis_cluster.deployment.directory.saved_nodes import find_added_ports, match_directory
 
-_USE_LOAD = "To read the data that it has, pass its path to `up --load`."
+_USE_LOAD = "If it still has data, `up --load` can read that."
 
 
 def restore_copy(directory: Path, copy: Path, record: CopyRecord) -> Path | None:

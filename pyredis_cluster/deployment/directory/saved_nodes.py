@@ -78,11 +78,16 @@ def choose_file_names(start: LastStart, own: Directives) -> layout.FileNames:
     return {each: name if each in given else own.get(each, name) for each, name in start.file_names.items()}
 
 
+def match_certificates() -> list[str]:
+    """Return the patterns of the files that `up --tls` creates."""
+    return layout.within(layout.CERTIFICATES, map(os.path.basename, certificates_in("")))
+
+
 def match_directory(directory: Path, start: LastStart) -> list[str]:
     """Return the patterns of all files that the nodes of a --dir read at their start. Raises OSError."""
     patterns = [layout.RECORD, layout.RETURNING_KEYS]
     if start.tls:
-        patterns += layout.within(layout.CERTIFICATES, map(os.path.basename, certificates_in("")))
+        patterns += match_certificates()
     shared = [parse_directives(start.directives)]
     if start.config_file:
         shared.append(read_directives(Path(start.config_file)))

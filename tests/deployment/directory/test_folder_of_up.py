@@ -69,6 +69,7 @@ def test_failed_start_with_the_old_version_points_to_the_list_of_copies(nodes, f
     nodes.run("down")
     text = nodes.run("up", "-d", "--dir", "data", "--redis-version", "7.2", code=1)
     assert f"run `pyredis-cluster restore --dir {folder}`" in text
+    assert "The version changes" not in text
 
 
 def test_version_does_not_change_without_a_copy(nodes, folder):
@@ -170,7 +171,7 @@ def test_directory_of_a_later_format_is_refused_untouched(nodes, folder):
 
 
 @pytest.mark.level(2)
-def test_real_server_in_the_folder_of_a_node_keeps_restore_out(nodes, folder):
+def test_real_server_in_the_folder_of_a_node_keeps_restore_and_up_out(nodes, folder):
     program = real_program("7.2")
     nodes.up("--standalone")
     name = change_and_stop(nodes)
@@ -179,6 +180,14 @@ def test_real_server_in_the_folder_of_a_node_keeps_restore_out(nodes, folder):
         program, "--dir", str(folder / str(nodes.ports[0])), "--dbfilename", "real.rdb", "--save", ""
     ):
         assert f"is running in {folder / str(nodes.ports[0])}" in restore(folder, name, code=1)
+        assert "is running in" in nodes.run("up", "-d", "--dir", "data", "--redis-version", "8.6", code=1)
     assert read_files(folder) == before
     with running(program):
         restore(folder, name)
+
+
+@pytest.mark.level(2)
+def test_tls_does_not_replace_a_key_of_the_user(nodes, folder):
+    mine = add_files(folder, "tls/server.key")
+    assert "would replace" in nodes.run("up", "-d", "--dir", "data", "--port", "auto", "--tls", code=1)
+    assert read_files(folder) == mine

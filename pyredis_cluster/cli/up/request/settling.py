@@ -31,11 +31,13 @@ from pyredis_cluster.cli.up.request.merging import (
 )
 from pyredis_cluster.cli.up.scratch import scratch_directory
 from pyredis_cluster.config.config import Config
-from pyredis_cluster.deployment.directory.layout import CERTIFICATES
+from pyredis_cluster.deployment.directory.change import changing, finish_change
+from pyredis_cluster.deployment.directory.layout import CERTIFICATES, list_files
 from pyredis_cluster.deployment.directory.mark import read_mark
 from pyredis_cluster.deployment.directory.opening import create_directory, open_directory
 from pyredis_cluster.deployment.directory.record import LastStart, read_last_start
-from pyredis_cluster.server.tls.certificates import MissingLibraryError, certificates_in, create_certificates
+from pyredis_cluster.deployment.directory.saved_nodes import match_certificates
+from pyredis_cluster.server.tls.certificates import MissingLibraryError, create_certificates
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,7 +94,7 @@ def _settle(request: UpRequest, directory: str, last: LastStart | None, notes: l
         data_notes += version_notes
     require_one_database(options)
     if options.tls:
-        options = _add_certificates(options, directory)
+        options = _add_certificates(options, Path(directory), is_restart=last is not None)
     config = shared_config(options)
     require_workable_config(options, config)
     require_place_for_aof(options, config)
@@ -138,18 +140,26 @@ def _fit_version_to_load(options: UpOptions) -> tuple[UpOptions, list[str]]:
     return replace(options, directives=b"\n".join(lines)), [fitting.describe()]
 
 
-def _add_certificates(options: UpOptions, directory: str) -> UpOptions:
-    """Create certificates in `directory` if they are missing, and return options that use them.
+def _add_certificates(options: UpOptions, directory: Path, *, is_restart: bool) -> UpOptions:
+    """Create certificates in `directory` if any is missing, and return options that use them.
 
-    Raises UpError.
+    Raises OSError and UpError.
     """
-    tls_directory = os.path.join(directory, CERTIFICATES)
-    if not all(os.path.exists(path) for path in certificates_in(tls_directory)):
-        os.makedirs(tls_directory, exist_ok=True)
+    folder = directory / CERTIFICATES
+    patterns = match_certificates()
+    present = list_files(directory, patterns)
+    if len(present) < len(patterns):
+        if present and not is_restart:
+            raise UpError(
+                f"--tls would replace {directory / present[0]}. Move it away, or use another --dir."
+            )
         names = [address.removeprefix("-") for address in options.addresses]
         names = [name for name in (*names, options.host, options.announce) if name and "*" not in name]
-        try:
-            create_certificates(tls_directory, names)
-        except MissingLibraryError as error:
-            raise UpError(f"--tls: {error}") from None
-    return replace(options, certificates=tls_directory)
+        with changing(directory, patterns):
+            folder.mkdir(exist_ok=True)
+            try:
+                create_certificates(str(folder), names)
+            except MissingLibraryError as error:
+                raise UpError(f"--tls: {error}") from None
+            finish_change(directory)
+    return replace(options, certificates=str(folder))
