@@ -47,11 +47,14 @@ def prepare_files(final: FinalOptions) -> Iterator[PreparedFiles]:
     ports, left_out = choose_ports(directory, start) if last else (list(start.shape.ports), [])
     conflicts = check_ports(options, ports, is_restart=last is not None)
     with excluding_servers(directory, [f"{port}/*" for port in ports]):
-        copy = _copy_directory(directory, last, start) if last and last.version != start.version else None
+        patterns = _match_changing_files(final, ports) if options.directory is not None else []
+        copy = (
+            _copy_files(directory, patterns, last, start) if last and last.version != start.version else None
+        )
     notes = []
     with contextlib.ExitStack() as stack:
-        if options.directory is not None and (patterns := _match_changing_files(final, ports)):
-            stack.enter_context(changing(directory, [layout.RECORD, *patterns]))
+        if patterns:
+            stack.enter_context(changing(directory, [layout.RECORD, *patterns], backup=copy))
         plans = create_node_directories(options, final.directory, ports)
         try:
             if last is not None:
@@ -94,6 +97,9 @@ def _advise_versions(last: LastStart, start: LastStart, failure: str) -> Iterato
 def _match_changing_files(final: FinalOptions, ports: Sequence[int]) -> list[str]:
     """Return the patterns of the files that would disagree with the others if this start did not finish."""
     directory, start = Path(final.directory), final.start
+    if final.last_start is not None and final.last_start.version != start.version:
+        # The last version may be unable to read what this one writes.
+        return match_directory(directory, final.last_start) + match_directory(directory, start)
     if final.options.load:
         everything = ["*", f"{start.file_names['appenddirname']}/*"]
         return [pattern for port in ports for pattern in layout.within(port, everything)]
@@ -115,9 +121,8 @@ def _describe_left_out(options: UpOptions, port: int) -> str:
     return f"{note} It was the primary: restore its folder, or make one with the data files of a replica."
 
 
-def _copy_directory(directory: Path, last: LastStart, start: LastStart) -> Path:
+def _copy_files(directory: Path, patterns: Sequence[str], last: LastStart, start: LastStart) -> Path:
     try:
-        patterns = match_directory(directory, last) + match_directory(directory, start)
         reason = f"before the first start as {start.version}"
         return keep_files(directory, CopyRecord(reason, patterns, last.versions))
     except OSError as error:

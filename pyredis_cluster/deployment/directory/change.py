@@ -34,7 +34,7 @@ def changing(
 ) -> Iterator[None]:
     """Undo what the block does to the files of `patterns`, unless it calls `finish_change`. Raises OSError.
 
-    A restore passes the name of its `target`, and the safety copy of these files as `backup`.
+    If the files have data, pass their safety copy as `backup`. A restore passes the name of its `target`.
     """
     try:
         if backup is None:
@@ -60,17 +60,9 @@ def finish_change(directory: Path) -> None:
 
 def recover(directory: Path) -> list[str]:
     """Undo an interrupted change, if that is possible, and return notes for the user. Raises OSError."""
-    notes = []
     mark = _read_undoable_mark(directory)
     with excluding_servers(directory, mark.patterns if mark else ()):
-        if mark is not None:
-            notes.append(f"A {mark.kind} of {directory} was interrupted, and has been undone.")
-            if mark.target and _has_later_writes(directory, mark):
-                copy = keep_files(
-                    directory, CopyRecord("written after an interrupted restore", mark.patterns)
-                )
-                notes.append(f"The files that were written since then are in {copy}.")
-        _undo(directory)
+        notes = _undo(directory)
     for folder in (directory, directory / STORE):
         _delete_temporary_files(folder)
     return notes
@@ -81,29 +73,45 @@ def _read_undoable_mark(directory: Path) -> Mark | None:
     return mark if mark and mark.backup and exists(str(directory / mark.backup)) else None
 
 
-def _has_later_writes(directory: Path, mark: Mark) -> bool:
-    """Whether a file is in neither copy of a restore. A real Redis does not know the mark."""
-    copied = [*(directory / mark.backup).rglob("*"), *(directory / STORE / mark.target).rglob("*")]
+def _undo(directory: Path) -> list[str]:
+    notes = []
+    if (mark := _read_undoable_mark(directory)) is not None:
+        notes.append(f"A {mark.kind} of {directory} was interrupted, and has been undone.")
+        if mark.backup != _TEMPORARY_BACKUP and _has_new_data(directory, mark):
+            copy = keep_files(
+                directory, CopyRecord(f"written during an unfinished {mark.kind}", mark.patterns)
+            )
+            notes.append(f"The files that were written since then are in {copy}.")
+        _put_back(directory, mark)
+        delete_file(directory / MARK)
+    shutil.rmtree(directory / _TEMPORARY_BACKUP, ignore_errors=True)
+    return notes
+
+
+def _has_new_data(directory: Path, mark: Mark) -> bool:
+    """Whether a data file is in neither copy. Starting nodes, or a real Redis, may have had clients."""
+    copied = list((directory / mark.backup).rglob("*"))
+    if mark.target:
+        copied += (directory / STORE / mark.target).rglob("*")
     for name in list_files(directory, mark.patterns):
-        if not any(_has_same_content(directory / name, file) for file in copied):
+        is_data = not name.endswith((".conf", ".json"))
+        if is_data and not any(_has_same_content(directory / name, file) for file in copied):
             return True
     return False
 
 
-def _undo(directory: Path) -> None:
-    if (mark := _read_undoable_mark(directory)) is not None:
-        backup = directory / mark.backup
-        sources = {name: backup / name for name in list_files(backup, mark.patterns)}
-        for folder in list_folders(directory, mark.patterns):
-            if folder != directory:
-                _delete_temporary_files(folder)
-        replace_files(directory, mark.patterns, sources)
-        if not mark.target:
-            for folder in reversed(list_folders(directory, mark.patterns)):
-                if folder != directory and not folder.is_symlink() and not os.listdir(folder):
-                    folder.rmdir()
-        delete_file(directory / MARK)
-    shutil.rmtree(directory / _TEMPORARY_BACKUP, ignore_errors=True)
+def _put_back(directory: Path, mark: Mark) -> None:
+    for folder in list_folders(directory, mark.patterns):
+        if folder != directory:
+            _delete_temporary_files(folder)
+    backup = directory / mark.backup
+    replace_files(
+        directory, mark.patterns, {name: backup / name for name in list_files(backup, mark.patterns)}
+    )
+    if mark.backup == _TEMPORARY_BACKUP:
+        for folder in reversed(list_folders(directory, mark.patterns)):
+            if folder != directory and not folder.is_symlink() and not os.listdir(folder):
+                folder.rmdir()
 
 
 def _delete_temporary_files(folder: Path) -> None:

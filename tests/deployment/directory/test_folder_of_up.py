@@ -7,6 +7,10 @@ from pathlib import Path
 import pytest
 
 from pyredis_cluster import Server, StartError
+from pyredis_cluster.cli.up.options import UpOptions, UpRequest
+from pyredis_cluster.cli.up.preparation import prepare_files
+from pyredis_cluster.cli.up.request.settling import settle_options
+from pyredis_cluster.deployment.directory.record import read_last_start
 from tests.deployment.directory.folders import add_files, list_copies, read_files, restore, serve
 from tests.deployment.drivers import ask
 from tests.deployment.rehearsals.test_user_folders import SAVED, read_saved_keys, save_keys
@@ -191,3 +195,22 @@ def test_tls_does_not_replace_a_key_of_the_user(nodes, folder):
     mine = add_files(folder, "tls/server.key")
     assert "would replace" in nodes.run("up", "-d", "--dir", "data", "--port", "auto", "--tls", code=1)
     assert read_files(folder) == mine
+
+
+@pytest.mark.level(2)
+def test_killed_start_with_a_later_version_is_undone_without_losing_its_writes(nodes, folder):
+    nodes.up("--standalone")
+    (port,) = nodes.ports
+    ask(port, "SET", "old", 1)
+    nodes.run("down")
+    options = UpOptions(read_last_start(folder).shape, directory=str(folder), directives=b"redis-version 8.6")
+    with settle_options(UpRequest(options)) as final, prepare_files(final):
+        mark = (folder / "change-is-unfinished").read_bytes()
+    with serve(folder / str(port), appendonly="no", redis_version="8.6") as server:
+        server.run("SET", "new", 1)
+    (folder / "change-is-unfinished").write_bytes(mark)
+    assert "was interrupted, and has been undone" in nodes.up()
+    assert ask(port, "KEYS", "*") == [b"old"]
+    (row,) = [row for row in restore(folder).splitlines() if "written during an unfinished start" in row]
+    with Server(load=folder / "safety-copies" / row.split()[0]) as server:
+        assert server.run("DBSIZE") == 2
