@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -22,6 +22,12 @@ from pyredis_cluster.cli.cluster_runner import (
 )
 from pyredis_cluster.cli.help_groups import grouped_option
 from pyredis_cluster.cli.run.tool_options import choose_tool, tool_options
+from pyredis_cluster.cli.selector_options import (
+    directory_option,
+    name_option,
+    read_selector,
+    selector_options,
+)
 from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.request.arguments import read_arguments, spec_options
 from pyredis_cluster.cli.up.request.reading import (
@@ -37,7 +43,6 @@ from pyredis_cluster.printable import printable
 
 if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
-    from pyredis_cluster.cli.up.background.selection import ClusterSelector
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
@@ -110,48 +115,20 @@ def _parent_pid(*, detach: bool) -> int:
     return os.getppid()
 
 
-_name_option = click.option(
-    "--name", metavar="NAME", help="Choose the deployment with this name, like the argument NAME."
-)
-_directory_option = click.option(
-    "--dir", "directory", metavar="DIR", help="Choose the deployment that was started with this --dir."
-)
-
-
-def _selector_options(function: Callable[..., int]) -> Callable[..., int]:
-    """Add NAME, --name and --dir, which choose a detached deployment, to a command."""
-    function = _name_option(_directory_option(function))
-    return click.argument("argument", required=False, metavar="[NAME]")(function)
-
-
-def _read_selector(argument: str | None, name: str | None, directory: str | None) -> ClusterSelector:
-    """Return a `ClusterSelector` for the detached deployment that NAME, --name or --dir chooses.
-
-    Raises click.UsageError if more than one of them is given, or if --name or --dir is empty.
-    """
-    from pyredis_cluster.cli.up.background.selection import ClusterSelector
-
-    if sum(value is not None for value in (argument, name, directory)) > 1:
-        raise click.UsageError("Give only one of NAME, --name and --dir.")
-    if "" in (name, directory):  # An unset variable in a script must not choose another cluster.
-        raise click.UsageError("--name and --dir need a value that is not empty.")
-    return ClusterSelector(argument or name or "", directory or "")
-
-
 @program.command()
-@_selector_options
+@selector_options
 @click.option("--all", "stops_all", is_flag=True, help="Stop all deployments that `ps` lists.")
 def down(argument: str | None, name: str | None, directory: str | None, stops_all: bool) -> int:
-    """Stop a deployment that was started with `up --detach`.
+    """Stop a deployment that was started with `up`.
 
-    By default, stops the deployment that was started from the current directory. If you started it with
+    By default, stops the deployment of the project that you are in. If you started it with
     `up --dir`, its data is saved first, and the exit code is 1 if that fails. The exit code is 0 if no
     deployment is running.
     """
     from pyredis_cluster.cli.up.background import stopping
 
     if not stops_all:
-        return stopping.down(_read_selector(argument, name, directory))
+        return stopping.down(read_selector(argument, name, directory))
     if (argument, name, directory) != (None, None, None):
         raise click.UsageError("--all cannot be used with NAME, --name or --dir.")
     return stopping.down_all()
@@ -229,7 +206,7 @@ def restore(directory: str, copy: str | None) -> int:
 
 
 @program.command()
-@_selector_options
+@selector_options
 @click.option("-f", "--follow", is_flag=True, help="Keep printing new lines until the deployment stops.")
 @click.option(
     "-n", "--tail", type=click.IntRange(0, 10**9), metavar="N", help="Show only the last N lines of each log."
@@ -239,11 +216,11 @@ def logs(
 ) -> int:
     """Show the events and logs of a deployment that was started with `up --detach`.
 
-    By default, shows the deployment that was started from the current directory.
+    By default, shows the deployment of the project that you are in.
     """
     from pyredis_cluster.cli.up.background.logs import show_logs
 
-    show_logs(_read_selector(argument, name, directory), follow=follow, tail=tail)
+    show_logs(read_selector(argument, name, directory), follow=follow, tail=tail)
     return 0
 
 
@@ -320,8 +297,8 @@ def _enable_tls_for_rediss_url(
 @click.argument(
     "address", nargs=-1, metavar="[HOST:PORT | PORT | URL | NAME]", callback=_enable_tls_for_rediss_url
 )
-@_name_option
-@_directory_option
+@name_option
+@directory_option
 @click.option("--watch", is_flag=True, help="Keep refreshing until you press q or Ctrl-C.")
 @click.option("--web", is_flag=True, help="Show the cluster on a read-only web page.")
 @click.option(
@@ -358,12 +335,12 @@ def status(
     """Show a cluster's nodes, slots and replication lag.
 
     Pass the address or redis:// URL of any node or sentinel, its port if it runs on this machine, or the name
-    of a detached deployment. By default, `status` checks the deployment that you started from this directory
-    with `up`. If there is none, it connects to 127.0.0.1:7000. The exit code is 1 if there are problems, or
-    if it is not running.
+    of a detached deployment. By default, `status` checks the deployment of the project that you are in. If
+    there is none, it connects to the port of the project file, or else to 7000. The exit code is 1 if there
+    are problems, or if it is not running.
     """
     from pyredis_cluster.admin.link import Credentials
-    from pyredis_cluster.cli.node_lookup import find_detached_node, find_node
+    from pyredis_cluster.cli.node_lookup import find_deployment, find_node
     from pyredis_cluster.cli.status import show, show_page
     from pyredis_cluster.cli.status import watch as watch_status
 
@@ -371,11 +348,11 @@ def status(
         raise click.UsageError("--watch cannot be used with --web.")
     selector = None
     if name is not None or directory is not None:
-        selector = _read_selector(address[0] if address else None, name, directory)
+        selector = read_selector(address[0] if address else None, name, directory)
     given_credentials = Credentials(user, ask_password() if askpass else password, tls)
     try:
         if selector:
-            target = find_detached_node(selector, given_credentials)
+            target = find_deployment(selector, given_credentials)
         else:
             target = find_node(address, given_credentials)
     except UpError as error:

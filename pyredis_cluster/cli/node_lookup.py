@@ -1,4 +1,4 @@
-"""Finds the node that a command line refers to: by address, by URL, or by the name of a detached cluster."""
+"""Finds the node that a command line refers to: by address, by URL, or as a deployment of `up`."""
 
 from __future__ import annotations
 
@@ -13,13 +13,9 @@ from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.roster import Roster
 from pyredis_cluster.admin.tls import TlsOptions
-from pyredis_cluster.cli.up.background.messages import (
-    explain_os_errors,
-    not_running_message,
-    starting_or_stopping_message,
-)
-from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_running
-from pyredis_cluster.cli.up.background.state_directory import StateDirectory, is_valid_name
+from pyredis_cluster.cli.up.background.messages import explain_os_errors
+from pyredis_cluster.cli.up.background.selection import ClusterSelector, NotRunningError, find_started
+from pyredis_cluster.cli.up.background.state_directory import is_valid_name
 from pyredis_cluster.cli.up.background.view import View, look_at, look_at_all
 from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.urls import split_url
@@ -45,48 +41,55 @@ class Target(NamedTuple):
 def find_node(words: Sequence[str], given: Credentials) -> Target:
     """Return the address and credentials of the node that the command-line arguments `words` refer to.
 
-    They may be an address, a port, a URL, or the name of a detached cluster. Without arguments, the node
-    belongs to the `up` of the current directory, or else it is 127.0.0.1:7000. A password or TLS options in
-    `given` override those of a URL or a detached cluster. Raises UsageError and UpError.
+    They may be an address, a port, a URL, or the name of a deployment. Without arguments, the node belongs to
+    the project's deployment. A password or TLS options in `given` override those of a URL or a deployment.
+    Raises UsageError and UpError.
     """
-    if len(words) == 1 and "://" in words[0]:
-        return Target(*_parse_node_url(words[0], given))
-    if len(words) == 1 and is_valid_name(words[0]) and not _HOST_OR_PORT.fullmatch(words[0]):
-        return find_detached_node(ClusterSelector(words[0]), given)
-    # Look for a detached cluster first. This fails, and the words are then read as an address, if they have
-    # a colon (no cluster name does), or if the directory of detached clusters is missing or unreadable.
-    with contextlib.suppress(UpError, OSError):
-        if len(words) <= 1 and (view := _find_default_deployment("".join(words))) is not None:
-            return _target_of(view, given)
-    if len(words) == 1 and words[0].isdecimal():
-        return _find_by_port(words[0], given)
-    return Target(address_of(words or [f"127.0.0.1:{FIRST_PORT}"]), given)
+    if not words:
+        return _find_in_project(given)
+    word = words[0]
+    if len(words) == 1 and "://" in word:
+        return Target(*_parse_node_url(word, given))
+    if len(words) == 1 and is_valid_name(word):
+        if not _HOST_OR_PORT.fullmatch(word):
+            return find_deployment(ClusterSelector(word), given)
+        with contextlib.suppress(UpError):
+            return find_deployment(ClusterSelector(word), given)
+    if len(words) == 1 and word.isdecimal():
+        address = address_of(["127.0.0.1", word])
+        owners = _list_owners(address.port)
+        return _target_of(owners[0], given) if len(owners) == 1 else Target(address, given)
+    return Target(address_of(words), given)
 
 
-def _find_by_port(port: str, given: Credentials) -> Target:
-    """Return the one running deployment that has a node on `port`, or else that port of 127.0.0.1."""
-    address = address_of(["127.0.0.1", port])
-    with contextlib.suppress(UpError, OSError):
+def _find_in_project(given: Credentials) -> Target:
+    """Return the project's deployment, or else its port, where a server may have been started by hand."""
+    selector = ClusterSelector()
+    port = selector.project.settings.options.get("port", FIRST_PORT)
+    try:
+        return find_deployment(selector, given)
+    except NotRunningError:
+        if not port or _list_owners(port):  # The port is `auto`, or another project has it.
+            raise
+    return Target(address_of(["127.0.0.1", str(port)]), given)
+
+
+def _list_owners(port: int) -> list[View]:
+    """Return the running deployments that have a node on `port`."""
+    try:
         views = look_at_all().values()
-        owners = [view for view in views if any(node.port == address.port for node in view.nodes)]
-        if len(owners) == 1:
-            return _target_of(owners[0], given)
-    return Target(address, given)
+    except (UpError, OSError):
+        return []
+    return [view for view in views if any(node.port == port for node in view.nodes)]
 
 
-def find_detached_node(selector: ClusterSelector, given: Credentials) -> Target:
-    """Return the address and credentials of a node of the detached cluster that `selector` chooses.
+@explain_os_errors()
+def find_deployment(selector: ClusterSelector, given: Credentials) -> Target:
+    """Return the address and credentials of a node of the deployment that `selector` chooses.
 
-    Raises UpError if that cluster is not running, or is starting or stopping.
+    Raises UpError if that deployment is not running, or is starting or stopping.
     """
-    with explain_os_errors():
-        state_directory = selector.home()
-        if state_directory is None or not state_directory.is_occupied():
-            raise UpError(not_running_message(selector))
-        cluster = state_directory.find()
-        if cluster is None:
-            raise UpError(starting_or_stopping_message(state_directory))
-        return _target_of(look_at(state_directory, cluster), given)
+    return _target_of(look_at(*find_started(selector)), given)
 
 
 def _parse_node_url(url: str, given: Credentials) -> tuple[Address, Credentials]:
@@ -105,17 +108,6 @@ def _parse_node_url(url: str, given: Credentials) -> tuple[Address, Credentials]
     if given.tls is None and parts.is_tls:
         given = replace(given, tls=TlsOptions())
     return Address(parts.host, port, port + BUS_PORT_OFFSET), given
-
-
-def _find_default_deployment(name: str) -> View | None:
-    """Look at the detached cluster `name`, or without a name at any unnamed `up` of this directory."""
-    state_dir = StateDirectory.for_name(name)
-    if (cluster := state_dir.find()) is not None:
-        return look_at(state_dir, cluster)
-    for state_dir, cluster in list_running().items():
-        if not (name or state_dir.is_detached) and state_dir.belongs_to_current_directory():
-            return look_at(state_dir, cluster)
-    return None
 
 
 def _target_of(view: View, given: Credentials) -> Target:

@@ -112,11 +112,16 @@ def _find_project_file(start: Path) -> Path | None:
     return None
 
 
+def find_folder_of_project_file(start: Path) -> Path | None:
+    """Return the folder of the project file that applies in `start`, without reading the settings."""
+    path = _find_project_file(start)
+    return path.parent if path is not None and _is_own(path) else None
+
+
 def find_project_folder() -> Path:
     """Return the folder of the project file that applies here, or else the current directory."""
     here = Path(current_directory())
-    path = _find_project_file(here)
-    return path.parent if path is not None and _is_own(path) else here
+    return find_folder_of_project_file(here) or here
 
 
 def _is_own(path: Path) -> bool:

@@ -11,6 +11,7 @@ from typing import NoReturn
 
 from pyredis_cluster.cli.parent import watch_parent
 from pyredis_cluster.cli.signals import handle_ending_signals
+from pyredis_cluster.cli.up.background.current_project import CurrentProject
 from pyredis_cluster.cli.up.background.state_directory import StateDirectory
 from pyredis_cluster.cli.up.hosting import PreparedNodes, host_nodes
 from pyredis_cluster.cli.up.nodes.fleet import Fleet
@@ -120,7 +121,7 @@ def bring_up_detached(request: UpRequest, name: str) -> int:
 
     `name` is the value of --name, or empty. Return the exit code. Raises UpError and OSError.
     """
-    state_dir = StateDirectory.for_name(name)
+    state_dir = CurrentProject().choose_state_directory(name)
 
     async def run(nodes: PreparedNodes) -> int:
         nodes.fleet.print_progress = state_dir.report_progress

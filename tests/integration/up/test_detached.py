@@ -60,7 +60,7 @@ def test_detached_cluster_starts_once_and_is_found_by_status_and_down(
     assert call("status").returncode == call("status", told["url"], directory="other").returncode == 0
     other = call(*DETACH)
     assert (other.returncode, "with other options" in other.stderr) == (1, True)
-    assert "No deployment that was started from this directory" in call("down", directory="other").stderr
+    assert "No deployment of this project" in call("down", directory="other").stderr
     assert listens(told["nodes"][0]["port"])
     assert call("down").stdout == "Stopped 3 nodes.\n"
     assert not any(listens(node["port"]) for node in told["nodes"])
@@ -71,7 +71,7 @@ def test_a_named_server_keeps_its_data(call: Call) -> None:
     url = json.loads(call(*options, "--standalone").stdout)["url"]
     with redis.from_url(url) as client:
         client.set("key", "value")
-    assert "These are running:\n  cache: 127.0.0.1:" in call("down").stderr
+    assert "These are:\n  cache: 127.0.0.1:" in call("down", directory="other").stderr
     assert call("status", "cache", directory="other").returncode == 0
     assert call("down", "cache", directory="other").returncode == 0
     assert json.loads(call(*options).stdout)["url"] == url
@@ -92,13 +92,13 @@ def test_status_finds_a_cluster_by_name_or_directory_until_it_is_stopped(call: C
     assert json.loads(stopped.stdout) == {"ok": False, "error": "No deployment with --dir kept is running."}
 
 
-def test_logs_and_down_without_a_name_say_how_to_choose_a_named_cluster(call: Call) -> None:
+def test_logs_and_down_in_another_folder_say_how_to_choose_a_named_cluster(call: Call) -> None:
     assert call(*DETACH, "--standalone", "--name", "cache").returncode == 0
     for subcommand, exit_code in (("logs", 1), ("down", 0)):
-        done = call(subcommand)
+        done = call(subcommand, directory="other")
         headline, cluster, advice = done.stderr.splitlines()
         assert done.returncode == exit_code
-        assert headline.startswith("No deployment without a name is running")
+        assert headline.startswith("No deployment of this project is running")
         assert cluster.startswith("  cache: 127.0.0.1:")
         assert advice == "Choose one with --name NAME."
     assert call("down", "cache").returncode == 0

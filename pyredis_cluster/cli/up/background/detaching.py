@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from pyredis_cluster.cli.exit_codes import NOT_READY
+from pyredis_cluster.cli.up.background.current_project import CurrentProject
 from pyredis_cluster.cli.up.background.messages import (
     down_command,
     explain_os_errors,
@@ -53,7 +54,8 @@ def detach(
     canonical string, used to compare them with those of a running deployment. `name` is the value of --name.
     `files` are the paths given to --load, and `paths` those given to other options, such as --dir.
     """
-    state_dir = StateDirectory.for_name(name)
+    project = CurrentProject()
+    state_dir = project.choose_state_directory(name)
     digest = hashlib.sha256(options.encode()).hexdigest()
     with state_dir.exclusive_access():
         if not state_dir.is_occupied():
@@ -66,16 +68,16 @@ def detach(
         elif (running := state_dir.find()) is None:
             raise UpError(starting_or_stopping_message(state_dir))
         else:
-            _require_same_project(state_dir, name, [*files, *paths])
+            _require_same_project(state_dir, project, [*files, *paths])
             if not state_dir.is_of_this_version():
                 raise UpError(other_version_message(state_dir, running))
             if retry_on_windows(state_dir.options.read_text) != digest:
-                origin = "" if state_dir.belongs_to_current_directory() else f" for {running.started_in}"
+                origin = "" if project.owns(state_dir) else f" for {running.started_in}"
                 raise UpError(
                     f"{_title(running)} is already running{origin} with other options."
                     f" Stop it with `{down_command(name)}`. To run both, give each its own --name."
                 )
-            cluster = _start_ended_nodes(state_dir, running)
+            cluster = _start_ended_nodes(state_dir, project, running)
             if files:
                 complain("The --load data was not loaded again.")
     text = cluster.json_line if as_json else hide_passwords_from_logs(cluster.table, cluster.json_line)
@@ -105,15 +107,16 @@ def _title(running: DetachedCluster) -> str:
     return f"The deployment {running.name or 'of this directory'}"
 
 
-def _require_same_project(state_dir: StateDirectory, name: str, paths: Sequence[str]) -> None:
+def _require_same_project(state_dir: StateDirectory, project: CurrentProject, paths: Sequence[str]) -> None:
     """Raise UpError if the deployment was started in another folder, where `paths` are other files."""
     location = state_dir.find_location()
-    if location is None or state_dir.belongs_to_current_directory():
+    if location is None or project.owns(state_dir):
         return
     if all(is_same_path(path, os.path.join(location.project, path)) for path in paths):
         return
     # A script that goes on with `down NAME` must not stop the deployment of the other project.
-    state_dir.refuse_current_directory()
+    state_dir.refuse(project.folder)
+    name = state_dir.name
     raise UpError(
         f"The name {name} is taken by a deployment that was started in {location.project} and uses"
         f" that folder's files.\nChoose another --name, or run `{down_command(name)}` in that"
@@ -121,13 +124,15 @@ def _require_same_project(state_dir: StateDirectory, name: str, paths: Sequence[
     )
 
 
-def _start_ended_nodes(state_dir: StateDirectory, running: DetachedCluster) -> DetachedCluster:
+def _start_ended_nodes(
+    state_dir: StateDirectory, project: CurrentProject, running: DetachedCluster
+) -> DetachedCluster:
     """Have a running deployment start its nodes that have ended, and return its present description."""
     complain(f"{_title(running)} is already running.")
     for sentence in state_dir.ask("start-ended"):
         complain(sentence)
     view = look_at(state_dir, running)
-    if not state_dir.belongs_to_current_directory():
+    if not project.owns(state_dir):
         complain(
             f"The deployment was started in {view.cluster.started_in}, and you share its data with that"
             " project."

@@ -7,8 +7,8 @@ import time
 from collections import deque
 from pathlib import Path
 
-from pyredis_cluster.cli.up.background.messages import explain_os_errors, not_running_message
-from pyredis_cluster.cli.up.background.selection import ClusterSelector
+from pyredis_cluster.cli.up.background.messages import explain_os_errors
+from pyredis_cluster.cli.up.background.selection import ClusterSelector, not_running_message
 from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
 from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.report import complain
@@ -19,10 +19,11 @@ from pyredis_cluster.printable import printable
 _NOTHING_LOGGED = (
     "Nothing has been logged yet. With `up --loglevel notice`, the nodes log more than warnings."
 )
+_IN_FOREGROUND = "This `up` is not detached, so it prints its events and warnings in its own terminal."
 
 
 def show_logs(selector: ClusterSelector, *, follow: bool, tail: int | None = None) -> None:
-    """Print the logs of a detached deployment, also after its end. Raises UpError.
+    """Print the logs of a deployment, also after its end. Raises UpError.
 
     With `tail`, begin with only that many lines of each log. With `follow`, keep printing new lines until the
     cluster stops.
@@ -40,8 +41,8 @@ def show_logs(selector: ClusterSelector, *, follow: bool, tail: int | None = Non
                 raise UpError(not_running_message(selector))
         for prefix, path in paths.items():
             logs.print_new_lines(path, prefix, tail if is_first_pass else None)
-        if is_running and logs.is_empty and is_first_pass:
-            complain(_NOTHING_LOGGED)
+        if state_dir is not None and is_running and logs.is_empty and is_first_pass:
+            complain(_NOTHING_LOGGED if state_dir.is_detached else _IN_FOREGROUND)
         if not (follow and is_running):
             break
         is_first_pass = False

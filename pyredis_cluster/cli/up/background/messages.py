@@ -8,11 +8,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from pyredis_cluster.cli.up.background.records import DetachedCluster
-from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_detached_clusters
 from pyredis_cluster.cli.up.background.state_directory import (
     HOME_VARIABLE,
     StateDirectory,
-    list_foreground_directories,
     list_state_directories,
 )
 from pyredis_cluster.cli.up.errors import UpError
@@ -35,26 +33,6 @@ def explain_os_errors() -> Iterator[None]:
         ) from None
 
 
-def not_running_message(selector: ClusterSelector) -> str:
-    """Return the message that the selected deployment is not running, with a list of the running deployments.
-
-    Raises OSError.
-    """
-    others = list_detached_clusters()
-    for other in others:
-        if selector.name and other.name == selector.name:
-            return (
-                f"The deployment {other.name} belongs to {other.started_in}. To reach it, go to that folder."
-            )
-    if not others:
-        return f"No deployment {selector} is running."
-    lines = [f"  {other.name or other.started_in}: {other.details['startup_nodes'][0]}" for other in others]
-    if selector.name or selector.directory or not any(other.name for other in others):
-        return "\n".join([f"No deployment {selector} is running. These are:", *lines])
-    headline = "No deployment without a name is running for this directory. These are running:"
-    return "\n".join([headline, *lines, "Choose one with --name NAME."])
-
-
 def down_command(name: str, directory: str = "") -> str:
     """Return the command line that stops the deployment with this name or --dir."""
     if directory:
@@ -65,7 +43,7 @@ def down_command(name: str, directory: str = "") -> str:
 def describe_running_deployment(directory: Path, *, only_other_versions: bool = False) -> str:
     """Return a message if an `up` of this user runs in `directory`, or else an empty string."""
     with contextlib.suppress(OSError, RuntimeError):  # The user has no home directory.
-        for state_dir in [*list_state_directories(), *list_foreground_directories()]:
+        for state_dir in list_state_directories():
             if only_other_versions and (state_dir.is_of_this_version() or state_dir.find() is None):
                 continue
             if state_dir.has_directory(os.path.abspath(directory)) and state_dir.is_occupied():
@@ -85,4 +63,5 @@ def other_version_message(state_dir: StateDirectory, cluster: DetachedCluster) -
 
 def starting_or_stopping_message(state_dir: StateDirectory) -> str:
     """Return the message for a deployment whose process runs, but has no addresses to offer."""
-    return f"The deployment is starting or stopping. Try again in a moment, or see its log: {state_dir.log}"
+    where = f"its log: {state_dir.log}" if state_dir.is_detached else "its terminal."
+    return f"The deployment is starting or stopping. Try again in a moment, or see {where}"

@@ -7,10 +7,9 @@ from typing import NamedTuple
 
 from pyredis_cluster.cli.up.background.messages import (
     explain_os_errors,
-    not_running_message,
     other_version_message,
 )
-from pyredis_cluster.cli.up.background.selection import ClusterSelector
+from pyredis_cluster.cli.up.background.selection import ClusterSelector, find_started
 from pyredis_cluster.cli.up.background.state_directory import StateDirectory
 from pyredis_cluster.cli.up.background.view import NodeView, View, look_at, look_at_all
 from pyredis_cluster.cli.up.errors import UpError
@@ -61,24 +60,24 @@ def control_nodes(
 
 
 def _look_at_named(name: str) -> dict[StateDirectory, View]:
-    selector = ClusterSelector(name)
-    state_dir = selector.home()
-    if state_dir is None or (cluster := state_dir.find()) is None:
-        raise UpError(not_running_message(selector))
+    state_dir, cluster = find_started(ClusterSelector(name))
     return {state_dir: look_at(state_dir, cluster)}
 
 
 def _find_owner(selector: NodeSelector, views: Mapping[StateDirectory, View]) -> StateDirectory:
-    """Return the deployment that has the node. Of several, prefer that of the current directory."""
+    """Return the deployment that has the node. Of several, prefer that of the project."""
     owners = [state_dir for state_dir, view in views.items() if any(map(selector.matches, view.nodes))]
     if not owners:
         raise UpError(_explain_missing_node(selector, views.values()))
-    owner, *others = [state_dir for state_dir in owners if state_dir.belongs_to_current_directory()] or owners
-    if others:
+    if len(owners) > 1:
+        own = ClusterSelector().home()
+        owners = [state_dir for state_dir in owners if own is not None and state_dir.path == own.path]
+    if not owners:
         raise UpError(
             f"Several deployments have a node on {selector}."
             " Choose one with --name, or run this command in its project folder."
         )
+    [owner] = owners
     if not owner.is_of_this_version():
         raise UpError(other_version_message(owner, views[owner].cluster))
     return owner

@@ -33,10 +33,7 @@ from pyredis_cluster.cli.up.background.mailbox import Mailbox
 from pyredis_cluster.cli.up.background.records import DetachedCluster, Location, is_same_path
 from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.private_file import write_privately
-from pyredis_cluster.deployment.configuration.files import current_directory
-from pyredis_cluster.deployment.project_file import find_project_folder, load_project
 from pyredis_cluster.files import retry_on_windows
-from pyredis_cluster.printable import printable
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
 from pyredis_cluster.version import __version__
 
@@ -48,6 +45,7 @@ _RESTORE_TIMEOUT_S: Final = 1.0
 _DELETE_TIMEOUT_S: Final = 1.0
 _FOREGROUND: Final = "foreground"
 """The subdirectory for the deployments that are not detached."""
+_NAMED: Final = "named-"
 _NAME: Final = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}", re.IGNORECASE)
 
 
@@ -86,31 +84,22 @@ class StateDirectory:
 
     @classmethod
     def for_name(cls, name: str) -> StateDirectory:
-        """Return the state directory of the cluster with this name. Raises UpError for an invalid name.
-
-        An empty name means the cluster of the current directory or its project.
-        """
-        try:
-            name = name or load_project(Path(current_directory())).options.get("name", "")
-        except ValueError as error:  # `down` must work despite a mistake in the project file.
-            click.echo(printable(str(error)), err=True)
-        if not name:
-            return cls._for_current_directory()
+        """Return the state directory of the cluster with this name. Raises UpError for an invalid name."""
         if not is_valid_name(name):
             raise UpError(
                 f"{name!r} is not a valid cluster name: use up to 64 letters, digits, `.`, `_` and `-`."
             )
-        return cls(_root_directory() / f"named-{name}")
+        return cls(_root_directory() / f"{_NAMED}{name}")
 
     @classmethod
-    def _for_current_directory(cls) -> StateDirectory:
-        """Find the unnamed cluster of this folder, even if the folder has moved, or a place for a new one."""
+    def for_folder(cls, folder: Path) -> StateDirectory:
+        """Find the unnamed cluster of a folder, even if the folder has moved, or a place for a new one."""
         unnamed = map(cls, sorted(_root_directory().glob("of-*")))
-        if own := [state_dir for state_dir in unnamed if state_dir.belongs_to_current_directory()]:
+        if own := [state_dir for state_dir in unnamed if state_dir.was_started_in(folder)]:
             return max(own, key=StateDirectory.is_occupied)
-        state_dir = cls(_root_directory() / f"of-{_hash_current_directory()}")
+        state_dir = cls(_root_directory() / f"of-{_hash_folder(folder)}")
         # A project that was moved away from this path keeps its state directory.
-        while state_dir.find_location() is not None and not state_dir.belongs_to_current_directory():
+        while state_dir.find_location() is not None and not state_dir.was_started_in(folder):
             state_dir = cls(Path(f"{state_dir.path}+"))
         return state_dir
 
@@ -126,6 +115,11 @@ class StateDirectory:
                 with state_dir.mark_running(lock):
                     yield state_dir
                 return
+
+    @property
+    def name(self) -> str:
+        """The value of --name, or an empty string."""
+        return self.path.name.removeprefix(_NAMED) if self.path.name.startswith(_NAMED) else ""
 
     @property
     def is_detached(self) -> bool:
@@ -284,20 +278,19 @@ class StateDirectory:
         location = self.find_location()
         return bool(location and location.directory and is_same_path(location.directory, directory))
 
-    def belongs_to_current_directory(self) -> bool:
-        """Return whether the cluster was started in this folder or project, wherever that was at the time."""
+    def was_started_in(self, folder: Path) -> bool:
+        """Return whether the cluster was started in this project folder, wherever that was at the time."""
         location = self.find_location()
-        folders = (current_directory(), str(find_project_folder()))
-        return location is not None and any(is_same_path(location.project, each) for each in folders)
+        return location is not None and is_same_path(location.project, folder)
 
-    def refuse_current_directory(self) -> None:
-        """Note that the current directory means another cluster by this name, until this one ends."""
+    def refuse(self, folder: Path) -> None:
+        """Note that a project folder means another cluster by this name, until this one ends."""
         self._refused.mkdir(exist_ok=True)
-        (self._refused / _hash_current_directory()).touch()
+        (self._refused / _hash_folder(folder)).touch()
 
-    def has_refused_current_directory(self) -> bool:
-        """Return whether the current directory has tried to start its own cluster with this name."""
-        return self._refused.exists() and (self._refused / _hash_current_directory()).exists()
+    def has_refused(self, folder: Path) -> bool:
+        """Return whether a project folder has tried to start its own cluster with this name."""
+        return (self._refused / _hash_folder(folder)).exists()
 
     def find_without_lock(self) -> DetachedCluster | None:
         """Return the description of the cluster if its lock file was deleted, and otherwise None.
@@ -318,8 +311,8 @@ def _read_record(kind: type[_RecordT], path: Path) -> _RecordT | None:
         return None
 
 
-def _hash_current_directory() -> str:
-    directory = os.path.normcase(os.path.realpath(find_project_folder()))
+def _hash_folder(folder: Path) -> str:
+    directory = os.path.normcase(os.path.realpath(folder))
     return hashlib.sha256(os.fsencode(directory)).hexdigest()[:16]
 
 
@@ -329,8 +322,9 @@ def is_valid_name(name: str) -> bool:
 
 
 def list_state_directories() -> list[StateDirectory]:
-    """Return the state directories of this user's detached deployments, whether they run or not."""
-    return [StateDirectory(path) for path in sorted(_root_directory().glob("*")) if path.is_dir()]
+    """Return the state directories of this user's deployments, running or not. The detached come first."""
+    detached = [StateDirectory(path) for path in sorted(_root_directory().glob("*")) if path.is_dir()]
+    return detached + list_foreground_directories()
 
 
 def list_foreground_directories() -> list[StateDirectory]:

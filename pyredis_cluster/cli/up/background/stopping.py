@@ -5,10 +5,10 @@ from __future__ import annotations
 import time
 from typing import Final
 
-from pyredis_cluster.cli.up.background.messages import down_command, explain_os_errors, not_running_message
+from pyredis_cluster.cli.up.background.messages import down_command, explain_os_errors
 from pyredis_cluster.cli.up.background.output import ProcessOutput
 from pyredis_cluster.cli.up.background.records import DetachedCluster
-from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_running
+from pyredis_cluster.cli.up.background.selection import ClusterSelector, list_running, not_running_message
 from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
 from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.report import complain
@@ -22,7 +22,7 @@ _MAY_BE_LOST: Final = "Changes since its last save may be lost."
 
 @explain_os_errors()
 def down(selector: ClusterSelector) -> int:
-    """Stop a detached deployment, and wait until its ports are free. Return the exit code.
+    """Stop a deployment, and wait until its ports are free. Return the exit code.
 
     Raises UpError, also if the deployment stops without having saved its data.
     """
@@ -43,8 +43,10 @@ def down(selector: ClusterSelector) -> int:
         if state_dir.has_left_data_unsaved():
             complain(f"The last deployment did not shut down cleanly. {_MAY_BE_LOST}")
         return 0
-    if (location := state_dir.find_location()) and not state_dir.belongs_to_current_directory():
+    if (location := state_dir.find_location()) and not selector.project.owns(state_dir):
         complain(f"Stopping the deployment that was started in {location.project}.")
+    elif state_dir.name and not selector.name:
+        complain(f"Stopping the deployment {state_dir.name}.")
     message = _stopped_message(state_dir.find())
     output = _stop(state_dir, down_command(selector.name, selector.directory))
     print(f"{output}\n{message}".lstrip())
@@ -90,6 +92,11 @@ def _stop(state_dir: StateDirectory, command: str) -> str:
         # the lock back as soon as this one has stopped.
         while state_dir.is_occupied() and (cluster is None or state_dir.find() in (cluster, None)):
             if state_dir.keeps_running.exists():
+                if not state_dir.is_detached:
+                    raise UpError(
+                        "A node cannot save its data, and keeps running. The terminal of `up` says why."
+                        f" To stop it in any case, run `{command}` again."
+                    )
                 raise UpError(
                     f"{output.text()}\nThis cluster is detached, so run"
                     f" `{command}` again instead of pressing Ctrl-C."

@@ -56,9 +56,9 @@ def test_a_stopped_node_is_reported_and_started_again(project, run):
 def test_another_project_cannot_take_a_name_that_is_in_use(project, run, tmp_path, monkeypatch):
     up = f"up -d --standalone --port {project.port} --name server --dir data"
     project.run(up)
-    assert "Choose one with --name" in run("logs", code=1)
 
     monkeypatch.chdir(tmp_path)
+    assert "Choose one with --name" in run("logs", code=1)
     assert json.loads(run("status server --json"))["ok"]
     assert "is taken by" in run(up, code=1)
     assert "belongs to" in run("down server")
